@@ -57,6 +57,8 @@
 //     under Apache's controller, with the policies, and with an operator whom the alerts page. It prints a table after an hour.
 //     A subtest such as WriteOutages/policies/hung-disk runs one row. It needs root, and prometheus on the PATH or in
 //     YAKT_PROMETHEUS.
+//   - YAKT_LEADERS=1 (LeadersReturn): how soon and how gently the leaders of 1,000 partitions return after a rolling restart,
+//     under both controllers. It needs root.
 //   - YAKT_BALANCE=all (Balancer): each of five goals with a killed controller. A number selects one, which CI takes from its
 //     seed.
 //   - YAKT_NAMESPACES=1 (NoRepairBegins): outages in which no policy may act. It needs root.

@@ -48,6 +48,8 @@ type sickCluster struct {
 	// disk is the file system of the first broker that can hang. Its metadata log is elsewhere.
 	disk    string
 	writers *partitionWriters
+	// replicas has the replicas of each partition of sickTopic.
+	replicas [][]int32
 }
 
 // sickOptions describes a sickCluster. The zero value has YAKt, and the default timeouts everywhere.
@@ -57,8 +59,18 @@ type sickOptions struct {
 	twoDisks bool
 	// allClients adds a consumer and a producer with acks=1 to each partition.
 	allClients bool
+	// manyPartitions gives the topic so many partitions. They share two producers and a consumer group.
+	manyPartitions int
 	// These are further properties.
 	controller, broker, producer []string
+}
+
+// replicas returns the replicas of each partition of sickTopic.
+func (o sickOptions) replicas() (all [][]int32) {
+	for id := range cmp.Or(o.manyPartitions, len(sickReplicas)) {
+		all = append(all, sickReplicas[id%len(sickReplicas)])
+	}
+	return all
 }
 
 // startSickCluster returns when all replicas are in sync, and all partitions take writes. A process can have only one
@@ -69,7 +81,7 @@ func startSickCluster(t *testing.T, o sickOptions) *sickCluster {
 	if err != nil {
 		t.Skipf("sick brokers need root with network namespaces: %v", err)
 	}
-	c := &sickCluster{network: network, disk: mountOwnDisk(t)}
+	c := &sickCluster{network: network, disk: mountOwnDisk(t), replicas: o.replicas()}
 	controllers := c.startControllers(t, o)
 
 	logDirs := []string{filepath.Join(c.disk, "data")}
@@ -99,9 +111,9 @@ func startSickCluster(t *testing.T, o sickOptions) *sickCluster {
 	c.connect(t)
 	if o.twoDisks {
 		c.createTopicIn(t, logDirs[0], followedTopic, [][]int32{{102, 103, 101}})
-		c.createTopicIn(t, logDirs[1], sickTopic, sickReplicas)
+		c.createTopicIn(t, logDirs[1], sickTopic, c.replicas)
 	} else {
-		c.createTopic(t, sickTopic, sickReplicas)
+		c.createTopic(t, sickTopic, c.replicas)
 	}
 	c.writers = startPartitionWriters(t, addrs, o)
 	c.writers.takeFigures(t) // those of the start say nothing about a fault
@@ -173,7 +185,7 @@ func (c *sickCluster) partitions(t *testing.T) []kmsg.MetadataResponseTopicParti
 		t.Fatal(err)
 	}
 	partitions := resp.(*kmsg.MetadataResponse).Topics[0].Partitions
-	if len(partitions) != len(sickReplicas) {
+	if len(partitions) != len(c.replicas) {
 		t.Fatalf("the topic has the partitions %+v", partitions)
 	}
 	return partitions
@@ -216,7 +228,7 @@ func (c *sickCluster) awaitPreferredLeaders(t *testing.T) {
 	t.Helper()
 	c.await(t, "the preferred replicas lead", func() error {
 		for _, p := range c.partitions(t) {
-			if p.Leader != sickReplicas[p.Partition][0] {
+			if p.Leader != c.replicas[p.Partition][0] {
 				return fmt.Errorf("partition %d has the leader %d", p.Partition, p.Leader)
 			}
 		}

@@ -24,14 +24,20 @@ type partitionWriters struct {
 	process *harness.Process
 	// parsed is the length of the output that the other fields cover.
 	parsed int
-	// acknowledged has the records that were acknowledged with acks=all, and acksOne those with acks=1.
-	acknowledged, acksOne map[writtenRecord]bool
+	// acknowledged has the records that were acknowledged with acks=all.
+	acknowledged map[writtenRecord]bool
+	// acksOne says when each record with acks=1 was acknowledged.
+	acksOne map[writtenRecord]time.Time
 	// lastSent and lastAck have the times of each partition's latest acknowledged record with acks=all.
 	lastSent, lastAck []time.Time
 	// lastRead has the time at which each partition's consumer last got records. It is empty without consumers.
 	lastRead []time.Time
 	figures  writeFigures
+	// timings has an entry for each record that was acknowledged with acks=all.
+	timings []writeTiming
 }
+
+type writeTiming struct{ sent, acknowledged time.Time }
 
 // writtenRecord identifies a record.
 type writtenRecord struct {
@@ -55,17 +61,20 @@ var retryLine = regexp.MustCompile(`Got error produce response .* Error: ([A-Z_]
 
 // startPartitionWriters starts the clients of a sickCluster.
 func startPartitionWriters(t *testing.T, brokers []string, o sickOptions) *partitionWriters {
-	partitions := len(sickReplicas)
-	jvm := []string{shortLivedFlags, fmt.Sprint("-DallClients=", o.allClients), filepath.Join("testdata", "PartitionWriters.java")}
+	partitions := len(o.replicas())
+	jvm := []string{
+		shortLivedFlags, fmt.Sprint("-DallClients=", o.allClients), fmt.Sprint("-DsharedClients=", o.manyPartitions > 0),
+		filepath.Join("testdata", "PartitionWriters.java"),
+	}
 	args := slices.Concat(jvm, []string{strings.Join(brokers, ","), sickTopic, strconv.Itoa(partitions)}, o.producer)
 	w := &partitionWriters{
 		process:      harness.StartProcess(t, "Java producers", java(t, Current, toolHeap, "warn", logToStdout, args...)),
 		acknowledged: map[writtenRecord]bool{},
-		acksOne:      map[writtenRecord]bool{},
+		acksOne:      map[writtenRecord]time.Time{},
 		lastSent:     make([]time.Time, partitions),
 		lastAck:      make([]time.Time, partitions),
 	}
-	if o.allClients {
+	if o.allClients || o.manyPartitions > 0 {
 		w.lastRead = make([]time.Time, partitions)
 	}
 	w.resetFigures()
@@ -91,8 +100,8 @@ func (w *partitionWriters) parseOutput() {
 		var sent, now int64
 		if _, err := fmt.Sscanf(line, "acknowledged all %d %s %d %d", &r.partition, &r.key, &sent, &now); err == nil {
 			w.addAcknowledgement(r, time.UnixMilli(sent), time.UnixMilli(now))
-		} else if _, err := fmt.Sscanf(line, "acknowledged 1 %d %s", &r.partition, &r.key); err == nil {
-			w.acksOne[r] = true
+		} else if _, err := fmt.Sscanf(line, "acknowledged 1 %d %s %d %d", &r.partition, &r.key, &sent, &now); err == nil {
+			w.acksOne[r] = time.UnixMilli(now)
 		} else if _, err := fmt.Sscanf(line, "consumed %d %d", &r.partition, &now); err == nil {
 			w.addRead(r.partition, time.UnixMilli(now))
 		} else if strings.HasPrefix(line, "failed") {
@@ -105,6 +114,7 @@ func (w *partitionWriters) parseOutput() {
 
 func (w *partitionWriters) addAcknowledgement(r writtenRecord, sent, now time.Time) {
 	w.acknowledged[r] = true
+	w.timings = append(w.timings, writeTiming{sent, now})
 	w.figures.acknowledged++
 	if previous := w.lastAck[r.partition]; !previous.IsZero() {
 		w.figures.stalls[r.partition] = max(w.figures.stalls[r.partition], now.Sub(previous))
@@ -184,6 +194,12 @@ func (w *partitionWriters) checkStored(t *testing.T, consumer *kgo.Client) (lost
 		}
 	}
 	t.Logf("all %d records with acks=all are stored", len(w.acknowledged))
+
+	lostBySecond := map[string]int{}
+	for _, at := range missingAcksOne {
+		lostBySecond[at.Format(time.TimeOnly)]++
+	}
+	t.Log("lost records with acks=1:", lostBySecond)
 	return len(missingAcksOne)
 }
 
