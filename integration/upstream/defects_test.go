@@ -23,8 +23,8 @@ var defects = map[string]harness.Defect{
 	"kafka.api.AuthorizerIntegrationTest#testUnauthorizedDeleteTopicsWithDescribe": {
 		Name: "any-acl-allows-everything",
 		File: "controller/access/authorizer.go",
-		Old:  "allowed = allowed || granted.includes(op)",
-		New:  "allowed = true",
+		Old:  "allowing == nil && granted.includes(op)",
+		New:  "allowing == nil",
 	},
 	// This test has known failures, behind which the defect must not hide.
 	"kafka.api.PlaintextAdminIntegrationTest#testValidIncrementalAlterConfigs": {
