@@ -69,7 +69,7 @@ func drawConditions(d *dice) conditions {
 		Preemptions:   pick(d, 0, 0.01, 0.1),
 		Stalls:        pick(d, 0, 0.1, 0.3),
 		LargeEntries:  pick(d, 0, 0, 0, 0.05),
-		LeaderVictim:  pick(d, 0.1, 0.8),
+		LeaderVictim:  pick(d, 0, 0.3, 0.8),
 		SameVictim:    pick(d, 0, 0, 0.5, 0.8),
 	}
 }
@@ -140,6 +140,7 @@ func (s *schedule) run() {
 	s.checkAnyMajorityCommits()
 	s.checkNodesAgree()
 	s.net.deliverAll() // What is still under way is outdated by now.
+	elapse(time.Second)
 	s.checkNodesAgree()
 	s.checkEachCanLead() // Before the restart, which would hide damage in memory.
 	s.checkAllRestart()

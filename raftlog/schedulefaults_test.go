@@ -56,13 +56,7 @@ func drawFaultKinds(d *dice) (drawn []faultKind) {
 func (s *schedule) inject(kind faultKind) {
 	f := fault{schedule: s, dice: s.plan.fork()}
 	f.length = f.dice.between(s.FaultInterval/10, 2*s.FaultInterval)
-	f.victim = pick(f.dice, s.hosts...)
-	if leaders := s.leaders(); f.dice.chance(s.LeaderVictim) && len(leaders) > 0 {
-		f.victim = leaders[0].host
-	}
-	if f.dice.chance(s.SameVictim) && s.lastVictim != nil {
-		f.victim = s.lastVictim
-	}
+	f.victim = s.drawVictim(f.dice.fork())
 	s.lastVictim = f.victim
 
 	s.note("%s at node %d for %v", kind.name, f.victim.id, f.length.Round(time.Millisecond))
@@ -74,6 +68,21 @@ func (s *schedule) inject(kind faultKind) {
 	})
 	// By chance alone, a fault would rarely meet a write in flight.
 	time.AfterFunc(writesAfter, s.writeThroughLeaders)
+}
+
+// drawVictim spares the leader in some schedules, because a new term makes all late requests harmless.
+func (s *schedule) drawVictim(d *dice) *host {
+	leaders := s.leaders()
+	switch {
+	case s.lastVictim != nil && d.chance(s.SameVictim):
+		return s.lastVictim
+	case len(leaders) == 0:
+		return pick(d, s.hosts...)
+	case d.chance(s.LeaderVictim):
+		return leaders[0].host
+	}
+	followers := slices.DeleteFunc(slices.Clone(s.hosts), func(h *host) bool { return h == leaders[0].host })
+	return pick(d, followers...)
 }
 
 // oneDirection chooses the routes from the victim or those to it, and returns the function that changes them.
