@@ -11,11 +11,11 @@ func TestFollowerRestartsAfterASnapshotThatEndsOneEntryAfterItsOwn(t *testing.T)
 		c := newClusterOf(t, 5)
 		l := c.leader(c.others(nil)...)
 		next, follower := c.others(l)[0], c.others(l)[1]
-		c.stop(next)
+		c.leaveBehind(next)
 		l.compact()
 		c.converge()
 		c.nodes[follower].snapshot()
-		c.stop(follower)
+		c.leaveBehind(follower)
 		l.set("between", "1")
 		l.snapshot()
 

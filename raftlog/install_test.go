@@ -22,7 +22,7 @@ func withVoterThatNeedsASnapshot(t *testing.T) (c *cluster, leader *node, laggin
 	leader = c.leader(0, 1, 2)
 	c.converge()
 	lagging = c.others(leader)[0]
-	c.stop(lagging)
+	c.leaveBehind(lagging)
 	leader.compact()
 	leader.set("after", "1")
 	return c, leader, lagging

@@ -233,7 +233,7 @@ func TestVoterThatInstallsASnapshotDoesNotCountForATransfer(t *testing.T) {
 		term, _ := l.Leading()
 		others := c.others(l)
 		lagging, successor := others[0], others[1]
-		c.stop(lagging)
+		c.leaveBehind(lagging)
 		l.fill(20)
 		l.compact()
 		c.net.throttle(address(lagging), slowRate)

@@ -68,13 +68,17 @@ func (n *node) fill(entries int) {
 
 // compact makes the node drop its entries so far, so that a follower needs a snapshot.
 func (n *node) compact() {
-	// raft keeps one request ready for a stopped voter. If that had the following entries, no snapshot would be needed.
-	time.Sleep(time.Second)
-
 	for range 3 {
 		n.set("a", "1")
 		n.snapshot()
 	}
+}
+
+// leaveBehind stops a follower that is to miss all later entries. raft keeps one request ready for it. If that had some
+// of those entries, the follower could catch up without a snapshot.
+func (c *cluster) leaveBehind(follower int) {
+	c.stop(follower)
+	time.Sleep(time.Second)
 }
 
 // withLaggingVoter returns a quorum of three in which one voter is stopped, and lacks 4 MB in some entries.
@@ -83,7 +87,7 @@ func withLaggingVoter(t *testing.T, entries int) (c *cluster, leader *node, lagg
 	leader = c.leader(0, 1, 2)
 	c.converge()
 	lagging, other = c.others(leader)[0], c.others(leader)[1]
-	c.stop(lagging)
+	c.leaveBehind(lagging)
 	leader.fill(entries)
 	return c, leader, lagging, other
 }
