@@ -116,12 +116,16 @@ func (h *history) checkWrites(state map[string]string) {
 // checkedMachine is the state machine of a process. The machine inside panics if a batch does not continue its log.
 type checkedMachine struct {
 	*machine
-	host *host
+	host    *host
+	isAlive func() bool
 }
 
 func (m checkedMachine) Apply(batches []records.Batch) {
-	for _, batch := range batches {
-		m.host.history.noteBatch(m.host.id, batch)
+	// A killed leader still completes its write, on a disk that no longer counts, and may commit with the responses that it has.
+	if m.isAlive() {
+		for _, batch := range batches {
+			m.host.history.noteBatch(m.host.id, batch)
+		}
 	}
 	m.machine.Apply(batches)
 }

@@ -165,7 +165,7 @@ func (p *process) run(config Config) {
 	h := p.host
 	h.note("node %d starts", h.id)
 	state := newMachine()
-	config.Machine = checkedMachine{machine: state, host: h}
+	config.Machine = checkedMachine{machine: state, host: h, isAlive: p.isAlive}
 	l, err := Open(config)
 	if err != nil {
 		p.exit(err)
