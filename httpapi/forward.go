@@ -187,7 +187,7 @@ func refusalToServe(leader int32, status int, body []byte) (_ *problem, mayRetry
 
 	case http.StatusNotFound, http.StatusMethodNotAllowed:
 		// A 404 for a missing topic or broker names a Kafka error. One for a missing route does not. It must not reach
-		// the client, which would take it to mean that a topic is gone.
+		// the client, which would take it to mean that a topic is gone. The commands recognize this text.
 		if !hasKafkaError {
 			return newProblem(http.StatusServiceUnavailable,
 				"Node %d, the active controller, runs an older version without this route. Nothing was changed; upgrade it.", leader), false

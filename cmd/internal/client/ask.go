@@ -180,6 +180,6 @@ func (c *Client) change(ctx context.Context, method, path string, body, result a
 		}
 
 		previousErr = err
-		return Status(err) == http.StatusServiceUnavailable, err
+		return Status(err) == http.StatusServiceUnavailable && !LeaderLacksRoute(err), err
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"regexp"
+	"strings"
 	"time"
 
 	"yakt/cmd/internal/escape"
@@ -59,6 +60,13 @@ func Status(err error) int {
 		return p.Status
 	}
 	return 0
+}
+
+// LeaderLacksRoute reports whether a standby has forwarded a request to an active controller that is too old for its route.
+// The status is 503, but a further attempt gets the same response.
+func LeaderLacksRoute(err error) bool {
+	p, ok := errors.AsType[*Problem](err)
+	return ok && strings.Contains(p.Detail, "runs an older version without this route")
 }
 
 // Refused reports whether a node has refused a request for a reason that holds on all nodes. That is each status but

@@ -90,11 +90,21 @@ func TestWaitFailsIfAMoveEndsElsewhere(t *testing.T) {
 }
 
 func TestOlderControllerGetsCancellationsOneByOne(t *testing.T) {
+	t.Run("directly", func(t *testing.T) { cancelAtOlderController(t, http.NotFound) })
+	t.Run("through an upgraded standby", func(t *testing.T) {
+		cancelAtOlderController(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			io.WriteString(w, `{"detail": "Node 1, the active controller, runs an older version without this route. Nothing was changed."}`)
+		})
+	})
+}
+
+func cancelAtOlderController(t *testing.T, refuseList http.HandlerFunc) {
 	deletions := make(chan string, 2)
 	addr := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.Method {
 		case http.MethodPost:
-			http.NotFound(w, r)
+			refuseList(w, r)
 			return
 		case http.MethodDelete:
 			deletions <- r.URL.RawQuery

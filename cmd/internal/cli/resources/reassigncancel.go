@@ -48,11 +48,19 @@ func (c *CancelReassignments) Run(ctx context.Context, _ io.Writer) (cli.Result,
 		return nil, err
 	}
 
+	// The preview chooses the route. After a failed cancellation, a second one by the other route could hit a newer move.
+	cancel := cancelAsList
 	ch := change{
-		validate:      func() (response, error) { return c.preview(ctx, cluster, selected) },
+		validate: func() (response, error) {
+			judgement, err := c.preview(ctx, cluster, selected)
+			if errors.Is(err, errCannotValidate) {
+				cancel = cancelOneByOne
+			}
+			return judgement, err
+		},
 		previewsAlone: true,
 		localRisks:    func() ([]risks.Risk, error) { return localCancellationRisks(selected), nil },
-		apply:         func() (response, error) { return response{}, cancelAll(ctx, cluster, selected) },
+		apply:         func() (response, error) { return response{}, cancelAll(ctx, cluster, selected, cancel) },
 	}
 	for _, r := range selected {
 		ch.actions = append(ch.actions, fmt.Sprintf("cancel the reassignment of %s, which keeps %s", r.name(), joinIDs(r.original())))
@@ -86,7 +94,7 @@ func (c *CancelReassignments) preview(ctx context.Context, cluster *client.Clien
 	for chunk := range slices.Chunk(selected, cancellationsPerRequest) {
 		var judgement responseFields
 		err := validateOnly(ctx, cluster, "POST", cancellationsPath, cancellationsBody(chunk), &judgement)
-		if errors.Is(err, client.ErrNoRoute) {
+		if errors.Is(err, client.ErrNoRoute) || client.LeaderLacksRoute(err) {
 			return response{}, errCannotValidate
 		}
 		// --dry-run also serves those who may only look, and at a shadow.
@@ -131,17 +139,15 @@ type cancellationResult struct {
 	Failures  []string
 }
 
+// A cancelFunc cancels at most cancellationsPerRequest reassignments.
+type cancelFunc func(context.Context, *client.Client, []reassignment) (cancellationResult, error)
+
 // cancelAll cancels some reassignments, and goes on after the refusal of a partition.
-func cancelAll(ctx context.Context, cluster *client.Client, selected []reassignment) error {
+func cancelAll(ctx context.Context, cluster *client.Client, selected []reassignment, cancel cancelFunc) error {
 	var failures []error
 	cancelled := 0
 	for chunk := range slices.Chunk(selected, cancellationsPerRequest) {
-		var result cancellationResult
-		err := cluster.ChangeOnce(ctx, "POST", cancellationsPath, cancellationsBody(chunk), &result)
-		if errors.Is(err, client.ErrNoRoute) {
-			result, err = cancelOneByOne(ctx, cluster, chunk)
-		}
-
+		result, err := cancel(ctx, cluster, chunk)
 		cancelled += result.Cancelled
 		for _, reason := range result.Failures {
 			failures = append(failures, errors.New(escape.Text(reason)))
@@ -156,6 +162,12 @@ func cancelAll(ctx context.Context, cluster *client.Client, selected []reassignm
 			cancelled, cli.Amount(len(selected), "reassignment"), errors.Join(failures...))
 	}
 	return nil
+}
+
+// cancelAsList needs one request and one commit.
+func cancelAsList(ctx context.Context, cluster *client.Client, selected []reassignment) (result cancellationResult, err error) {
+	err = cluster.ChangeOnce(ctx, "POST", cancellationsPath, cancellationsBody(selected), &result)
+	return result, err
 }
 
 // cancelOneByOne is for an older controller, which takes no list. After an error, the result counts the requests before it.
