@@ -10,6 +10,8 @@ const (
 	brokerSettleTime = 10 * time.Second
 	// stragglerFactor lengthens that time while some replicas stay out of sync. They must not hold back the others for ever.
 	stragglerFactor = 3
+	// backlogFactor takes its place while the broker itself is behind. Large logs join their ISRs minutes apart.
+	backlogFactor = 30
 	// stragglerDivisor lets a tenth of a broker's replicas count as stragglers. With more, the broker itself is behind.
 	stragglerDivisor = 10
 )
@@ -49,8 +51,10 @@ func (r *readiness) hasSettled(settleTime time.Duration, now time.Time) bool {
 		return false
 	case r.behind == 0:
 		return hasPassed(settleTime, r.inSyncSince, now)
+	case r.hasCaughtUp():
+		return hasPassed(stragglerFactor*settleTime, r.progressAt, now)
 	}
-	return hasPassed(stragglerFactor*settleTime, r.progressAt, now)
+	return hasPassed(backlogFactor*settleTime, r.progressAt, now)
 }
 
 // hasCaughtUp reports whether at most a few replicas are out of sync.

@@ -203,11 +203,11 @@ func TestEarlyReturnWaitsUntilOnlyStragglersAreBehind(t *testing.T) {
 func TestTimerWaitsOnlyWhileABrokerMakesProgress(t *testing.T) {
 	w := afterRestart(t)
 	w.wait(time.Second)
-	for behind := int32(170); behind >= 150; behind-- {
+	for behind := int32(152); behind >= 150; behind-- {
 		w.leaveBehind(behind)
-		w.wantAwayAfter(25*time.Second, 100)
+		w.wantAwayAfter(4*time.Minute, 100)
 	}
-	w.wantAwayAfter(20*time.Second, 50)
+	w.wantAwayAfter(80*time.Second, 50)
 }
 
 func TestFlappingReplicaDelaysTheOthersOnlyForAWhile(t *testing.T) {
