@@ -18,6 +18,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/internal/dummies"
+	"yakt/controller/internal/observers"
 )
 
 const (
@@ -30,8 +31,6 @@ const (
 	standbyReplayTimeout = 30 * time.Second
 	// standbyBackoff is the time between two attempts to reach the active controller.
 	standbyBackoff = 10 * time.Millisecond
-	// commandClientID is the client id of YAKt's commands.
-	commandClientID = "yakt-quorum"
 )
 
 // dummyClients is the state of the requests that wait for the active controller.
@@ -80,7 +79,7 @@ func isForThisNode(from access.Caller, req kmsg.Request) bool {
 	}
 	row, known := apis[req.Key()]
 	onlyFromNodes := known && row.permission == access.ClusterAction
-	return onlyFromNodes || from.ClientID == controllerClientID || from.ClientID == commandClientID
+	return onlyFromNodes || from.ClientID == controllerClientID || from.ClientID == observers.CommandClientID
 }
 
 // needsActiveController reports whether a standby has to forward a client's request.
@@ -123,14 +122,14 @@ func (c *Controller) catchUpWithLeader(ctx context.Context) (leader int32, caugh
 	var waited time.Duration
 	for !c.leadsDummies() {
 		began := time.Now()
-		leader, epoch := c.Leader()
+		leader, _ := c.Leader()
 		anotherLeads := leader >= 0 && leader != c.nodeID
 		switch img := c.Image(); {
 		case !c.quorum.IsVoter() || !dummies.IsTestCluster(img):
 			return leader, false // No dummy has this node's address.
 		case anotherLeads && keepsAllDummies(img, leader):
 			return leader, false
-		case anotherLeads && c.catchUpWith(ctx, leader, epoch):
+		case anotherLeads && c.catchUpWith(ctx, leader):
 			c.dummyClients.timedOutIn.Store(0)
 			return leader, true
 		case c.dummyClients.timedOutIn.Load() == img.Epoch():
@@ -162,15 +161,24 @@ func keepsAllDummies(img *image.Image, leader int32) bool {
 	return !img.MetadataVersion().HasControllerRegistration()
 }
 
-// catchUpWith makes one attempt to reach the end of a leader's log. It gives up when the leader changes, because one that
-// hangs never closes its connections.
-func (c *Controller) catchUpWith(ctx context.Context, leader, epoch int32) (caughtUp bool) {
-	ctx, cancel := context.WithTimeout(ctx, standbyReplayTimeout)
-	defer cancel()
+// whileLeads returns a context that ends when a node no longer leads. One that hangs never closes its connections, and the
+// calls that wait for it would keep this node from calling its successor.
+func (c *Controller) whileLeads(ctx context.Context, leader int32) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	_, epoch := c.Leader()
 	go func() {
-		_ = c.log.Wait(ctx, math.MaxInt64, leader, epoch) // An error ends the attempt too.
+		_ = c.log.Wait(ctx, math.MaxInt64, leader, epoch) // An error ends the context too.
 		cancel()
 	}()
+	return ctx, cancel
+}
+
+// catchUpWith makes one attempt to reach the end of a leader's log.
+func (c *Controller) catchUpWith(ctx context.Context, leader int32) (caughtUp bool) {
+	ctx, stopWatching := c.whileLeads(ctx, leader)
+	defer stopWatching()
+	ctx, cancel := context.WithTimeout(ctx, standbyReplayTimeout)
+	defer cancel()
 
 	call, endCall := context.WithTimeout(ctx, standbyCallTimeout)
 	defer endCall()
@@ -181,6 +189,9 @@ func (c *Controller) catchUpWith(ctx context.Context, leader, epoch int32) (caug
 // forwardForDummy has the active controller answer a request. It never repeats it, since that might make a change twice.
 // After an error the client loses its connection, as it would have at the active controller.
 func (c *Controller) forwardForDummy(ctx context.Context, leader int32, from access.Caller, req kmsg.Request) (answer, error) {
+	ctx, stopWatching := c.whileLeads(ctx, leader)
+	defer stopWatching()
+
 	const lengthBytes = 4
 	frame := kmsg.NewRequestFormatter().AppendRequest(nil, req, 0)
 	if len(frame) < lengthBytes {

@@ -23,8 +23,8 @@ import (
 const (
 	// maxFetchBytes limits a response, even if an observer asks for more.
 	maxFetchBytes = 8 << 20
-	// commandClientID is the client id with which YAKt's own commands fetch the log, as for a backup.
-	commandClientID = "yakt-quorum"
+	// CommandClientID is the client id with which YAKt's own commands fetch the log, as for a backup.
+	CommandClientID = "yakt-quorum"
 )
 
 // Fetch serves Fetch v4–18. It waits for new records until the request's time is up or ctx ends. The
@@ -243,7 +243,7 @@ func (s *Server) wouldLearnOldVoters(from access.Caller, asked *kmsg.FetchReques
 	}
 
 	// A backup by YAKt's command must not depend on room for a checkpoint.
-	if from.ClientID == commandClientID {
+	if from.ClientID == CommandClientID {
 		return false
 	}
 	return log.StartsWithOldVoters()
