@@ -65,10 +65,10 @@ func (c *cluster) warmUpCreates(b *testing.B) {
 	}
 }
 
-// printCommitCost compares a single client's create with the waits of a commit: the leader's fsync, a round trip, and a
-// follower's fsync.
+// printCommitCost compares a single client's create with the waits of a commit: a round trip, and a follower's fsync.
+// The leader's own fsync overlaps with them.
 func printCommitCost(runs []runResults) {
-	waits := (conditions.Link.RoundTrip + 2*conditions.Fsync).Seconds() * 1000
+	waits := (conditions.Link.RoundTrip + conditions.Fsync).Seconds() * 1000
 	var took, ratios figures
 	for _, results := range runs {
 		if r, ok := results[singleCreate.name]; ok {
@@ -77,7 +77,7 @@ func printCommitCost(runs []runResults) {
 		}
 	}
 
-	fmt.Println("\n| profile | a round trip and two fsyncs, ms | one client's create, ms | times as long |")
+	fmt.Println("\n| profile | a round trip and an fsync, ms | one client's create, ms | times as long |")
 	fmt.Println("| --- | --- | --- | --- |")
 	fmt.Printf("| %s | %s | %v | %v |\n", conditions.Name, rounded(waits), took, ratios)
 }
