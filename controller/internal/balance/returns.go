@@ -230,7 +230,8 @@ func leadersAway(img *image.Image) map[int32][]image.PartitionKey {
 	demoted := goals.Demoted(img)
 	img.EachUnpreferred(image.Place{}, func(t *image.Topic, id int32, p *image.Partition) bool {
 		b, registered := img.Broker(p.Preferred())
-		if p.HasLeader() && registered && b.Active() && !demoted[b.ID] {
+		isBeingCopied := slices.Contains(p.Adding, p.Preferred()) && !p.InISR(p.Preferred()) // It has never led.
+		if p.HasLeader() && !isBeingCopied && registered && b.Active() && !demoted[b.ID] {
 			away[b.ID] = append(away[b.ID], image.PartitionKey{Topic: t.ID, ID: id})
 		}
 		return true

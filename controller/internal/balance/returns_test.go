@@ -384,3 +384,13 @@ func BenchmarkRackReturns(b *testing.B) {
 		b.ReportMetric(float64(w.largestBatch), "elections/batch")
 	}
 }
+
+func TestReplicaThatIsBeingCopiedIsNoAbsentLeader(t *testing.T) {
+	w := newReturnWorld(t, 2)
+	w.topic("orders", 0, []int32{1})
+	w.reassign("orders", 0, 2)
+	w.wantAwayAfter(time.Minute, 1)
+	if report := w.returner.Report(); len(report) > 0 {
+		t.Errorf("the report is %+v, expected none", report)
+	}
+}
