@@ -100,7 +100,11 @@ func (c ACLChange) creationRisks(acl *records.AccessControlEntry) []Risk {
 		return append(doubts, danger(DenialAdded, "a denial wins over every other ACL, but the one for %s on %s may deny nothing",
 			principalOf(acl), resourcesOf(acl)))
 	}
-	return []Risk{danger(DenialAdded, "a denial wins over every other ACL, so %s loses access to %s", principalOf(acl), resourcesOf(acl))}
+	lost := resourcesOf(acl)
+	if acl.Host != aclWildcard {
+		lost += " from the host " + acl.Host
+	}
+	return []Risk{danger(DenialAdded, "a denial wins over every other ACL, so %s loses access to %s", principalOf(acl), lost)}
 }
 
 // aclDeletionRisk says what the principal of an ACL can lose or gain without it.

@@ -60,7 +60,7 @@ func ParseBytes(text string) (int64, error) {
 	bytes, ok := scanBytes(sizePattern, text)
 	isPartOfAByte := 0 < bytes && bytes < 1
 	if !ok || isPartOfAByte || bytes > maxExact {
-		return 0, fmt.Errorf("%.40q is not a size up to 8192TiB; give a number without a unit, or write it like 512KiB, 10MB or 1.5GiB", text)
+		return 0, fmt.Errorf("%.40q is not a size; give a number without a unit, or write it like 512KiB, 10MB or 1.5GiB, up to 8192TiB", text)
 	}
 	return int64(math.Round(bytes)), nil
 }
