@@ -192,20 +192,22 @@ func (q *Quorum) objectionToReplacing(ctx context.Context, member Member) (reply
 	return Reply{}, false
 }
 
-// awaitResponse waits for a member's next response to this leader, for at most livenessTimeout. known is false if the
-// wait was cut short.
+// awaitResponse waits for a member's response to a new request of this leader, for at most livenessTimeout. known is false if
+// the wait was cut short, or if only older requests were answered. Such a response may come from a slow member, but also from
+// a process that has ended since, whose successor must not be refused for it.
 func (q *Quorum) awaitResponse(ctx context.Context, server records.ReplicaKey) (up, known bool) {
 	began := time.Now()
+	var progress Progress
 	for time.Since(began) < livenessTimeout {
-		progress, ok := q.log.Progress(server)
-		if ok && (progress.Answered.After(began) || progress.Followed.After(began)) {
+		progress, _ = q.log.Progress(server)
+		if progress.Followed.After(began) {
 			return true, true
 		}
 		if ctx.Err() != nil || !q.sleep(progressPollInterval) {
 			return false, false
 		}
 	}
-	return false, true
+	return false, !progress.Answered.After(began)
 }
 
 // addNonVoter removes the members that a server replaces, and adds the server as a non-voter. version is that of the

@@ -259,7 +259,7 @@ func (n *node) Progress(server records.ReplicaKey) (Progress, bool) {
 	if !m.slow {
 		m.index = n.index
 	}
-	return Progress{Match: m.index, Answered: time.Now()}, true
+	return Progress{Match: m.index, Answered: time.Now(), Followed: time.Now()}, true
 }
 
 func (n *node) LastIndex() uint64 {

@@ -131,6 +131,38 @@ func TestAdmissionIsRefusedWithTheReason(t *testing.T) {
 	})
 }
 
+// lateResponse is a leader that gets one more response to an old request from each member that has ended.
+type lateResponse struct {
+	*node
+	arrival time.Time
+}
+
+func (l lateResponse) Progress(server records.ReplicaKey) (Progress, bool) {
+	progress, answers := l.node.Progress(server)
+	if !answers && time.Now().After(l.arrival) {
+		return Progress{Answered: l.arrival}, true
+	}
+	return progress, answers
+}
+
+func TestLateResponseOfAnErasedNodeOnlyDelaysItsSuccessor(t *testing.T) {
+	run(t, func(t *testing.T, w *world) {
+		nodes := w.quorum(1, 2, 3)
+		nodes[1].stops()
+		log := lateResponse{node: nodes[0], arrival: time.Now().Add(time.Second)}
+		leader := New(t.Context(), nodes[0].config, log, nodes[0])
+		leader.Become(nodes[0].self)
+		leader.Run(func(func()) {}) // It only answers.
+
+		for _, want := range []Outcome{NotNow, Done} {
+			reply := leader.Answer(t.Context(), Self{"c", key(2, 9)}, Request{Kind: MayJoin, Address: at(2)})
+			if reply.Outcome != want {
+				t.Fatalf("the reply is %+v, want the outcome %v", reply, want)
+			}
+		}
+	})
+}
+
 func TestErasedNodeReplacesItsOldMember(t *testing.T) {
 	run(t, func(t *testing.T, w *world) {
 		nodes := w.quorum(1, 2, 3)
