@@ -269,7 +269,7 @@ func checkPaths(t *testing.T, y *harness.Yakt, certificates bool, credentials []
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	var all errgroup.Group
-	all.SetLimit(32) // with more TLS handshakes at once, a slow node would let the oldest expire
+	all.SetLimit(8) // with more TLS handshakes at once, a slow node would let the oldest expire
 	for i, p := range paths {
 		results[i] = make([]result, len(credentials))
 		for j, c := range credentials {
