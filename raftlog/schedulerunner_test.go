@@ -74,7 +74,7 @@ func runChild(t *testing.T, seed uint64) (trace string, _ error) {
 
 	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestRandomSchedules$", "-child", fmt.Sprint("-seed=", seed))
 	// Virtual time passes only while all goroutines wait, so further threads would mostly wake each other.
-	child.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=200")
+	child.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=1000")
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGQUIT) } // It prints its goroutines.
 	output, err := child.CombinedOutput()
 	return string(output), err
