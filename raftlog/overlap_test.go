@@ -18,6 +18,10 @@ type heldLeader struct {
 
 // withHeldLeader returns an idle quorum whose first node leads.
 func withHeldLeader(t *testing.T, nodes int) (*cluster, heldLeader) {
+	return withHeldLeaderAndTimeout(t, nodes, 0)
+}
+
+func withHeldLeaderAndTimeout(t *testing.T, nodes int, leaderTimeout time.Duration) (*cluster, heldLeader) {
 	c := emptyCluster(t, nodes)
 	c.disks[0] = vfs.NewCrashableMem()
 	for i := range nodes {
@@ -27,6 +31,7 @@ func withHeldLeader(t *testing.T, nodes int) (*cluster, heldLeader) {
 	var isHeld atomic.Bool
 	released, release := context.WithCancel(t.Context())
 	c.restart(0, func(config *Config) {
+		config.LeaderTimeout = leaderTimeout
 		config.slowWrite = func() {
 			if isHeld.Load() {
 				<-released.Done()
@@ -34,7 +39,7 @@ func withHeldLeader(t *testing.T, nodes int) (*cluster, heldLeader) {
 		}
 	})
 	for i := 1; i < nodes; i++ {
-		c.start(i)
+		c.restart(i, func(config *Config) { config.LeaderTimeout = leaderTimeout })
 	}
 
 	leader := c.letLead(0, c.others(nil)...)
@@ -76,6 +81,29 @@ func TestFollowersWriteWhileTheLeaderDoes(t *testing.T) {
 			must(<-result)
 		})
 	}
+}
+
+// With a long timeout, raft's own heartbeats are seconds apart.
+func TestLeaderHearsItsFollowersDuringASlowWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := withHeldLeaderAndTimeout(t, 3, time.Minute)
+		result := l.beginChange()
+
+		for range 10 {
+			time.Sleep(time.Second)
+			if !l.Confirmed(time.Second) {
+				t.Error("no majority has confirmed the leader in the last second")
+			}
+			for _, follower := range c.nodes[1:] {
+				if progress, _ := l.transport.Progress(serverID(follower.self)); time.Since(progress.Answered) > time.Second {
+					t.Errorf("a working follower seems silent for %v", time.Since(progress.Answered))
+				}
+			}
+		}
+
+		l.release()
+		must(<-result)
+	})
 }
 
 func TestLeaderThatCrashesBeforeItsSyncRejoins(t *testing.T) {

@@ -22,6 +22,7 @@ const maxRequestsInFlight = 6
 type pipeline struct {
 	raft.AppendPipeline
 	transport *Transport
+	follower  raft.Server
 	// sending holds a token while a request is sent, because raft's pipeline allows only one sender at a time. That
 	// may wait for the follower, and in a mutex it would stop the virtual time of tests.
 	sending chan struct{}
@@ -39,22 +40,23 @@ type pipeline struct {
 }
 
 // newPipeline wraps raft's pipeline to a follower.
-func (t *Transport) newPipeline(id raft.ServerID, inner raft.AppendPipeline) *pipeline {
+func (t *Transport) newPipeline(follower raft.Server, inner raft.AppendPipeline) *pipeline {
 	p := &pipeline{
 		AppendPipeline: inner,
 		transport:      t,
+		follower:       follower,
 		sending:        make(chan struct{}, 1),
 		responses:      make(chan raft.AppendFuture),
 		done:           make(chan struct{}),
 	}
 	p.noticeTimer = time.AfterFunc(math.MaxInt64, p.sendNotice) // It runs only once commitNotices has set it.
-	p.goroutines.Go(func() { p.relayResponses(id) })
+	p.goroutines.Go(p.relayResponses)
 	p.goroutines.Go(p.followWrites)
 	return p
 }
 
 // relayResponses notes each response of a follower and passes it on to raft, until Close.
-func (p *pipeline) relayResponses(id raft.ServerID) {
+func (p *pipeline) relayResponses() {
 	for {
 		var future raft.AppendFuture
 		select {
@@ -67,7 +69,7 @@ func (p *pipeline) relayResponses(id raft.ServerID) {
 			return
 		}
 		if future.Error() == nil {
-			p.transport.progress.noteResponse(id, future.Start(), future.Request(), future.Response())
+			p.transport.progress.noteResponse(p.follower.ID, future.Start(), future.Request(), future.Response())
 			p.transport.conns.traffic.responses.Add(1)
 		}
 
@@ -90,6 +92,10 @@ func (p *pipeline) relayResponses(id raft.ServerID) {
 // futures only from Consumer.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if len(req.Entries) == 0 {
+		p.keepInTouch(req)
+	}
+
 	p.sending <- struct{}{}
 	defer func() { <-p.sending }()
 

@@ -70,7 +70,7 @@ func newRigWithoutReader(t *testing.T) *pipelineRig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.pipeline = transport.newPipeline("2:b", inner)
+	r.pipeline = transport.newPipeline(raft.Server{ID: "2:b"}, inner)
 	t.Cleanup(func() {
 		r.Close()
 		sender.Close()
@@ -243,7 +243,7 @@ func (slowResponse) Response() *raft.AppendEntriesResponse {
 func TestClosedPipelineGetsNoNotice(t *testing.T) {
 	inNetwork(t, 2, func(t *testing.T, n *network) {
 		leader, inner := n.members[1], &scriptedPipeline{}
-		p := leader.newPipeline("2", inner)
+		p := leader.newPipeline(raft.Server{ID: "2"}, inner)
 		if _, err := p.AppendEntries(slowResponse{}.Request(), nil); err != nil {
 			t.Fatal(err)
 		}
@@ -262,7 +262,7 @@ func TestClosedPipelineGetsNoNotice(t *testing.T) {
 func TestNoResponseCountsAfterThePipelineIsClosed(t *testing.T) {
 	inNetwork(t, 2, func(t *testing.T, n *network) {
 		leader, inner := n.members[1], &scriptedPipeline{responses: make(chan raft.AppendFuture)}
-		p := leader.newPipeline("2", inner)
+		p := leader.newPipeline(raft.Server{ID: "2"}, inner)
 		response := slowResponse{ready: make(chan struct{})}
 		inner.responses <- response
 

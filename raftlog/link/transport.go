@@ -393,7 +393,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, address raft.ServerA
 	if err != nil {
 		return nil, err
 	}
-	return t.newPipeline(id, inner), nil
+	return t.newPipeline(raft.Server{ID: id, Address: address}, inner), nil
 }
 
 // RequestVote implements raft.Transport. A response with an impossible term is an error, so raft does not adopt it.

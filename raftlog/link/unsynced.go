@@ -14,13 +14,19 @@ package link
 
 import (
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
 
+// slowWrite is the time after which a write has kept the followers' responses back for long. It is the shortest interval of
+// raft's empty requests.
+const slowWrite = 50 * time.Millisecond
+
 // An unsyncedWrite is the leader's write of some entries, while it is under way.
 type unsyncedWrite struct {
 	entries []*raft.Log
+	begunAt time.Time
 	// commitIndex is raft's. It cannot change during the write, which raft's main goroutine makes.
 	commitIndex uint64
 	// synced is closed when the write has succeeded.
@@ -39,7 +45,7 @@ type leaderWrites struct {
 // OfferEntries lets the pipelines send entries that this leader is about to write. It does not wait for them. The caller calls
 // synced after the write, and only if that has succeeded.
 func (t *Transport) OfferEntries(entries []*raft.Log, commitIndex uint64) (synced func()) {
-	write := &unsyncedWrite{entries: entries, commitIndex: commitIndex, synced: make(chan struct{})}
+	write := &unsyncedWrite{entries: entries, begunAt: time.Now(), commitIndex: commitIndex, synced: make(chan struct{})}
 	w := &t.writes
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -126,4 +132,20 @@ func (p *pipeline) awaitOwnSync(req *raft.AppendEntriesRequest) bool {
 	case <-p.done:
 		return false
 	}
+}
+
+// keepInTouch sends a heartbeat beside one of raft's empty requests, if the pipeline's responses wait for a slow write. raft's own
+// heartbeats can be seconds apart. The leader would take a working follower for silent meanwhile, and might even replace it.
+func (p *pipeline) keepInTouch(empty *raft.AppendEntriesRequest) {
+	write := p.transport.writes.underWay()
+	if write == nil || time.Since(write.begunAt) < slowWrite {
+		return
+	}
+
+	heartbeat := *empty
+	heartbeat.PrevLogEntry = 0
+	heartbeat.PrevLogTerm = 0
+	heartbeat.LeaderCommitIndex = 0
+	// A failure leaves the follower silent, as it should.
+	_ = p.transport.sendHeartbeat(p.follower.ID, p.follower.Address, &heartbeat, new(raft.AppendEntriesResponse))
 }
