@@ -89,6 +89,17 @@ func TestWaitFailsIfAMoveEndsElsewhere(t *testing.T) {
 	}
 }
 
+func TestFactorThatRisesDuringThePreviewIsNotLowered(t *testing.T) {
+	addr := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost && !r.URL.Query().Has("validateOnly") {
+			t.Error("the reassignment has started")
+		}
+		io.WriteString(w, `{"risks": [], "partitions": [{"replicas": [1, 2, 3]}]}`)
+	})
+	c := &cluster{t: t, flags: []string{"--server", addr}}
+	c.wantRefusal("reassign start t 0 1,4", "has risen")
+}
+
 func TestOlderControllerGetsCancellationsOneByOne(t *testing.T) {
 	t.Run("directly", func(t *testing.T) { cancelAtOlderController(t, http.NotFound) })
 	t.Run("through an upgraded standby", func(t *testing.T) {

@@ -65,6 +65,10 @@ func (c *StartReassignments) Run(ctx context.Context, screen io.Writer) (cli.Res
 	if err != nil {
 		return nil, err
 	}
+	if missesLowerFactor(preview.Risks, moves) {
+		return nil, errors.New("a replication factor has risen during the preview, and the plan would lower it; " +
+			"nothing has changed, so run the command again")
+	}
 	if c.RollbackFile != nil && len(preview.Rollback) != len(moves) {
 		return nil, errors.New("the controller has sent no complete rollback plan; upgrade all controllers, or leave out --rollback-file")
 	}
@@ -131,6 +135,15 @@ func (c *StartReassignments) requestBody() (json.RawMessage, error) {
 type plannedMove struct{ wanted, present reassignment }
 
 func (m plannedMove) changesFactor() bool { return len(m.wanted.Replicas) != len(m.present.target()) }
+
+func (m plannedMove) lowersFactor() bool { return len(m.wanted.Replicas) < len(m.present.target()) }
+
+// missesLowerFactor reports whether the controller has judged the moves before a factor rose. They would then delete copies
+// without --yes.
+func missesLowerFactor(judged []risks.Risk, moves []plannedMove) bool {
+	isFewerReplicas := func(risk risks.Risk) bool { return risk.Code == risks.FewerReplicas }
+	return judged != nil && slices.ContainsFunc(moves, plannedMove.lowersFactor) && !slices.ContainsFunc(judged, isFewerReplicas)
+}
 
 func (m plannedMove) action() string {
 	action := fmt.Sprintf("reassign %s from %s to %s", m.wanted.name(), joinIDs(m.present.original()), joinIDs(m.wanted.Replicas))
