@@ -134,7 +134,10 @@ func TestFiltersAreJudgedAndDeletedTogether(t *testing.T) {
 	// The first filter alone would take away the permission for the second.
 	c.wantRisk("acls delete --cluster --operation alter,create", "you cannot undo")
 	c.wantACLs("--principal ANONYMOUS", 1)
-	c.wantRefusal("acls delete --topic orders --dry-run", "permission ALTER")
+	c.wantRefusal("acls delete --topic orders --yes", "permission ALTER")
+	c.wantDeniedPreview("acls delete --topic orders", "permission ALTER")
+	c.wantDeniedPreview("acls create --allow-principal bob --operation read --topic orders", "permission ALTER")
+	c.wantDeniedPreview("users create bob", "permission ALTER")
 }
 
 func TestCheckNamesWhatDecides(t *testing.T) {

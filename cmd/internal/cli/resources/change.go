@@ -34,7 +34,7 @@ func parseKeyValues(flag string, args []string, example string) (map[string]stri
 
 // Consent gives the flags --yes and --dry-run to each command that embeds it.
 type Consent struct {
-	Yes    bool `help:"Apply a change that can delete messages, lock users out or cannot be undone. Other changes need no confirmation."`
+	Yes    bool `help:"Apply a change that can delete messages, stop writes or lock users out, or that cannot be undone. Other changes need no confirmation."`
 	DryRun bool `aliases:"dry" help:"Show the change and its risks, and apply nothing, even with --yes."`
 }
 
@@ -57,7 +57,8 @@ type change struct {
 	warnings []string
 	// validate has the controller check the change without storing it. It is nil if the route cannot do that.
 	validate func() (response, error)
-	// previewsAlone lets --dry-run go on if the controller cannot validate. Scripts rely on that for ACLs, users and deletions.
+	// previewsAlone lets --dry-run go on, with a warning, if the controller does not validate the change for this caller.
+	// Scripts that may only read rely on that for ACLs, users, deletions and cancellations.
 	previewsAlone bool
 	// localRisks finds the risks if the controller is too old for that. It is nil if there can be none.
 	localRisks func() ([]risks.Risk, error)
@@ -122,6 +123,12 @@ func takesNoChanges(err error) bool {
 	return strings.HasPrefix(problem.Detail, "This is a shadow") || strings.Contains(problem.Detail, "--http=read")
 }
 
+// isDenial reports whether the authorizer has refused a request.
+func isDenial(err error) bool {
+	problem, isRefusal := errors.AsType[*client.Problem](err)
+	return isRefusal && strings.HasSuffix(problem.Name, "_AUTHORIZATION_FAILED")
+}
+
 // errNotConfirmed is the error of a change that has risks, and lacks --yes.
 var errNotConfirmed = errors.New("nothing has changed; add --yes to accept the risks above")
 
@@ -165,6 +172,8 @@ func (c Consent) judge(ch change) (responseFields, error) {
 	case errors.Is(err, errCannotValidate) && (!c.DryRun || ch.previewsAlone):
 	case takesNoChanges(err) && c.DryRun && ch.previewsAlone:
 		reason = "this server is read-only"
+	case isDenial(err) && c.DryRun && ch.previewsAlone:
+		reason = "the controller would refuse you this change: " + err.Error()
 	case err != nil:
 		return responseFields{}, err
 	}

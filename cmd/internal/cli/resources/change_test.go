@@ -61,6 +61,15 @@ func (c *cluster) wantRefusal(line string, fragments ...string) {
 	cmdtest.CheckRefused(c.t, err, fragments...)
 }
 
+// wantDeniedPreview expects --dry-run to succeed for a caller who may only read, and to name the missing permission.
+func (c *cluster) wantDeniedPreview(line, permission string) {
+	c.t.Helper()
+	out := c.wantRows(line+" --dry-run", "Not applied. The command would:")
+	if !strings.Contains(out, "would refuse you") || !strings.Contains(out, permission) {
+		c.t.Errorf("%s: want a warning that names %s, got\n%s", line, permission, out)
+	}
+}
+
 // asOlderRelease sends further commands through a proxy that lists no risks, and cannot validate the deletion of a topic.
 func (c *cluster) asOlderRelease() {
 	target, err := url.Parse("http://" + c.addr)

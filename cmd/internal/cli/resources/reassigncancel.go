@@ -52,7 +52,7 @@ func (c *CancelReassignments) Run(ctx context.Context, _ io.Writer) (cli.Result,
 	cancel := cancelAsList
 	ch := change{
 		validate: func() (response, error) {
-			judgement, err := c.preview(ctx, cluster, selected)
+			judgement, err := previewCancellations(ctx, cluster, selected)
 			if errors.Is(err, errCannotValidate) {
 				cancel = cancelOneByOne
 			}
@@ -88,19 +88,14 @@ func (c *CancelReassignments) selectRunning(ctx context.Context, cluster *client
 	return selected, nil
 }
 
-// preview asks the controller for the risks of all cancellations.
-func (c *CancelReassignments) preview(ctx context.Context, cluster *client.Client, selected []reassignment) (response, error) {
+// previewCancellations asks the controller for the risks of all cancellations.
+func previewCancellations(ctx context.Context, cluster *client.Client, selected []reassignment) (response, error) {
 	var found []risks.Risk
 	for chunk := range slices.Chunk(selected, cancellationsPerRequest) {
 		var judgement responseFields
 		err := validateOnly(ctx, cluster, "POST", cancellationsPath, cancellationsBody(chunk), &judgement)
 		if errors.Is(err, client.ErrNoRoute) || client.LeaderLacksRoute(err) {
 			return response{}, errCannotValidate
-		}
-		// --dry-run also serves those who may only look, and at a shadow.
-		if c.DryRun && client.Status(err) == forbidden {
-			found = append(localCancellationRisks(selected), risks.Unchecked("the controller's response", "it does not permit this request"))
-			break
 		}
 		if err != nil {
 			return response{}, err

@@ -221,7 +221,8 @@ func TestDeletionWithoutThePermissionIsNotOffered(t *testing.T) {
 	c := newClusterWithAuthorizer(t)
 	c.wantRows("topics create orders")
 	c.wantRows("acls create --allow-principal ANONYMOUS --operation describe --topic orders --cluster --yes")
-	c.wantRefusal("topics delete orders --dry-run", "DELETE")
+	c.wantRefusal("topics delete orders", "DELETE")
+	c.wantDeniedPreview("topics delete orders", "DELETE")
 }
 
 func TestDeletionOfTopicsIsCheckedBeforeItIsOffered(t *testing.T) {

@@ -181,7 +181,7 @@ func (c *DeleteTopics) preview(ctx context.Context) (cli.Result, error) {
 		ch := requestChange(ctx, cluster, "DELETE", pathOfTopic(name), nil)
 		ch.previewsAlone = true
 		ch.localRisks = func() ([]risks.Risk, error) { return localTopicDeletionRisks(ctx, cluster, name) }
-		judgement, err := Consent{DryRun: true}.judge(ch)
+		judgement, err := Consent{DryRun: c.DryRun}.judge(ch)
 		if err != nil {
 			return err
 		}
@@ -204,7 +204,7 @@ func (c *DeleteTopics) preview(ctx context.Context) (cli.Result, error) {
 
 // localTopicDeletionRisks can only check that the topic exists.
 func localTopicDeletionRisks(ctx context.Context, cluster *client.Client, name string) ([]risks.Risk, error) {
-	unchecked := risks.Unchecked("your permission and the protection of topics", "this server cannot validate a deletion")
+	unchecked := risks.Unchecked("the protection of topics", "the controller has not validated the deletion")
 	found := append(risks.OfTopicDeletion(name), unchecked)
 
 	err := read(ctx, cluster, pathOfTopic(name), new(topic))
