@@ -179,27 +179,44 @@ func (c ACLChange) overrides() (found []Risk) {
 		return []Risk{Unchecked("whether other ACLs override the change", fmt.Sprintf("it has more than %d ACLs", maxACLsCompared))}
 	}
 
+	for _, acl := range c.Created {
+		found = append(found, c.override(acl, !denies(acl))...)
+	}
+	for _, acl := range c.Deleted {
+		found = append(found, c.override(acl, denies(acl))...)
+	}
+	return found
+}
+
+// override returns a risk for the first operation of an ACL about which another ACL decides otherwise than the change means to.
+func (c ACLChange) override(acl *records.AccessControlEntry, meantToAllow bool) []Risk {
 	var byACLsAlone access.Authorizer
-	compare := func(acl *records.AccessControlEntry, meantToAllow bool) {
-		client := access.Caller{Principal: acl.Principal, Host: acl.Host}
-		decision := byACLsAlone.Decide(c.After, client, access.Operation(acl.Operation), sampleResource(acl))
+	client := access.Caller{Principal: acl.Principal, Host: acl.Host}
+	for _, op := range operationsOf(acl) {
+		decision := byACLsAlone.Decide(c.After, client, op, sampleResource(acl))
 		if decision.Basis != access.ByACL || decision.Allowed == meantToAllow {
-			return
+			continue
 		}
 		outcome := "denied"
 		if decision.Allowed {
 			outcome = "allowed"
 		}
-		found = append(found, warning(ACLOverridden, "%s is still %s %s on %s, by the ACL %s",
-			principalOf(acl), outcome, nameOrNumber(access.Operation(acl.Operation)), resourcesOf(acl), DescribeACL(decision.ACL)))
+		return []Risk{warning(ACLOverridden, "%s is still %s %s on %s, by the ACL %s",
+			principalOf(acl), outcome, nameOrNumber(op), resourcesOf(acl), DescribeACL(decision.ACL))}
 	}
-	for _, acl := range c.Created {
-		compare(acl, !denies(acl))
+	return nil
+}
+
+// operationsOf returns the operation of an ACL. ALL is followed by each of the others, because an ACL for one of those does not
+// count in a decision about ALL.
+func operationsOf(acl *records.AccessControlEntry) []access.Operation {
+	operations := []access.Operation{access.Operation(acl.Operation)}
+	if operations[0] == access.All {
+		for op := access.Read; op.Valid(); op++ {
+			operations = append(operations, op)
+		}
 	}
-	for _, acl := range c.Deleted {
-		compare(acl, denies(acl))
-	}
-	return found
+	return operations
 }
 
 // sampleResource returns a resource that stands for the whole pattern of an ACL. Another ACL applies to it only if it

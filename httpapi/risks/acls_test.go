@@ -91,16 +91,21 @@ func TestACLChangesHaveExactlyTheirRisks(t *testing.T) {
 		"+deny a;b read t, allow b read *":  "AMBIGUOUS_NAME DENIAL_ADDED!",
 		"+allow a read t, deny * all *":     "ACL_OVERRIDDEN",
 		"-allow a read t, allow * read t+":  "GRANT_REMOVED! ACL_OVERRIDDEN",
+		"+allow a all t, deny a write t":    "ACL_OVERRIDDEN",
+		"-allow a all t, allow * read t":    "GRANT_REMOVED! ACL_OVERRIDDEN",
+		"-allow a all t, allow b read t":    "GRANT_REMOVED!",
 		"-allow a read t, allow b read t":   "GRANT_REMOVED!",
 		"-allow a read t, -allow a write t": "GRANT_REMOVED! LAST_ACL",
 		"-deny a read t+, allow b read t":   "DENIAL_REMOVED! LAST_ACL",
 
-		"+allow a all cluster":                                   "FIRST_ACL! CALLER_LOCKED_OUT BROKERS_LOCKED_OUT CONTROLLERS_LOCKED_OUT",
-		"+deny * all cluster 10.0.0.1, allow * all cluster":      "DENIAL_ADDED! BROKERS_LOCKED_OUT",
-		"+deny broker all cluster 10.0.0.2, allow * all cluster": "DENIAL_ADDED!",
-		"-allow me alter cluster, allow a all cluster":           "GRANT_REMOVED! CALLER_LOCKED_OUT",
-		"-allow client read * 10.0.0.5, allow a all *":           "GRANT_REMOVED! CONTROLLERS_LOCKED_OUT",
-		"-allow b all cluster+, allow a all cluster":             "GRANT_REMOVED!",
+		"+allow a all cluster":                                            "FIRST_ACL! CALLER_LOCKED_OUT BROKERS_LOCKED_OUT CONTROLLERS_LOCKED_OUT",
+		"+deny * all cluster 10.0.0.1, allow * all cluster":               "DENIAL_ADDED! BROKERS_LOCKED_OUT",
+		"+deny broker all cluster 10.0.0.2, allow * all cluster":          "DENIAL_ADDED!",
+		"-allow me alter cluster, allow a all cluster":                    "GRANT_REMOVED! CALLER_LOCKED_OUT",
+		"-allow client read * 10.0.0.5, allow a all *":                    "GRANT_REMOVED! CONTROLLERS_LOCKED_OUT",
+		"+deny client read *, allow client read * 10.0.0.5":               "DENIAL_ADDED! CONTROLLERS_LOCKED_OUT",
+		"+deny * all cluster 10.0.0.5, allow client all cluster 10.0.0.5": "DENIAL_ADDED! CONTROLLERS_LOCKED_OUT",
+		"-allow b all cluster+, allow a all cluster":                      "GRANT_REMOVED!",
 	} {
 		wantSecurityCodes(t, list, aclChangeOf(list, true).Risks(), want)
 	}

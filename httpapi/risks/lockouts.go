@@ -152,24 +152,33 @@ func (c ACLChange) controllerLockouts() (found []Risk) {
 		return nil
 	}
 
-	// The address at which the brokers see a controller is unknown, so each host for which this principal is named counts.
-	hosts := []string{aclWildcard}
-	for _, acl := range slices.Concat(c.Created, c.Deleted) {
-		if acl.Principal == principal && len(hosts) < maxACLsCompared && !slices.Contains(hosts, acl.Host) {
-			hosts = append(hosts, acl.Host)
-		}
-	}
-
 	report := func(resources string, lost []string) {
 		if len(lost) > 0 {
 			found = append(found, warning(ControllersLockedOut, "the controllers query the brokers as %s, which loses %s on %s; %s",
 				principal, strings.Join(lost, ", "), resources, withoutBrokerQueries))
 		}
 	}
-	for _, host := range hosts {
+	for _, host := range c.hostsOf(principal) {
 		client := access.Caller{Principal: principal, Host: host}
 		report("the cluster", c.lost(client, access.Cluster, access.Describe, access.DescribeConfigs))
 		report("all topics", c.lost(client, access.Topic(unnamed), access.Describe, access.Read))
 	}
 	return found
+}
+
+// hostsOf returns the addresses from which a principal may connect to the brokers. These are unknown, so each host counts for which
+// the principal is named: by the change, or by a stored ACL on the cluster or on all topics.
+func (c ACLChange) hostsOf(principal string) []string {
+	acls := slices.Concat(c.Created, c.Deleted)
+	for _, on := range []access.Resource{access.Cluster, access.Topic(unnamed)} {
+		acls = slices.AppendSeq(acls, c.Before.MatchingACLs(int8(on.Type), on.Name))
+	}
+
+	hosts := []string{aclWildcard}
+	for _, acl := range acls {
+		if acl.Principal == principal && len(hosts) < maxACLsCompared && !slices.Contains(hosts, acl.Host) {
+			hosts = append(hosts, acl.Host)
+		}
+	}
+	return hosts
 }
