@@ -39,6 +39,9 @@ func ambiguousResource(acl *records.AccessControlEntry) string {
 // emailInDN matches an attribute that Java writes as an object identifier with a value in hexadecimal.
 var emailInDN = regexp.MustCompile(`(?i)(^|,)emailAddress=`)
 
+// lowerCaseDN matches a subject that begins with an attribute in lower case, as LDAP tools write it.
+var lowerCaseDN = regexp.MustCompile(`^(cn|ou|o|c|dc|uid)=`)
+
 func ambiguousPrincipal(principal string) string {
 	principalType, name, _ := strings.Cut(principal, ":")
 	switch {
@@ -53,6 +56,8 @@ func ambiguousPrincipal(principal string) string {
 		return fmt.Sprintf("The * in %.200q is not a wildcard; it matches only a name that has a * there.", principal)
 	case emailInDN.MatchString(name):
 		return "Kafka writes a subject's emailAddress as 1.2.840.113549.1.9.1=#HEX; copy the principal from a broker's log."
+	case lowerCaseDN.MatchString(name):
+		return "Kafka writes a subject's attributes in upper case, like CN=app,O=Shop, unless ssl.principal.mapping.rules changes that."
 	}
 	return ""
 }

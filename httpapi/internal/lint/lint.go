@@ -137,6 +137,9 @@ func checkHost(host string) string {
 	if err != nil {
 		return "Host names and patterns never match a client; use one IP address, a CIDR range or *."
 	}
+	if addr.IsUnspecified() {
+		return "No client has this address; use * for all hosts."
+	}
 	if addr.Is4() {
 		return "" // The parser accepts only one spelling.
 	}

@@ -53,7 +53,10 @@ func TestOnlySlipsInACLsAreFound(t *testing.T) {
 		"host": {
 			func(a *acl, v string) { a.Host = v },
 			[]string{"10.0.0.1", "0:0:0:0:0:0:0:1", "fe80:0:0:0:0:0:0:1%eth0", "10.0.0.0/8", "2001:db8::/32"},
-			[]string{"::1", "2001:DB8:0:0:0:0:0:1", "::ffff:10.0.0.1", "localhost", "10.0.0.*", "10.0.0.1:9092", "010.0.0.1", "", "a/8"},
+			[]string{
+				"::1", "2001:DB8:0:0:0:0:0:1", "::ffff:10.0.0.1", "localhost", "10.0.0.*", "10.0.0.1:9092", "010.0.0.1", "", "a/8",
+				"0.0.0.0", "0:0:0:0:0:0:0:0",
+			},
 		},
 	} {
 		for want, values := range [][]string{test.sound, test.slips} {
@@ -178,6 +181,7 @@ func TestAmbiguousNamesAreNoSlips(t *testing.T) {
 		{access.GroupType, "a ", "User:a,b", 2},
 		{access.GroupType, "*-eu", "User:*@example.com", 2},
 		{access.TransactionalIDType, "a;b", "User:CN=a;User:CN=b", 2},
+		{access.GroupType, "*", "User:cn=app,o=shop", 1},
 		{access.UserType, "alice", "User:emailAddress=a@example.com,CN=a", 2},
 	} {
 		acl := soundACL()
