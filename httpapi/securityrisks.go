@@ -1,11 +1,12 @@
 package httpapi
 
 // This file validates changes of ACLs and users, and gathers the facts for their risks. ALTER on the cluster usually
-// includes DESCRIBE. But an ACL can deny that, and the risks must then follow from the request and its response alone.
+// includes DESCRIBE. But an ACL can deny that, and a preview must then follow from the request alone.
 
 import (
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller"
@@ -62,6 +63,10 @@ func (s *Server) handleACLs(r *changeRequest, req kmsg.Request) (resp kmsg.Respo
 
 // aclRisks judges a change of ACLs. requested has the ACLs that it asks to create, including those that exist.
 func (s *Server) aclRisks(planned securityPlan, requested []*records.AccessControlEntry) (found []risks.Risk) {
+	if !planned.before.may(access.Describe, access.Cluster) {
+		return append(risks.ACLChange{Created: requested}.Risks(), hiddenSecurity)
+	}
+
 	var change risks.ACLChange
 	for _, record := range planned.records {
 		switch record := record.(type) {
@@ -71,11 +76,6 @@ func (s *Server) aclRisks(planned securityPlan, requested []*records.AccessContr
 			change.Deleted = append(change.Deleted, planned.before.image.ACL(record.ID))
 		}
 	}
-	if !planned.before.may(access.Describe, access.Cluster) {
-		change.Created = requested
-		return append(change.Risks(), hiddenSecurity)
-	}
-
 	change.Before = planned.before.image
 	change.Security = s.securityFor(planned.before)
 	runInTurn(func() {
@@ -93,12 +93,16 @@ func (s *Server) validateUserChange(r *changeRequest, change plan.UserChange) (c
 	}
 	before := s.viewerOf(r.Request)
 	response, planned := planner.PlanUserChange(before.image, r.caller, change)
+	seesUsers := before.may(access.Describe, access.Cluster)
+	if !seesUsers && response.Refusal != nil && response.Refusal.Err == kerr.ResourceNotFound {
+		response.Refusal = nil // It would tell that the user does not exist.
+	}
 	if err := manualError(response, nil); err != nil {
 		return changedUserJSON{}, err
 	}
 
 	changed := changedUserJSON{Name: change.Name, Offset: response.Offset}
-	if before.may(access.Describe, access.Cluster) {
+	if seesUsers {
 		changed.Credentials = credentialsOf(securityPlan{before, planned}.after(), change.Name)
 	}
 	changed.validationJSON = r.judged(func() []risks.Risk { return s.userRisks(before, change) })

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/access"
 	"yakt/httpapi/risks"
 )
 
@@ -104,6 +105,9 @@ func (s *Server) deleteACLs(r *changeRequest, body deleteACLsBody) (deletedACLsJ
 				deleted = append(deleted, acl)
 			}
 		}
+	}
+	if r.validateOnly && !planned.before.may(access.Describe, access.Cluster) {
+		deleted = []aclBindingJSON{} // A preview must not list the ACLs for a caller who may not see them.
 	}
 	return deletedACLsJSON{
 		Offset:         s.config.Controller.Image().EndOffset(),

@@ -260,6 +260,9 @@ func TestPreviewsAndChecksShowOnlyWhatTheCallerMaySee(t *testing.T) {
 	expect("alice", "POST", acls, newACL, 201, `"risks":[{"code":"NOT_CHECKED"`)
 	expect("alice", "PUT", ownUser, password, 200, `"credentials":null`)
 	expect("alice", "PUT", "/v1/users/nobody?validateOnly=true", password, 200, "PASSWORD_REPLACED")
+	expect("alice", "DELETE", "/v1/users/nobody?validateOnly=true", "", 200, "NOT_CHECKED")
+	expect("alice", "DELETE", acls, ownACLs, 200, `"deleted":[]`)
+	expect("alice", "DELETE", acls, ownACLs, 200, `"risks":[{"code":"NOT_CHECKED"`)
 
 	// A risk refuses nothing, and a batch stores its valid ACLs.
 	expect("alice", "DELETE", "/v1/acls", ownACLs, 200, "DENY")
