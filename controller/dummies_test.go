@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -159,4 +160,22 @@ func TestRealBrokerThatRegistersJustBeforeTheCatchUpPreventsIt(t *testing.T) {
 			t.Errorf("got %d records beside a real broker", got)
 		}
 	})
+}
+
+func TestHeldRequestIsReleasedOnceHoweverItEnds(t *testing.T) {
+	for _, isFinished := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var clients dummyClients
+			ctx, disconnect := context.WithCancel(t.Context())
+			release := clients.hold(ctx)
+			if isFinished {
+				release()
+			}
+			disconnect()
+			synctest.Wait()
+			if held := clients.held.Load(); held != 0 {
+				t.Errorf("finished: %t; %d requests count as held, expected none", isFinished, held)
+			}
+		})
+	}
 }

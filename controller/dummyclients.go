@@ -43,6 +43,18 @@ type dummyClients struct {
 	timedOutIn atomic.Int32
 }
 
+// hold counts a request until release is called or its context ends. The server never finishes the request of a revoked login.
+func (d *dummyClients) hold(ctx context.Context) (release func()) {
+	d.held.Add(1)
+	uncount := func() { d.held.Add(-1) }
+	stop := context.AfterFunc(ctx, uncount)
+	return func() {
+		if stop() {
+			uncount()
+		}
+	}
+}
+
 // standbyRequest is the JSON that a standby sends. Without a Request, it only asks for the end of the log.
 type standbyRequest struct {
 	Caller access.Caller `json:"caller"`
@@ -102,9 +114,9 @@ func (c *Controller) beginOrHold(ctx context.Context, from access.Caller, req km
 		return c.begin(ctx, from, req)
 	}
 
-	c.dummyClients.held.Add(1)
+	release := c.dummyClients.hold(ctx)
 	return func() (answer, error) {
-		defer c.dummyClients.held.Add(-1)
+		defer release()
 
 		// A change waits too. Had it gone to a dead leader's open connection, its outcome would be unknown.
 		leader, caughtUp := c.catchUpWithLeader(ctx)

@@ -66,8 +66,8 @@ type Place struct {
 	Client string
 }
 
-// Has reports whether a broker is a dummy whose address leads the client to this controller. A real broker never counts: if
-// it has advertised the controller's address by mistake, clients must find that out.
+// Has reports whether a broker is a dummy that is hosted by the controllers, or whose address leads the client to this one. A real
+// broker never counts: if it has advertised the controller's address by mistake, clients must find that out.
 func (p Place) Has(b *image.Broker) bool {
 	if !b.Manual() {
 		return false
