@@ -7,8 +7,12 @@ import (
 	"time"
 )
 
-// spreadLimit ends the wait for dummies that never move, as with a metadata.version before 3.7.
-const spreadLimit = 15 * time.Second
+const (
+	// spreadLimit ends the wait for dummies that never move, as when Options.Args gives the controllers other addresses.
+	spreadLimit = 15 * time.Second
+	// spreadLevel is metadata.version 3.7-IV0. Before it, controllers do not register, so the dummies stay at the active one.
+	spreadLevel = 15
+)
 
 // brokerList has some fields of GET /v1/brokers.
 type brokerList struct {
@@ -27,6 +31,10 @@ type brokerList struct {
 func (c *Cluster) awaitDummies() {
 	c.t.Helper()
 	leader := c.awaitQuorum()
+	if !c.spreadsDummies(leader) {
+		return
+	}
+
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
 	for deadline := time.Now().Add(spreadLimit); time.Now().Before(deadline); <-poll.C {
@@ -35,9 +43,29 @@ func (c *Cluster) awaitDummies() {
 			return
 		}
 	}
+	c.t.Logf("yakttest: the dummy brokers are not spread over the controllers after %v, so a failover may fail a client's call", spreadLimit)
 }
 
-// areSpread reports whether as many standbys as possible have a dummy.
+// spreadsDummies reports whether the cluster's metadata.version lets dummies move to standbys, or is unknown.
+func (c *Cluster) spreadsDummies(leader *controller) bool {
+	var list struct {
+		Features []struct {
+			Name  string `json:"name"`
+			Level int    `json:"level"`
+		} `json:"features"`
+	}
+	if c.request(leader, "GET", "/v1/features", nil, &list) != nil {
+		return true
+	}
+	for _, feature := range list.Features {
+		if feature.Name == "metadata.version" {
+			return feature.Level >= spreadLevel
+		}
+	}
+	return true
+}
+
+// areSpread reports whether as many running standbys as possible have a dummy, and no killed controller has one.
 func (c *Cluster) areSpread(list brokerList, leader *controller) bool {
 	dummiesAt := map[string]int{}
 	for _, broker := range list.Brokers {
@@ -53,10 +81,14 @@ func (c *Cluster) areSpread(list brokerList, leader *controller) bool {
 
 	dummies, hostingStandbys := 0, 0
 	for _, controller := range c.controllers {
-		dummies += dummiesAt[controller.addr]
-		if controller != leader && !controller.killed() && dummiesAt[controller.addr] > 0 {
+		hosted := dummiesAt[controller.addr]
+		if hosted > 0 && controller.killed() {
+			return false
+		}
+		if hosted > 0 && controller != leader {
 			hostingStandbys++
 		}
+		dummies += hosted
 	}
 	return hostingStandbys == min(dummies, len(c.running())-1)
 }

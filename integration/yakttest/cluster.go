@@ -135,14 +135,21 @@ func (c *Cluster) Leader() int32 {
 // Kill stops a controller or a broker, as a crash would.
 //
 // A controller's process is killed. Kill does not wait for the failover, so a client's next request meets it.
+// After a standby's crash, Kill returns when its dummy brokers have moved to the other controllers.
 // A dummy broker is fenced: it leaves the ISRs, and other brokers take over its partitions.
 func (c *Cluster) Kill(id int32) {
 	c.t.Helper()
-	if controller := c.controller(id); controller != nil {
-		controller.kill()
+	controller := c.controller(id)
+	if controller == nil {
+		c.setFenced(id, true)
 		return
 	}
-	c.setFenced(id, true)
+
+	wasStandby := c.isStandby(controller)
+	controller.kill()
+	if wasStandby && c.hasMajority() {
+		c.awaitDummies() // Until then, even fresh metadata would send a client to the closed port.
+	}
 }
 
 // Restart starts a controller or a broker again. If it is still running, Restart kills it first.
@@ -151,13 +158,14 @@ func (c *Cluster) Kill(id int32) {
 // have all caught up. A dummy broker is unfenced, and rejoins the ISRs shortly after Restart has returned.
 func (c *Cluster) Restart(id int32) {
 	c.t.Helper()
-	c.Kill(id)
-
 	controller := c.controller(id)
 	if controller == nil {
+		c.setFenced(id, true)
 		c.setFenced(id, false)
 		return
 	}
+
+	controller.kill()
 	c.check(controller.start())
 	if c.hasMajority() {
 		c.awaitDummies()

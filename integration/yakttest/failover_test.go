@@ -72,6 +72,19 @@ func TestNoCallFailsAfterAFailover(t *testing.T) {
 	}
 }
 
+func TestEachDummyAnswersAfterAStandbyIsKilled(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	cluster := startQuorum(t, yakttest.Options{})
+	standby := cluster.Leader()%3 + 1
+	cluster.Kill(standby)
+
+	// This call goes to each broker, and franz-go does not repeat it after a refused connection.
+	if _, err := admin(t, cluster).ListGroups(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestEachNewTopicIsListed(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()

@@ -113,6 +113,16 @@ func (c *Cluster) checkQuorum() (*controller, error) {
 	return leader, nil
 }
 
+// isStandby reports whether a running controller names another running one as active.
+func (c *Cluster) isStandby(controller *controller) bool {
+	var report health
+	if controller.killed() || !c.hasMajority() || c.request(controller, "GET", "/v1/health", nil, &report) != nil {
+		return false
+	}
+	leader := c.controller(report.LeaderID)
+	return leader != nil && leader != controller && !leader.killed()
+}
+
 // request sends an HTTP request to a controller. body and result are JSON, and each may be nil.
 func (c *Cluster) request(to *controller, method, path string, body, result any) error {
 	var encoded []byte
