@@ -11,8 +11,8 @@ import (
 	"yakt/controller/query"
 )
 
-// isEndless reports whether the reassignment of a partition with a leader needs another request in order to end. That request
-// follows YAKt's rules, so a shadow finds none.
+// isEndless reports whether the reassignment of a partition with a leader needs another request in order to end. A shadow takes no
+// requests, so it reports none.
 func (c *cluster) isEndless(p *partition) bool {
 	if !p.Reassigning() || c.facts.Shadow {
 		return false
