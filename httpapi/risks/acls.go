@@ -31,7 +31,7 @@ const (
 	ACLWithoutEffect Code = "ACL_WITHOUT_EFFECT"
 	// ACLOverridden says that another ACL still denies what the change allows, or still allows what it revokes.
 	ACLOverridden Code = "ACL_OVERRIDDEN"
-	// AmbiguousName says that a name in a new ACL probably does not mean what its author thinks.
+	// AmbiguousName says that the name of a new user, or one in a new ACL, probably does not mean what its author thinks.
 	AmbiguousName Code = "AMBIGUOUS_NAME"
 )
 

@@ -5,6 +5,7 @@ package risks
 
 import (
 	"strings"
+	"unicode"
 
 	"yakt/controller/access"
 	"yakt/controller/image"
@@ -38,6 +39,9 @@ func (c UserChange) Risks() (found []Risk) {
 		found = append(found, danger(UserNamedLikePrincipal,
 			"this user has the principal %q, so the ACLs of %q do not apply to it; you probably mean the name %q", c.principal(), c.Name, name))
 	}
+	if c.Creates && hasInvisibleCharacter(c.Name) {
+		found = append(found, warning(AmbiguousName, "the name %.200q has an invisible character, which clients must send too", c.Name))
+	}
 
 	const lockedOut = "clients, brokers and controllers that use %s are locked out at their next login"
 	switch {
@@ -52,6 +56,11 @@ func (c UserChange) Risks() (found []Risk) {
 		found = append(found, c.lockouts()...)
 	}
 	return found
+}
+
+// hasInvisibleCharacter finds what a list of names from another system leaves in a name, such as a carriage return or a BOM.
+func hasInvisibleCharacter(name string) bool {
+	return name != strings.TrimSpace(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
 func (c UserChange) principal() string { return "User:" + c.Name }

@@ -58,3 +58,12 @@ func TestUsersOfAClusterWithoutSecurityGetNoWarning(t *testing.T) {
 	c.Deletes, c.Creates = false, true
 	wantSecurityCodes(t, "a creation", c.Risks(), "USER_NAMED_LIKE_PRINCIPAL!")
 }
+
+func TestNewUserWithAnInvisibleCharacterGetsAWarning(t *testing.T) {
+	for name, want := range map[string]string{
+		"bob\r": "AMBIGUOUS_NAME", "\ufeffbob": "AMBIGUOUS_NAME", "bob ": "AMBIGUOUS_NAME", "Jörg Doe": "",
+	} {
+		wantSecurityCodes(t, name, UserChange{Name: name, Creates: true}.Risks(), want)
+		wantSecurityCodes(t, name+" is deleted", UserChange{Name: name, Deletes: true}.Risks(), "PASSWORD_DELETED!")
+	}
+}
