@@ -208,6 +208,9 @@ func parseQuota(key, text string) (float64, error) {
 	if err == nil && isDecimal {
 		return value, nil
 	}
+	if !slices.Contains(quotaKeys, key) {
+		return 0, fmt.Errorf("there is no such quota; use one of %s", strings.Join(quotaKeys, ", "))
+	}
 	if !strings.HasSuffix(key, "_byte_rate") {
 		return 0, fmt.Errorf("it cannot be %.60q; give a number without a unit", text)
 	}

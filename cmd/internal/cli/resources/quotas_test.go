@@ -24,6 +24,7 @@ func TestQuotasAreSetListedAndDeleted(t *testing.T) {
 	c.wantRefusal("quotas set --user= --client-id app producer_byte_rate=2000", "user")
 	c.wantRefusal("quotas set --user alice producer_byte_rate=0x1000", "without a unit")
 	c.wantRefusal("quotas set --user alice request_percentage=1KiB", "without a unit")
+	c.wantRefusal("quotas set --user alice producer_bytes_rate=1KiB", "no such quota", "producer_byte_rate")
 	c.wantRefusal("quotas delete --user alice producer_rate", "producer_rate")
 }
 

@@ -25,7 +25,8 @@ func saveRollback(path string, partitions []reassignment) error {
 		if isFileWith(path, content) {
 			return nil
 		}
-		return fmt.Errorf("%s exists, and may be the only way back from an earlier plan; choose another name", path)
+		return fmt.Errorf("%s exists, and may be the only way back from an earlier plan; "+
+			"leave out the flag to repeat that plan, or choose another name", path)
 	}
 	if err != nil {
 		return err

@@ -83,7 +83,7 @@ func (c *StartReassignments) Run(ctx context.Context, screen io.Writer) (cli.Res
 	ch.apply = func() (response, error) {
 		if c.RollbackFile != nil {
 			if err := saveRollback(*c.RollbackFile, preview.Rollback); err != nil {
-				return response{}, fmt.Errorf("no reassignment has started, because --rollback-file cannot be written: %w", err)
+				return response{}, fmt.Errorf("nothing has changed, because --rollback-file cannot be written: %w", err)
 			}
 		}
 		// If a replication factor rises meanwhile, this keeps the plan from lowering it unseen.
