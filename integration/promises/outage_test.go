@@ -84,16 +84,18 @@ func TestDeferredAssignmentOfTheReleaseApplies(t *testing.T) {
 func serveTopic(t *testing.T, p program, minISR int) (y *harness.Yakt, first, last *steppedBroker) {
 	y = p.serve(t, newDir(t), forOutages...)
 	first, last = &steppedBroker{id: 101}, &steppedBroker{id: 102}
+	send := connectForHeartbeats(t, y) // A new partition avoids a leader that counts as gone.
 	for _, b := range []*steppedBroker{first, last} {
 		rand.Read(b.disk[:])
 		b.register(t, y)
-		b.unfence(t, y)
+		send(harness.Heartbeat(b.id, b.epoch))
 	}
 	ask(t, y, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: "orders", NumPartitions: -1, ReplicationFactor: -1,
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{first.id, last.id}}},
 		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new(fmt.Sprint(minISR))}},
 	}}})
+	must(t, checkLeader(t, y, first))
 	return y, first, last
 }
 
