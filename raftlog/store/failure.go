@@ -8,7 +8,7 @@ package store
 //     would continue with an election on the same disk, or panic.
 //
 // Pebble reports failures in three ways: as the error of a call, to its event listener, and to its logger's Fatalf.
-// Store.fail records the first one, whichever way it takes.
+// Those of the write-ahead log come from its files (walerrors.go). Store.fail records the first one, whichever way it takes.
 
 import (
 	"context"
@@ -89,6 +89,7 @@ func CatchPanic(f func() error) (err error) {
 func openDatabase(s *Store, dir string, opts *pebble.Options) (*pebble.DB, error) {
 	outcome := make(chan error, 1)
 	s.pendingOpen.Store(&outcome)
+	s.closing = make(chan struct{})
 
 	var db *pebble.DB
 	go func() {
@@ -200,7 +201,7 @@ func (l pebbleLogger) Errorf(format string, args ...any) {
 	l.logger.Warn("pebble: " + fmt.Sprintf(format, args...))
 }
 
-// Fatalf fails the store, and never returns. Pebble calls it after a failed write to its log or manifest, and would
+// Fatalf fails the store, and never returns. Pebble calls it after a failed write to its manifest, and would
 // continue as if the write had succeeded.
 func (l pebbleLogger) Fatalf(format string, args ...any) {
 	// An error among the arguments stays the cause, so that errors.Is still finds a full disk, for example.

@@ -71,6 +71,10 @@ func (s *Store) noteWALCreated(info pebble.WALCreateInfo) {
 		s.failForLoss(damage)
 	}
 
+	if s.walIsInMemory.Load() {
+		return // The previous log stays the last one on the disk.
+	}
+
 	current := &openWAL{number: fileNumber(info.FileNum), path: info.Path}
 	if s.fs == vfs.Default {
 		current.onDisk, _ = os.Stat(info.Path) // checkCurrentWAL reports a missing file.

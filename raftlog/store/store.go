@@ -22,6 +22,7 @@
 //	waltail.go       works around Pebble 2.1.7, which can overlook damage
 //	usedwals.go      lists the write-ahead logs that must exist; manifest.go says until when
 //	pebblefs.go      guards the steps in which Pebble begins a new file
+//	walerrors.go     keeps the errors of a write-ahead log from Pebble
 //	lostfiles.go     notices files that vanish while the database is open; lastwrite.go tells the next start
 //
 // Other files are about the data directory:
@@ -107,11 +108,17 @@ type Store struct {
 
 	// writeMu is held during one synced write, so that no two of them overlap.
 	writeMu sync.Mutex
+	// isApplying is set while Pebble applies the batch of that write.
+	isApplying atomic.Bool
+	// walIsInMemory is set once a failed store has given Pebble a write-ahead log that is not on the disk.
+	walIsInMemory atomic.Bool
 
 	// openMu guards closed. A reader of the database holds it for reading, so that Close waits for it.
 	openMu sync.RWMutex
 	// closed says that Close has been called.
 	closed bool
+	// closing is closed before the database is.
+	closing chan struct{}
 
 	// mu guards the fields from here to storedCommitted.
 	mu sync.Mutex
@@ -323,6 +330,7 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.closed = true
+	close(s.closing)
 	s.writeLastWriteMarker()
 	return errors.Join(database(s).Close(), s.wals.close())
 }

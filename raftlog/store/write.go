@@ -36,18 +36,21 @@ func writeSynced(s *Store, batch *pebble.Batch, operation string) error {
 
 	s.counters.syncs.Add(1)
 	start := time.Now()
-	if err := database(s).Apply(batch, pebble.Sync); err != nil {
+	s.isApplying.Store(true)
+	err := database(s).Apply(batch, pebble.Sync)
+	s.isApplying.Store(false)
+	if err != nil {
 		return s.fail(fmt.Errorf("raftlog: %s: %w", operation, err))
 	}
 	s.counters.times.ObserveTime(time.Since(start))
 	rememberWrite(s, wal, batch) // This precedes the next check, so that a loss knows each acknowledged write.
 
-	// Pebble can report a failed write to its logger, which fails the store, while Apply returns nil.
-	if s.Err() != nil {
-		return fmt.Errorf("raftlog: %s: the database failed", operation)
+	// Apply returns nil although the write-ahead log has failed (walerrors.go).
+	if failure := s.Err(); failure != nil {
+		return fmt.Errorf("%s: %w", operation, failure)
 	}
 
-	err := s.wals.noteWrite(s.fs, s.dir)
+	err = s.wals.noteWrite(s.fs, s.dir)
 	if damage, found := errors.AsType[*Damage](err); found {
 		s.failForLoss(damage)
 	}
