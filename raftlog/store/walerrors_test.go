@@ -19,12 +19,12 @@ func TestErrorOfTheWALFailsOnlyTheStore(t *testing.T) {
 	for _, size := range []int{9_000, 70_000} {
 		failed := map[errorfs.OpKind]bool{}
 		for n := int32(1); ; n++ {
-			var op *errorfs.Op
-			synctest.Test(t, func(t *testing.T) { op = failWALOperation(t, n, size) })
-			if op == nil {
+			fault := &walFault{nth: n}
+			synctest.Test(t, func(t *testing.T) { fault.check(t, size) })
+			if fault.failed.Load() == nil {
 				break
 			}
-			failed[op.Kind] = true
+			failed[fault.failed.Load().Kind] = true
 		}
 		for _, kind := range []errorfs.OpKind{errorfs.OpCreate, errorfs.OpReuseForWrite, errorfs.OpFileWrite, errorfs.OpFileSyncData} {
 			if !failed[kind] {
@@ -34,24 +34,36 @@ func TestErrorOfTheWALFailsOnlyTheStore(t *testing.T) {
 	}
 }
 
-// failWALOperation appends entries while the nth operation that writes a log fails. It returns that one, or nil if there are fewer.
-func failWALOperation(t *testing.T, n int32, size int) *errorfs.Op {
-	var countdown atomic.Int32
-	var failed atomic.Pointer[errorfs.Op]
-	disk := vfs.NewMem()
-	s := openInDataDir(t, errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		isHarmless := op.Kind == errorfs.OpFilePreallocate || op.Kind == errorfs.OpRemove // Pebble goes on without them.
-		if !strings.HasSuffix(op.Path, walSuffix) || op.Kind.ReadOrWrite() != errorfs.OpIsWrite || isHarmless {
-			return nil
-		}
-		if countdown.Add(-1) != 0 {
-			return nil
-		}
-		failed.Store(&op)
-		return syscall.ENOSPC
-	})), "data")
+// walFault fails one of the operations that write a log.
+type walFault struct {
+	nth       int32
+	countdown atomic.Int32
+	failed    atomic.Pointer[errorfs.Op]
+	// mayFlush holds the tables back after the failure. They would hide what a crash at that moment leaves in the logs.
+	mayFlush chan struct{}
+}
 
-	countdown.Store(n)
+func (f *walFault) inject(op errorfs.Op) error {
+	if f.failed.Load() != nil && op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, tableSuffix) {
+		<-f.mayFlush
+	}
+
+	writesLog := strings.HasSuffix(op.Path, walSuffix) && op.Kind.ReadOrWrite() == errorfs.OpIsWrite
+	isOptional := op.Kind == errorfs.OpFilePreallocate || op.Kind == errorfs.OpRemove // Pebble goes on without them.
+	if !writesLog || isOptional || f.countdown.Add(-1) != 0 {
+		return nil
+	}
+	f.failed.Store(&op)
+	return syscall.ENOSPC
+}
+
+// check appends entries of a size until the fault happens, if it does, and restarts the store.
+func (f *walFault) check(t *testing.T, size int) {
+	disk := vfs.NewMem()
+	f.mayFlush = make(chan struct{})
+	s := openInDataDir(t, errorfs.Wrap(disk, errorfs.InjectorFunc(f.inject)), "data")
+
+	f.countdown.Store(f.nth)
 	var acknowledged uint64
 	var err error
 	for acknowledged < 12 && err == nil {
@@ -60,28 +72,39 @@ func failWALOperation(t *testing.T, n int32, size int) *errorfs.Op {
 		}
 		synctest.Wait() // After the flush, Pebble reuses the log.
 	}
-	countdown.Store(0)
-	if failed.Load() == nil {
+	f.countdown.Store(0)
+	if f.failed.Load() == nil {
 		must(err)
-		return nil
+		return
 	}
 
-	name := fmt.Sprintf("entries of %d bytes, operation %d (%+v)", size, n, *failed.Load())
+	name := fmt.Sprintf("entries of %d bytes, operation %d (%+v)", size, f.nth, *f.failed.Load())
 	if !errors.Is(err, syscall.ENOSPC) || !errors.Is(s.Err(), syscall.ENOSPC) {
 		t.Errorf("%s: the write returns %v, and the failure is %v", name, err, s.Err())
 	}
+	crashed := vfs.NewMem()
+	_, err = vfs.Clone(disk, crashed, "data", "data")
+	must(err)
+	checkRestart(t, name+", after a crash", crashed, acknowledged)
+
+	close(f.mayFlush)
+	synctest.Wait()
 	if damage, err := s.CheckFiles(); damage != nil || err != nil {
 		t.Errorf("%s: a file counts as lost: %v, %v", name, damage, err)
 	}
 	must(s.Close())
+	checkRestart(t, name+", after a stop", disk, acknowledged)
+}
 
-	restarted, err := Open(disk, s.dir, nil, quiet, nil)
+// checkRestart opens the store in the data directory "data", which must have the entries up to an index.
+func checkRestart(t *testing.T, name string, disk vfs.FS, acknowledged uint64) {
+	s, err := Open(disk, disk.PathJoin("data", DatabaseDir), nil, quiet, nil)
 	if err != nil {
-		t.Fatalf("%s: the restart fails: %v", name, err)
+		t.Errorf("%s: %v", name, err)
+		return
 	}
-	defer restarted.Close()
-	if last, _ := restarted.LastIndex(); last < acknowledged {
+	defer s.Close()
+	if last, _ := s.LastIndex(); last < acknowledged {
 		t.Errorf("%s: the log ends at %d, but %d was acknowledged", name, last, acknowledged)
 	}
-	return failed.Load()
 }
