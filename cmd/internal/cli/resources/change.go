@@ -168,11 +168,15 @@ func (c Consent) judge(ch change) (responseFields, error) {
 	}
 	r, err := ch.validate()
 	reason := "the controller runs an older release"
+	isTooOld := errors.Is(err, errCannotValidate)
+	mayPreviewAlone := c.DryRun && ch.previewsAlone
 	switch {
-	case errors.Is(err, errCannotValidate) && (!c.DryRun || ch.previewsAlone):
-	case takesNoChanges(err) && c.DryRun && ch.previewsAlone:
+	case isTooOld && !c.DryRun: // The controller checks the change when it gets it.
+	case isTooOld && mayPreviewAlone:
+		reason += ", which checks your permission only with the change itself"
+	case takesNoChanges(err) && mayPreviewAlone:
 		reason = "this server is read-only"
-	case isDenial(err) && c.DryRun && ch.previewsAlone:
+	case isDenial(err) && mayPreviewAlone:
 		reason = "the controller would refuse you this change: " + err.Error()
 	case err != nil:
 		return responseFields{}, err

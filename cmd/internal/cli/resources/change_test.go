@@ -142,7 +142,11 @@ func TestOnlyAnOlderControllerChecksFewerRisks(t *testing.T) {
 	}
 	c.asOlderRelease()
 	for _, line := range lines {
-		c.wantRows(line+" --dry-run", "Warning: fewer risks were checked, because the controller runs an older release.")
+		warning := "Warning: fewer risks were checked, because the controller runs an older release"
+		if strings.HasPrefix(line, "topics delete") {
+			warning += ", which checks your permission only with the change itself"
+		}
+		c.wantRows(line+" --dry-run", warning+".")
 	}
 }
 
