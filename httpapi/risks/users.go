@@ -5,10 +5,10 @@ package risks
 
 import (
 	"strings"
-	"unicode"
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/httpapi/internal/lint"
 )
 
 const (
@@ -39,7 +39,7 @@ func (c UserChange) Risks() (found []Risk) {
 		found = append(found, danger(UserNamedLikePrincipal,
 			"this user has the principal %q, so the ACLs of %q do not apply to it; you probably mean the name %q", c.principal(), c.Name, name))
 	}
-	if c.Creates && hasInvisibleCharacter(c.Name) {
+	if c.Creates && lint.HasInvisibleCharacter(c.Name) {
 		found = append(found, warning(AmbiguousName, "the name %.200q has an invisible character, which clients must send too", c.Name))
 	}
 
@@ -56,11 +56,6 @@ func (c UserChange) Risks() (found []Risk) {
 		found = append(found, c.lockouts()...)
 	}
 	return found
-}
-
-// hasInvisibleCharacter finds what a list of names from another system leaves in a name, such as a carriage return or a BOM.
-func hasInvisibleCharacter(name string) bool {
-	return name != strings.TrimSpace(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
 func (c UserChange) principal() string { return "User:" + c.Name }

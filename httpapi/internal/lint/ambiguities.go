@@ -30,7 +30,7 @@ func ambiguousResource(acl *records.AccessControlEntry) string {
 		return fmt.Sprintf("%.200q is one name, not a list; name each resource separately.", name)
 	case strings.Contains(name, wildcard):
 		return fmt.Sprintf("The * in %.200q is not a wildcard; use a whole name or a prefix.", name)
-	case name != strings.TrimSpace(name):
+	case hasOuterSpace(name):
 		return fmt.Sprintf("The white space around %.200q is part of the name; remove it, unless the resource has it too.", name)
 	}
 	return ""

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"yakt/controller/access"
 	"yakt/controller/image"
@@ -105,9 +106,16 @@ var (
 	opensslDN = regexp.MustCompile(`^(subject ?=.*=|[A-Za-z]+ = |/[A-Za-z]+=)`)
 )
 
+// HasInvisibleCharacter finds what a list of names from another system leaves in a name, such as a carriage return or a BOM.
+func HasInvisibleCharacter(name string) bool {
+	return hasOuterSpace(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) })
+}
+
+func hasOuterSpace(name string) bool { return name != strings.TrimSpace(name) }
+
 // checkUserName returns why no client has a name, or "".
 func checkUserName(name string) string {
-	if name != strings.TrimSpace(name) {
+	if hasOuterSpace(name) {
 		return "The user name begins or ends with white space; remove it."
 	}
 	mayBeOpenSSLs := strings.Contains(name, " = ") || strings.HasPrefix(name, "/") || strings.HasPrefix(name, "subject")
