@@ -42,6 +42,9 @@ func (p securityPlan) after() *image.Image {
 	return edit.Image()
 }
 
+// isVisible reports whether the caller may learn what is stored. Otherwise the preview has only what the request says.
+func (p securityPlan) isVisible() bool { return p.before.may(access.Describe, access.Cluster) }
+
 // hiddenSecurity stands in for the risks that would reveal ACLs, users or logins.
 var hiddenSecurity = risks.Unchecked("the stored ACLs, users and logins", "you lack DESCRIBE on the cluster")
 
@@ -58,12 +61,17 @@ func (s *Server) handleACLs(r *changeRequest, req kmsg.Request) (resp kmsg.Respo
 	}
 	planned.before = s.viewerOf(r.Request)
 	runInTurn(func() { resp, planned.records, err = planner.PlanACLs(planned.before.image, r.caller, req) })
+	if deletion, isDeletion := resp.(*kmsg.DeleteACLsResponse); isDeletion && !planned.isVisible() {
+		for i := range deletion.Results {
+			deletion.Results[i].MatchingACLs = nil
+		}
+	}
 	return resp, planned, err
 }
 
 // aclRisks judges a change of ACLs. requested has the ACLs that it asks to create, including those that exist.
 func (s *Server) aclRisks(planned securityPlan, requested []*records.AccessControlEntry) (found []risks.Risk) {
-	if !planned.before.may(access.Describe, access.Cluster) {
+	if !planned.isVisible() {
 		return append(risks.ACLChange{Created: requested}.Risks(), hiddenSecurity)
 	}
 
@@ -91,10 +99,10 @@ func (s *Server) validateUserChange(r *changeRequest, change plan.UserChange) (c
 	if !ok {
 		return changedUserJSON{}, lacksMethod("PlanUserChange")
 	}
-	before := s.viewerOf(r.Request)
-	response, planned := planner.PlanUserChange(before.image, r.caller, change)
-	seesUsers := before.may(access.Describe, access.Cluster)
-	if !seesUsers && response.Refusal != nil && response.Refusal.Err == kerr.ResourceNotFound {
+	planned := securityPlan{before: s.viewerOf(r.Request)}
+	var response plan.ManualResponse
+	response, planned.records = planner.PlanUserChange(planned.before.image, r.caller, change)
+	if !planned.isVisible() && response.Refusal != nil && response.Refusal.Err == kerr.ResourceNotFound {
 		response.Refusal = nil // It would tell that the user does not exist.
 	}
 	if err := manualError(response, nil); err != nil {
@@ -102,23 +110,24 @@ func (s *Server) validateUserChange(r *changeRequest, change plan.UserChange) (c
 	}
 
 	changed := changedUserJSON{Name: change.Name, Offset: response.Offset}
-	if seesUsers {
-		changed.Credentials = credentialsOf(securityPlan{before, planned}.after(), change.Name)
+	if planned.isVisible() {
+		changed.Credentials = credentialsOf(planned.after(), change.Name)
 	}
-	changed.validationJSON = r.judged(func() []risks.Risk { return s.userRisks(before, change) })
+	changed.validationJSON = r.judged(func() []risks.Risk { return s.userRisks(planned, change) })
 	return changed, nil
 }
 
 // userRisks judges a valid change of a user.
-func (s *Server) userRisks(before viewer, asked plan.UserChange) []risks.Risk {
+func (s *Server) userRisks(planned securityPlan, asked plan.UserChange) []risks.Risk {
 	change := risks.UserChange{Name: asked.Name, Deletes: len(asked.Delete) > 0}
-	if !before.may(access.Describe, access.Cluster) {
+	if !planned.isVisible() {
 		// The caller must not learn whether the user exists, so a new password has the risks of both cases.
 		change.Creates = !change.Deletes
 		change.Replaces = !change.Deletes
 		return append(change.Risks(), hiddenSecurity)
 	}
 
+	before := planned.before
 	change.Creates = len(credentialsOf(before.image, asked.Name)) == 0
 	change.Replaces = slices.ContainsFunc(asked.Set, func(set kmsg.AlterUserSCRAMCredentialsRequestUpsertion) bool {
 		_, exists := before.image.ScramCredential(asked.Name, set.Mechanism)

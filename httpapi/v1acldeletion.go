@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/access"
 	"yakt/httpapi/risks"
 )
 
@@ -105,9 +104,6 @@ func (s *Server) deleteACLs(r *changeRequest, body deleteACLsBody) (deletedACLsJ
 				deleted = append(deleted, acl)
 			}
 		}
-	}
-	if r.validateOnly && !planned.before.may(access.Describe, access.Cluster) {
-		deleted = []aclBindingJSON{} // A preview must not list the ACLs for a caller who may not see them.
 	}
 	return deletedACLsJSON{
 		Offset:         s.config.Controller.Image().EndOffset(),
