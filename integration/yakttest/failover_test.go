@@ -85,6 +85,27 @@ func TestEachDummyAnswersAfterAStandbyIsKilled(t *testing.T) {
 	}
 }
 
+// TestDummiesThatCannotSpreadAreNotAwaited has a metadata.version whose dummies stay at the active controller.
+func TestDummiesThatCannotSpreadAreNotAwaited(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	log := &logRecorder{TB: t}
+	cluster := yakttest.Start(log, yakttest.Options{Controllers: 3, Binary: harness.Binary(t), Args: []string{"--metadata-version", "3.6"}})
+	if len(log.lines) > 0 {
+		t.Errorf("the start has logged %q", log.lines)
+	}
+	createListAndDelete(t, admin(t, cluster), "orders")
+}
+
+type logRecorder struct {
+	testing.TB
+	lines []string
+}
+
+func (r *logRecorder) Logf(format string, args ...any) {
+	r.lines = append(r.lines, fmt.Sprintf(format, args...))
+}
+
 func TestEachNewTopicIsListed(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
