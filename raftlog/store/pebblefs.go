@@ -10,7 +10,7 @@ import (
 
 // pebbleFS is the file system that Pebble gets. It guards the two steps in which Pebble moves on to a new file:
 //
-//   - Pebble ends the process if it cannot change to its next write-ahead log. walerrors.go prevents that.
+//   - Pebble ends the process if it cannot change to its next write-ahead log. walerrors.go keeps most errors from it.
 //   - Pebble makes the names of a new manifest and of its marker durable with one sync. A power failure could keep only
 //     the marker, and the manifest would seem lost.
 type pebbleFS struct {

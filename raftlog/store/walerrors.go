@@ -7,8 +7,9 @@ package store
 // well. Nothing more reaches that log, the next one exists only in memory, and no table is written. The files then look as
 // after a crash.
 //
-// A failed sync of the folder still reaches Pebble. It cannot be told from the sync for a new table, whose failure must
-// stop Pebble from deleting the log that the table replaces.
+// Two errors at that moment still end the process, which is as safe as a crash: that of reading a reused log's size, and that
+// of syncing the folder. Pebble syncs the same folder for a new table, and must then learn of a failure, or it would delete
+// the log that the table replaces.
 
 import (
 	"fmt"
@@ -22,7 +23,7 @@ func (s *Store) absorbWALError(err error) error {
 	if err == nil || !s.isApplying.Load() {
 		return err
 	}
-	s.fail(fmt.Errorf("raftlog: the write-ahead log in %s failed: %w", s.dir, err))
+	s.fail(fmt.Errorf("raftlog: the database failed: write-ahead log in %s: %w", s.dir, err))
 	return nil
 }
 

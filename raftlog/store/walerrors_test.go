@@ -108,3 +108,23 @@ func checkRestart(t *testing.T, name string, disk vfs.FS, acknowledged uint64) {
 		t.Errorf("%s: the log ends at %d, but %d was acknowledged", name, last, acknowledged)
 	}
 }
+
+// TestFailedWriteIsNotDemandedAfterALoss has two faults: a write fails while a file is moved away. The file is put back.
+func TestFailedWriteIsNotDemandedAfterALoss(t *testing.T) {
+	disk := vfs.NewMem()
+	fault := new(walFault)
+	s := openInDataDir(t, errorfs.Wrap(disk, errorfs.InjectorFunc(fault.inject)), "data")
+	must(s.StoreLog(entry(1)))
+
+	must(disk.Rename("data/"+MetaFile, "elsewhere"))
+	fault.countdown.Store(1)
+	if err := s.StoreLog(entry(2)); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("the write returns %v", err)
+	}
+	if damage, err := s.CheckFiles(); damage == nil {
+		t.Fatalf("the loss is not noticed: %v", err)
+	}
+	must(disk.Rename("elsewhere", "data/"+MetaFile))
+	must(s.Close())
+	checkRestart(t, "the restart", disk, 1)
+}

@@ -43,11 +43,15 @@ func writeSynced(s *Store, batch *pebble.Batch, operation string) error {
 		return s.fail(fmt.Errorf("raftlog: %s: %w", operation, err))
 	}
 	s.counters.times.ObserveTime(time.Since(start))
-	rememberWrite(s, wal, batch) // This precedes the next check, so that a loss knows each acknowledged write.
 
-	// Apply returns nil although the write-ahead log has failed (walerrors.go).
+	// Apply also returns nil if the write-ahead log has failed (walerrors.go). After a later loss of a file, no start
+	// may demand such a write.
+	if s.Err() == nil {
+		rememberWrite(s, wal, batch)
+	}
+	// This check comes after that, so that a loss knows each acknowledged write.
 	if failure := s.Err(); failure != nil {
-		return fmt.Errorf("%s: %w", operation, failure)
+		return failure
 	}
 
 	err = s.wals.noteWrite(s.fs, s.dir)
