@@ -31,6 +31,7 @@ var faultKinds = []faultKind{
 	{"packet loss", fault.packetLoss},
 	{"slow link", fault.slowLink},
 	{"MTU black hole", fault.blackHole},
+	{"late data", fault.lateData},
 	{"connection reset", fault.connectionReset},
 	{"crash", fault.crash},
 	{"power failure", fault.powerFailure},
@@ -161,6 +162,25 @@ func (f fault) blackHole() {
 	changeRoutes := f.oneDirection()
 	changeRoutes(func(r *route) { r.dropsLargeUntil = later(r.dropsLargeUntil, end) })
 	elapse(time.Until(end))
+}
+
+// lateData holds back what a returning node is sent first, until after its sender has given up and sent it again.
+func (f fault) lateData() {
+	f.longAbsence()
+
+	const longestHold = 30 * time.Second
+	holds := make([]time.Duration, 1+f.dice.intN(2))
+	for i := range holds {
+		holds[i] = f.dice.between(longestHold/3, longestHold)
+	}
+	setHolds := func(holds []time.Duration) {
+		for _, other := range f.hosts {
+			f.net.change(other.address, f.victim.address, func(r *route) { r.holds = holds })
+		}
+	}
+	setHolds(holds)
+	elapse(longestHold)
+	setHolds(nil)
 }
 
 func (f fault) connectionReset() { f.net.reset(f.victim.address) }

@@ -33,6 +33,8 @@ type route struct {
 	downUntil time.Time
 	// dropsLargeUntil is the time until which only small segments pass.
 	dropsLargeUntil time.Time
+	// holds has the times for which the next large segments are stuck, each with the rest of its connection.
+	holds []time.Duration
 	// rejects counts the firewalls that refuse new connections.
 	rejects int
 }
@@ -216,6 +218,10 @@ func (c *tcpConn) send(data []byte) {
 	// A connection that has tried for long pauses for long, so a newer one can overtake it.
 	for backoff := firstRetransmit; len(data) > smallSegmentSize && departure.Before(c.route.dropsLargeUntil); backoff *= 2 {
 		departure = departure.Add(backoff)
+	}
+	if len(data) > smallSegmentSize && len(c.route.holds) > 0 {
+		departure = departure.Add(c.route.holds[0])
+		c.route.holds = c.route.holds[1:]
 	}
 
 	arrival := c.on.arrival(c.route, departure)

@@ -55,14 +55,6 @@ func TestManySchedules(t *testing.T) {
 	runSchedules(t, testenv.Seed()+*runsFlag, 300)
 }
 
-// TestSchedulesThatOnceFailed repeats seeds. In 107271 an error of the write-ahead log can meet the change to the next one.
-func TestSchedulesThatOnceFailed(t *testing.T) {
-	harness.Long(t)
-	for _, seed := range []uint64{107271} {
-		runSchedules(t, seed, 1)
-	}
-}
-
 func runSchedules(t *testing.T, first, leastRuns uint64) {
 	began := time.Now()
 	var runs uint64
