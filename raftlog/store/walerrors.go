@@ -63,7 +63,8 @@ func (s *Store) checkMayCreateTable() error {
 type walFile struct {
 	vfs.File
 	store *Store
-	// hasFailed ends all writes and syncs. Data behind a gap would make an interrupted write look like damage.
+	// hasFailed ends all writes and syncs, because data behind a gap would look like damage. It is set only after the
+	// store has failed, so no write that it drops is acknowledged.
 	hasFailed atomic.Bool
 }
 
@@ -73,10 +74,14 @@ func (f *walFile) attempt(operation func() error) error {
 		return nil
 	}
 	err := operation()
-	if err != nil {
-		f.hasFailed.Store(true)
+	if err == nil {
+		return nil
 	}
-	return f.store.absorbWALError(err)
+	if err := f.store.absorbWALError(err); err != nil {
+		return err
+	}
+	f.hasFailed.Store(true)
+	return nil
 }
 
 // Write implements vfs.File.
