@@ -2,7 +2,6 @@ package takeover
 
 // While a node waits to take over, the other controllers may still run Apache Kafka and have a leader. This file has
 // the node's requests to them. It finds that leader, redirects brokers to it, and rehearses the migration with its log.
-// After a win, it deposes a leader that is left.
 
 import (
 	"context"
@@ -13,14 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/cmd/internal/peers"
-	"yakt/controller/image"
 )
 
 // rehearsalFolder holds the files of a rehearsal. It is in Apache's directory, because a container may have no other
@@ -153,36 +149,4 @@ func (t *Takeover) rehearse(ctx context.Context, quorum *client.Quorum) {
 		}
 		f.rehearsed = report.Ready()
 	})
-}
-
-// depose calls an election among the controllers that still run Apache Kafka, and does not wait for their answers.
-// One of them may lead without a majority, and would keep its brokers until it notices that. A Vote request of a later
-// epoch ends its term at once.
-//
-// The election is in Apache's next epoch, not in YAKt's. This node cannot win it, since the request shows an empty log.
-// Nor can the others elect one of themselves afterwards, since a majority of their directories is sealed.
-func (t *Takeover) depose(ctx context.Context) {
-	f := t.snapshot()
-	apache := t.apacheClient(f)
-
-	// The winner's note has the highest epoch that any sealed directory has heard of. A leader's epoch is not above it,
-	// because the majority that elected the leader overlaps the sealed one.
-	nextApacheEpoch := f.note.Epoch + 1
-	for _, addr := range apache.Servers {
-		candidate := kmsg.VoteRequestTopicPartition{CandidateEpoch: nextApacheEpoch, CandidateID: f.log.Node}
-		req := kmsg.NewPtrVoteRequest()
-		req.ClusterID = &f.cluster
-		req.Topics = []kmsg.VoteRequestTopic{{
-			Topic:      image.MetadataTopic,
-			Partitions: []kmsg.VoteRequestTopicPartition{candidate},
-		}}
-
-		t.background.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
-			defer cancel()
-			if _, err := apache.Request(ctx, addr, req); err != nil {
-				t.logger.Debug("cannot trigger an election at Apache's controller", "address", addr, "err", err)
-			}
-		})
-	}
 }

@@ -15,6 +15,7 @@
 //	peers.go      polls the other controllers
 //	question.go   what they tell each other
 //	apache.go     rehearses with Apache's quorum, and redirects brokers to its leader
+//	depose.go     ends the term of a leader that is left in that quorum
 //	evidence.go   notes the high watermarks that others show
 //	readiness.go  tells the operator whether to go on
 package takeover
