@@ -83,6 +83,29 @@ func TestFollowersWriteWhileTheLeaderDoes(t *testing.T) {
 	}
 }
 
+// The request for the second change must not present the first one, which only two of five nodes have, as committed.
+func TestEarlyRequestCommitsNothingWithoutAMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := withHeldLeaderAndTimeout(t, 5, time.Minute)
+		l.release()
+		for i := 2; i < 5; i++ {
+			c.net.isolate(address(i), true)
+		}
+		before := l.raft.LastIndex()
+
+		for _, name := range []string{"a", "b"} {
+			l.Append(l.batch(name, "1"), nil, func(error) {})
+			time.Sleep(200 * time.Millisecond)
+		}
+		if last := c.nodes[1].raft.LastIndex(); last != before+2 {
+			t.Fatalf("the follower's log ends at %d, expected %d", last, before+2)
+		}
+		if committed := c.nodes[1].raft.CommitIndex(); committed > before {
+			t.Errorf("the follower has committed entry %d, but a majority has only %d", committed, before)
+		}
+	})
+}
+
 // With a long timeout, raft's own heartbeats are seconds apart.
 func TestLeaderHearsItsFollowersDuringASlowWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
