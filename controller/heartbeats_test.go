@@ -104,28 +104,30 @@ func TestHeartbeatDuringFencingUnfences(t *testing.T) {
 }
 
 // TestUnconfirmedLeaderAnswersNoHeartbeat has a leader that no majority has confirmed for a while,
-// and one that has lost its leadership.
+// and that then loses its leadership.
 func TestUnconfirmedLeaderAnswersNoHeartbeat(t *testing.T) {
-	c, l := start(t)
-	b := register(t, c, 101)
-	unfence, _ := beat(t, c, b, nil)
-	unfence()
-	l.mu.Lock()
-	l.silent = true
-	l.mu.Unlock()
-	onLoop(c, func() {
-		if _, ready := beat(t, c, b, nil); ready {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := start(t)
+		b := register(t, c, 101)
+		unfence, _ := beat(t, c, b, nil)
+		unfence()
+
+		resume := l.hang()
+		waiting, ready := beat(t, c, b, nil)
+		if ready {
 			t.Error("a leader without a majority answers")
 		}
+		l.depose()
+		resume()
+		if resp := waiting(); resp.ErrorCode != kerr.NotController.Code {
+			t.Errorf("a deposed leader answers the waiting heartbeat with %+v", resp)
+		}
+
+		next, _ := beat(t, c, b, nil)
+		if resp := next(); resp.ErrorCode != kerr.NotController.Code {
+			t.Errorf("a deposed leader answers a new heartbeat with %+v", resp)
+		}
 	})
-	l.mu.Lock()
-	l.silent = false
-	l.mu.Unlock()
-	l.depose()
-	finish, _ := beat(t, c, b, nil)
-	if resp := finish(); resp.ErrorCode != kerr.NotController.Code {
-		t.Errorf("a deposed leader answers with %+v", resp)
-	}
 }
 
 // TestSteadyHeartbeatAwaitsItsConfirmationOutsideTheWriter lets the writer stand still, as it does behind many fencings.
@@ -143,19 +145,14 @@ func TestSteadyHeartbeatAwaitsItsConfirmationOutsideTheWriter(t *testing.T) {
 			unfence, _ := beat(t, c, b, nil)
 			unfence()
 
-			confirm := make(chan struct{})
-			l.work <- func() { <-confirm }
 			onLoop(c, func() {
-				l.mu.Lock()
-				l.silent = true
-				l.mu.Unlock()
+				confirm := l.hang()
 				finish, ready := beat(t, c, b, nil)
 
 				l.mu.Lock()
-				l.silent = false
 				test.meanwhile(l)
 				l.mu.Unlock()
-				close(confirm)
+				confirm()
 				if resp := finish(); ready || resp.ErrorCode != test.code {
 					t.Errorf("%s: got %+v, at once: %v; expected the code %d after the confirmation", name, resp, ready, test.code)
 				}
