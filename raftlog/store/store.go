@@ -113,11 +113,9 @@ type Store struct {
 	// walIsInMemory is set once a failed store has given Pebble a write-ahead log that is not on the disk.
 	walIsInMemory atomic.Bool
 
-	// openMu guards closed. A reader of the database holds it for reading, so that Close waits for it.
+	// A reader of the database holds openMu for reading, so that Close waits for it.
 	openMu sync.RWMutex
-	// closed says that Close has been called.
-	closed bool
-	// closing is closed before the database is.
+	// closing is closed by Close, with openMu held, before the database is.
 	closing chan struct{}
 
 	// mu guards the fields from here to storedCommitted.
@@ -326,20 +324,29 @@ func (s *Store) Close() error {
 	s.openMu.Lock()
 	defer s.openMu.Unlock()
 
-	if s.closed {
+	if s.isClosed() {
 		return nil
 	}
-	s.closed = true
 	close(s.closing)
 	s.writeLastWriteMarker()
 	return errors.Join(database(s).Close(), s.wals.close())
+}
+
+// isClosed reports whether Close has been called.
+func (s *Store) isClosed() bool {
+	select {
+	case <-s.closing:
+		return true
+	default:
+		return false
+	}
 }
 
 // keepOpen keeps the database open until the caller calls release, or returns ErrClosed. Pebble panics if a closed
 // database is read.
 func (s *Store) keepOpen() (release func(), err error) {
 	s.openMu.RLock()
-	if s.closed {
+	if s.isClosed() {
 		s.openMu.RUnlock()
 		return nil, ErrClosed
 	}
