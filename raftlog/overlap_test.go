@@ -93,10 +93,8 @@ func TestEarlyRequestCommitsNothingWithoutAMajority(t *testing.T) {
 		}
 		before := l.raft.LastIndex()
 
-		for _, name := range []string{"a", "b"} {
-			l.Append(l.batch(name, "1"), nil, func(error) {})
-			time.Sleep(200 * time.Millisecond)
-		}
+		l.beginChange()
+		l.beginChange()
 		if last := c.nodes[1].raft.LastIndex(); last != before+2 {
 			t.Fatalf("the follower's log ends at %d, expected %d", last, before+2)
 		}
