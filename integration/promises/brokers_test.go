@@ -66,10 +66,7 @@ func connectForHeartbeats(t *testing.T, y *harness.Yakt) (send func(*kmsg.Broker
 	conn, err := y.Dial(t.Context(), "promises")
 	must(t, err)
 	t.Cleanup(func() { conn.Close() })
-	return func(req *kmsg.BrokerHeartbeatRequest) {
-		_, err := conn.Request(req)
-		must(t, err)
-	}
+	return func(req *kmsg.BrokerHeartbeatRequest) { askOn(t, conn, req) }
 }
 
 // checkLeader returns an error unless a broker leads the only partition.

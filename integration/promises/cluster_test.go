@@ -30,6 +30,12 @@ func ask(t *testing.T, y *harness.Yakt, req kmsg.Request) kmsg.Response {
 	conn, err := y.Dial(t.Context(), "promises")
 	must(t, err)
 	defer conn.Close()
+	return askOn(t, conn, req)
+}
+
+// askOn is ask on an open connection.
+func askOn(t *testing.T, conn *harness.Conn, req kmsg.Request) kmsg.Response {
+	t.Helper()
 	resp, err := conn.Request(req)
 	must(t, err)
 	text, err := json.Marshal(resp)
