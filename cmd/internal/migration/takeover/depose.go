@@ -19,6 +19,7 @@ import (
 // Nor can the others elect one of themselves afterwards, since a majority of their directories is sealed.
 func (t *Takeover) depose(ctx context.Context) {
 	f := t.snapshot()
+	apache := t.apacheClient(f)
 	for addr, known := range f.peers {
 		t.background.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
@@ -26,7 +27,7 @@ func (t *Takeover) depose(ctx context.Context) {
 			if !t.runsApache(ctx, addr, known) {
 				return
 			}
-			if _, err := t.apacheClient(f).Request(ctx, addr, electionRequest(f)); err != nil {
+			if _, err := apache.Request(ctx, addr, electionRequest(f)); err != nil {
 				t.logger.Info("cannot trigger an election at Apache's controller; if it leads, stop it to release its brokers",
 					"address", addr, "err", err)
 			}
