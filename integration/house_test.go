@@ -392,6 +392,7 @@ var mayImport = map[string][]string{
 	"integration/linear":       {"integration/harness", "integration/linear/model"},
 
 	"integration/harness/allocations": {},
+	"integration/harness/fakeapache":  {},
 	"integration/harness/fakelogs":    {"wire"},
 	"integration/harness/handlerpool": {},
 	"integration/harness/replication": {},

@@ -1,11 +1,8 @@
 package promises
 
 import (
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -14,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/fakeapache"
 )
 
 // migration has the tests in which the released program begins a migration and today's continues
@@ -121,7 +119,7 @@ func (m migration) resultOfMigrateIn(t *testing.T) {
 		t.Errorf("%d producer ids would be used again", -skipped)
 	}
 
-	answerAsApache(t, m.original.addr)
+	fakeapache.Start(t, m.original.addr, kmsg.Vote)
 	y := m.current.serve(t, dir, withSecurity...)
 	harness.Eventually(t, patience, "the node finds the old controller", func() error {
 		if page, err := y.Get("/metrics"); !strings.Contains(string(page), "\nyakt_old_controllers 1\n") {
@@ -140,30 +138,4 @@ func (m migration) copyOfMigrateIn(t *testing.T) {
 	y.Kill()
 	m.current.run(t, "migrate", "in", "--from", y.Addr, "-d", dir, "--yes", "--accept-loss")
 	opensWhole(t, m.current, dir, m.original.metadata, byLoss)
-}
-
-// answerAsApache answers ApiVersions with the API Vote, by which YAKt knows Apache's controllers.
-func answerAsApache(t *testing.T, addr string) {
-	listener, err := net.Listen("tcp", addr)
-	must(t, err)
-	t.Cleanup(func() { listener.Close() })
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			var head [12]byte // size, key, version, correlation id
-			if _, err := io.ReadFull(conn, head[:]); err == nil {
-				resp := kmsg.ApiVersionsResponse{
-					Version: int16(binary.BigEndian.Uint16(head[6:])),
-					ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.Vote.Int16()}},
-				}
-				body := resp.AppendTo(head[8:])
-				conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
-				io.Copy(io.Discard, conn) // until the node has read it
-			}
-			conn.Close()
-		}
-	}()
 }

@@ -1,20 +1,24 @@
 package takeover
 
 import (
-	"encoding/binary"
-	"io"
 	"log/slog"
-	"net"
-	"sync/atomic"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/security"
+	"yakt/integration/harness/fakeapache"
 )
 
 func TestWinnerDeposesApachesControllersEvenIfTheyHaveNotAnsweredYet(t *testing.T) {
+	const sealedEpoch = 7
+	beginsNextEpoch := func(req kmsg.Request) bool {
+		vote, ok := req.(*kmsg.VoteRequest)
+		return ok && vote.Topics[0].Partitions[0].CandidateEpoch == sealedEpoch+1
+	}
+
 	for name, test := range map[string]struct {
 		known   peer
 		offered kmsg.Key
@@ -31,60 +35,14 @@ func TestWinnerDeposesApachesControllersEvenIfTheyHaveNotAnsweredYet(t *testing.
 			t.Fatal(err)
 		}
 		winner := New(config.Default(), secure, slog.New(slog.DiscardHandler))
-		addr, votes := countVotes(t, test.offered)
-		winner.facts.peers[addr] = test.known
+		winner.facts.note.Epoch = sealedEpoch
+		other := fakeapache.Start(t, "127.0.0.1:0", test.offered)
+		winner.facts.peers[other.Addr] = test.known
 
 		winner.depose(t.Context())
 		winner.Wait()
-		if deposed := votes.Load() > 0; deposed != test.deposed {
-			t.Errorf("%s: %d Vote requests have arrived", name, votes.Load())
+		if deposed := slices.ContainsFunc(other.Requests(), beginsNextEpoch); deposed != test.deposed {
+			t.Errorf("%s: these requests have arrived: %+v", name, other.Requests())
 		}
 	}
-}
-
-// countVotes starts a server that offers one API. It answers only ApiVersions, and closes the connection after any other request.
-func countVotes(t *testing.T, offered kmsg.Key) (addr string, votes *atomic.Int32) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-
-	votes = new(atomic.Int32)
-	serve := func(conn net.Conn) {
-		defer conn.Close()
-		for {
-			var header struct {
-				Size          int32
-				Key           kmsg.Key
-				Version       int16
-				CorrelationID uint32
-			}
-			if binary.Read(conn, binary.BigEndian, &header) != nil {
-				return
-			}
-			if header.Key == kmsg.Vote {
-				votes.Add(1)
-			}
-			if header.Key != kmsg.ApiVersions {
-				return
-			}
-
-			const countedInSize = 8 // of the header
-			io.CopyN(io.Discard, conn, int64(header.Size-countedInSize))
-			resp := kmsg.ApiVersionsResponse{Version: header.Version, ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: offered.Int16()}}}
-			body := resp.AppendTo(binary.BigEndian.AppendUint32(nil, header.CorrelationID))
-			conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
-		}
-	}
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go serve(conn)
-		}
-	}()
-	return listener.Addr().String(), votes
 }
