@@ -89,6 +89,7 @@ func loadFleet(s *site, fleet []*fleetMember) {
 }
 
 func TestManyBrokersGetManyChangesInFewResponses(t *testing.T) {
+	harness.Slow(t)
 	inFleet(t, func(s *site, fleet []*fleetMember) {
 		s.createEachMillisecond(100)
 		if s.pass(100 * time.Millisecond); behind(fleet) > 0 {

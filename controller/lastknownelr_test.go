@@ -99,6 +99,7 @@ func (o *blackout) wantWaitWithoutLimit(id int32) {
 }
 
 func TestNoTimerElectsWhileTheOnlyCopyIsAway(t *testing.T) {
+	harness.Slow(t)
 	for name, test := range map[string]struct{ leave, comeBack func(*blackout) }{
 		"it recovers its logs": {
 			func(o *blackout) { o.beginRecovering(12) },

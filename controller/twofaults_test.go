@@ -52,6 +52,7 @@ func TestAddedReplicaThatWasInSyncTakesPartInTheElection(t *testing.T) {
 }
 
 func TestBalancerKeepsAnAddedReplicaThatHasTheSecondCopy(t *testing.T) {
+	harness.Slow(t)
 	inBlackout(t, nil, func(o *blackout) {
 		o.syncOnlyAnAddedReplica()
 		o.kill(14)

@@ -222,6 +222,7 @@ func TestOnlyASupersededDirectoryAtTheMembersAddressRejoins(t *testing.T) {
 // TestLastCopySurvivesBesideAnEmptiedQuorum mounts one real volume again after all nodes have begun anew, with the same
 // cluster id. The new log is shorter, longer, or compacted beyond the old one.
 func TestLastCopySurvivesBesideAnEmptiedQuorum(t *testing.T) {
+	harness.Slow(t)
 	for _, test := range []struct{ changes, snapshots int }{{0, 0}, {30, 0}, {30, 3}} {
 		t.Run(fmt.Sprint(test), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

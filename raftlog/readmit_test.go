@@ -101,6 +101,7 @@ func (c *cluster) readmit(node int32, address string) error {
 
 // TestOnlyAnOperatorEndsAWrongQuarantine has two such voters, so no leader can help.
 func TestOnlyAnOperatorEndsAWrongQuarantine(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := threeVoters(t)
 		for _, i := range []int{1, 2} {

@@ -22,6 +22,7 @@ func withSlowSnapshot(t *testing.T) (c *cluster, leader *node, lagging, other in
 }
 
 func TestCloseDoesNotWaitForASnapshot(t *testing.T) {
+	harness.Slow(t)
 	for _, who := range []string{"sender", "receiver"} {
 		t.Run(who, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -69,6 +70,7 @@ func TestLeaderStopsWhileAChangeWaitsForASnapshot(t *testing.T) {
 }
 
 func TestRequestsOfAnotherVoterNeitherPileUpNorEndASnapshot(t *testing.T) {
+	harness.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l, lagging, other := withSlowSnapshot(t)
 		c.net.block(address(c.index(l)), address(other))

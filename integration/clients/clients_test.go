@@ -150,6 +150,7 @@ func TestNewClusterAnswersWithoutBrokers(t *testing.T) {
 // TestTopicsOutliveTheirBrokers describes and deletes topics after all brokers have died and YAKt
 // has restarted.
 func TestTopicsOutliveTheirBrokers(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	y := harness.StartYakt(t)
 	broker := harness.StartFakeBroker(t, y, 101)

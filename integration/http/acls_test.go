@@ -82,6 +82,7 @@ func checkEntries[T any](t *testing.T, what string, got, want []T) {
 }
 
 func TestDeletionRemovesTheACLsThatItsFilterLists(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	y := startWithAuthorizer(t)
 	createACLs(t, y, someACLs...)

@@ -45,6 +45,7 @@ func TestWipedFirstNodeLeadsNoSecondCluster(t *testing.T) {
 // TestClusterInUseIgnoresAnOlderOne lets the members of a quorum dial a node of another cluster,
 // which has a broker.
 func TestClusterInUseIgnoresAnOlderOne(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	q := harness.StartQuorum(t)
 	other := harness.StartYakt(t)

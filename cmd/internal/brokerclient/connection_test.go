@@ -69,6 +69,7 @@ func TestAcceptedConnectionWithoutAnAnswerIsSilent(t *testing.T) {
 }
 
 func TestSilentBrokerKeepsItsEstablishedConnection(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	var established atomic.Value
 	var timeOut atomic.Pointer[context.CancelFunc]

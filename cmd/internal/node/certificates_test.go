@@ -25,6 +25,7 @@ func runWithTLS(t *testing.T, file string) (*node.Node, string) {
 }
 
 func TestNodeIsNotReadyWithAnExpiredCertificate(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	const metric = "yakt_certificate_expiry_timestamp_seconds"
 	ca := harness.NewCA(t)

@@ -38,6 +38,7 @@ func TestFactsOfANodeNeedThePermissionToDescribe(t *testing.T) {
 }
 
 func TestRemovedControllerReportsThatItIsNoVoter(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	last := nodes[len(nodes)-1]

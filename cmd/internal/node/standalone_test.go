@@ -96,6 +96,7 @@ func TestStandaloneStartsTheClusterThatOthersWaitFor(t *testing.T) {
 }
 
 func TestSeveralStandaloneNodesFormOneCluster(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	ports, addrs := openPorts(t, 4)
 	all := []*launch{

@@ -16,6 +16,7 @@ import (
 	"yakt/controller/internal/ownstate"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -78,6 +79,7 @@ func TestLeaderStaysThroughAnOutageDuringItsDrain(t *testing.T) {
 }
 
 func TestAcceptedStallLosesNoRecord(t *testing.T) {
+	harness.Slow(t)
 	for _, failOver := range []bool{false, true} {
 		eachAccess(t, 2, func(w *world) {
 			w.topic("orders", 100*mib, []int32{1})

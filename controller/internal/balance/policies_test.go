@@ -276,6 +276,7 @@ func TestGrowingDiskIsRelievedAgainAndNothingMovesBack(t *testing.T) {
 }
 
 func TestReliefHoldsBackAndSaysWhy(t *testing.T) {
+	harness.Slow(t)
 	full := func(bytes int64) func(*world) {
 		return func(w *world) { w.otherFiles[2], w.otherFiles[3], w.otherFiles[4] = bytes, bytes, 7*bytes+bytes/3*2 }
 	}

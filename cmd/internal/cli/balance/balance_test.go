@@ -294,6 +294,7 @@ func TestWaitEndsWhenTheGoalsStayBlocked(t *testing.T) {
 }
 
 func TestDemotedBrokerIsNoFault(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := newCluster(t)
 	c.start(&Demote{c.options(yesWait), []int32{101}}).ends(true, "Leaders to change: 2", "All goals are reached")

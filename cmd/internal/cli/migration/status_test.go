@@ -15,6 +15,7 @@ import (
 )
 
 func TestStatusSaysThatANodeWaitsToJoin(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	addr := harness.FreeAddr(t)
 	s := cmdtest.Settings(t, "", "-i", "2", "-d", t.TempDir(), "-a", addr, "-e", "1/"+harness.FreeAddr(t), "--health", "off")

@@ -182,6 +182,7 @@ func serve(t *testing.T, handler http.HandlerFunc) string {
 }
 
 func TestChangeIsRepeatedOnlyIfItHadNoEffect(t *testing.T) {
+	harness.Slow(t)
 	c := newCluster(t, config.Default())
 	withoutLeader := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, `{"detail": "There is no leader."}`, http.StatusServiceUnavailable)
