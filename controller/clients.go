@@ -111,9 +111,12 @@ func (c *Controller) listsControllerInMetadata(ctx context.Context, from access.
 		listed = c.visitors.KeepsComingBack(ctx, from, req)
 	}
 
-	// A consumer has no use for a controller, and one of librdkafka would hang as soon as it gets through to a broker. So it
-	// is spared whatever the reason for the listing is, and even if that is a mistake.
-	return listed && !c.visitors.IsLibrdkafkaConsumer(ctx, from)
+	// Producers and consumers have no use for a controller. The following ones could hang, so they are spared whatever the
+	// reason for the listing is, and even if that is a mistake.
+	//   - Java's forget their bootstrap server for the listed nodes. If they cannot reach the controller's advertised address,
+	//     they miss the return of the brokers for minutes. They ignore a response without nodes, and ask again.
+	//   - A consumer of librdkafka hangs as soon as it gets through to a broker.
+	return listed && !c.visitors.IsJavaAskingForTopics(ctx, from, req) && !c.visitors.IsLibrdkafkaConsumer(ctx, from)
 }
 
 // mayWaitForListing reports whether listsControllerInMetadata may have to wait.

@@ -55,7 +55,12 @@ func (v *visitor) ask(req kmsg.Request) kmsg.Response {
 
 func (v *visitor) expectNodes(when string, controller int32, want ...int32) {
 	v.t.Helper()
-	resp := v.ask(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse)
+	v.expectNodesIn(&kmsg.MetadataRequest{Version: 12}, when, controller, want...)
+}
+
+func (v *visitor) expectNodesIn(req *kmsg.MetadataRequest, when string, controller int32, want ...int32) {
+	v.t.Helper()
+	resp := v.ask(req).(*kmsg.MetadataResponse)
 	var got []int32
 	for _, b := range resp.Brokers {
 		got = append(got, b.NodeID)
@@ -173,6 +178,19 @@ func TestConsumerOfLibrdkafkaIsNeverToldOfTheController(t *testing.T) {
 		consumer.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: "readers"})
 		consumer.expectNodes("a consumer", 101, 101)
 	}
+}
+
+func TestProducerOfJavaIsNotToldOfTheControllerWhileAllBrokersAreDown(t *testing.T) {
+	onlyNodes := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{}}
+	oneTopic := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("orders")}}}
+	const noController = -1
+
+	c := startWithOrders(t, func(*Config) {})
+	fenceBroker(t, c)
+	visit(t, c, elsewhere, "app", clients.Java).expectNodesIn(oneTopic, "a producer", noController)
+	visit(t, c, elsewhere, "app", clients.Java).expectNodes("a consumer with a pattern", noController)
+	visit(t, c, elsewhere, "app", clients.Java).expectNodesIn(onlyNodes, "an admin client", 1, 1)
+	visit(t, c, elsewhere, "app", "kgo").expectNodesIn(oneTopic, "another library, whose one client does both", 1, 1)
 }
 
 func TestOnlyClientsAreToldOfTheAPIsOfBrokers(t *testing.T) {

@@ -131,6 +131,13 @@ func (v *Visitors) with(ctx context.Context, from access.Caller, use func(*conne
 	use(conn, c)
 }
 
+// IsJavaAskingForTopics reports whether a request comes from Java's client, and asks for more than the nodes. Only a producer
+// or a consumer chooses its connections by the response. The admin client has a request without topics for that.
+func (v *Visitors) IsJavaAskingForTopics(ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) (is bool) {
+	v.with(ctx, from, func(conn *connection, _ *client) { is = conn.isJava && !asksOnlyForNodes(req) })
+	return is
+}
+
 // IsLibrdkafka reports whether a client uses that library.
 func (v *Visitors) IsLibrdkafka(ctx context.Context, from access.Caller) (is bool) {
 	v.with(ctx, from, func(conn *connection, _ *client) { is = conn.isLibrdkafka })
