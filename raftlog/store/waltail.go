@@ -11,15 +11,15 @@ package store
 //
 //   - Pebble looks for marks only from the next block on, not in the block of the bad chunk.
 //   - The marks count only a part of the synced data. Of a write that fills a block they count
-//     nothing.
+//     nothing, and they may lag one write behind.
 //   - The first log of a new or upgraded database has no marks.
 //   - A log ends with a chunk that has the next log number. One flipped bit can create such a
 //     chunk.
 //
 // So a flipped bit can silently remove acknowledged entries. checkWALTail adds a rule: the store
 // begins no write before the previous one is synced. If a later write is intact, all bytes before
-// it had been synced, and a bad chunk among them is damage. Only damage to the very last write
-// still looks like an interrupted write.
+// it had been synced, and a bad chunk among them is damage. Only damage that reaches into the
+// last write can still look like an interrupted write.
 //
 // A log consists of blocks of 32 KiB. No chunk crosses their borders:
 //

@@ -126,10 +126,10 @@ func TestUpgradeDropsNoDamagedLog(t *testing.T) {
 	}
 }
 
-// TestDamageAcrossTwoWritesOfTheFirstLogIsRefused destroys a write and the beginning of the last one, as a bad sector does.
-// No later write begins, so only Pebble's marks show that the first of the two was synced. Without them, a new or upgraded
-// database would silently lose an acknowledged entry.
-func TestDamageAcrossTwoWritesOfTheFirstLogIsRefused(t *testing.T) {
+// TestDamageUpToTheLastWriteOfTheFirstLogIsRefused destroys two writes and the beginning of the last one, as a bad sector does.
+// No later write begins, so only Pebble's marks show that the damaged bytes were synced. Without them, a new or upgraded
+// database would silently lose acknowledged entries. It takes two writes, because a mark may not yet count the previous one.
+func TestDamageUpToTheLastWriteOfTheFirstLogIsRefused(t *testing.T) {
 	for _, isUpgrade := range []bool{false, true} {
 		fs := vfs.NewCrashableMem()
 		if isUpgrade {
@@ -147,16 +147,17 @@ func TestDamageAcrossTwoWritesOfTheFirstLogIsRefused(t *testing.T) {
 		must(s.StoreLog(sizedEntry(1, 100)))
 		_, afterFirst := newestLog(t, fs)
 		must(s.StoreLog(sizedEntry(2, 100)))
-		_, afterSecond := newestLog(t, fs)
-		must(s.StoreLog(sizedEntry(3, 2*walBlockSize)))
+		must(s.StoreLog(sizedEntry(3, 100)))
+		_, beforeLast := newestLog(t, fs)
+		must(s.StoreLog(sizedEntry(4, 2*walBlockSize)))
 
 		disk := fs.CrashClone(vfs.CrashCloneCfg{})
 		_, wal := newestLog(t, disk)
-		if last, err := reopen(t, disk, wal); err != nil || last != 3 {
+		if last, err := reopen(t, disk, wal); err != nil || last != 4 {
 			t.Fatalf("upgrade: %v; without damage, the last entry is %d: %v", isUpgrade, last, err)
 		}
 
-		for i := len(afterFirst); i < len(afterSecond)+walMarkedHeaderLen; i++ {
+		for i := len(afterFirst); i < len(beforeLast)+walMarkedHeaderLen; i++ {
 			wal[i] ^= 0xff
 		}
 		if last, err := reopen(t, disk, wal); err == nil {
