@@ -46,6 +46,11 @@ type Log struct {
 	Voters []Voter `json:"voters"`
 }
 
+// IsOfVoter reports whether the controller that has written the log is among the voters in it, and not only an observer.
+func (l Log) IsOfVoter() bool {
+	return slices.ContainsFunc(l.Voters, func(v Voter) bool { return v.Is(l) })
+}
+
 // Voter is a voter of Apache's quorum.
 type Voter struct {
 	ID int32 `json:"id"`

@@ -46,14 +46,16 @@ func simulate(w *world, c *coverage) (e ending) {
 	return e
 }
 
-// pinnedSeeds have once broken a property.
-var pinnedSeeds = []uint64{
-	1026542103, // A node hands back although it was removed, and a voter misses the hand-back.
+// pinnedSeeds have once broken a property. Each has its right ending.
+var pinnedSeeds = map[uint64]string{
+	1026542103: endsWorking, // A node hands back although it was removed, and a voter misses the hand-back.
+	858862345:  endsByHand,  // A node misses its promotion, and the removal of another voter makes Apache need its vote.
+	858898669:  endsWorking, // A voter misses the hand-back, and an observer has the newest log and the lowest id.
 }
 
-func TestPinnedSeedsEndWithAWorkingQuorum(t *testing.T) {
-	for _, seed := range pinnedSeeds {
-		if e := simulate(newWorld(seed), newCoverage()); e.name != endsWorking {
+func TestPinnedSeedsHaveTheirRightEnding(t *testing.T) {
+	for seed, want := range pinnedSeeds {
+		if e := simulate(newWorld(seed), newCoverage()); e.name != want {
 			t.Errorf("seed %d ends with %q: %s", seed, e.name, e.details)
 		}
 	}

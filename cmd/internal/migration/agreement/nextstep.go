@@ -37,6 +37,8 @@ type Controller struct {
 	LastEpoch int32
 	// End is the end offset of a waiting node's log.
 	End int64
+	// VoterInOwnLog means that a waiting node's log has that node's directory among the voters.
+	VoterInOwnLog bool
 
 	// Leads means that this is the active controller.
 	Leads bool
@@ -173,13 +175,19 @@ func replaceAction(all []Controller, active Role) Action {
 	return Replace
 }
 
-// shouldShowHandBack reports whether this node has the newest log of those with a hand-back that others have missed. A node
-// with an older log may have missed its own removal from the voters, and the others accept only a voter's directory as proof.
+// shouldShowHandBack reports whether this node is the best one to show a hand-back that others have missed.
 func (c Controller) shouldShowHandBack(all []Controller) bool {
-	isBetter := func(other Controller) bool {
-		return compareLogs(other.log(), c.log()) > 0 && other.hasHandBackThatOthersMissed(all)
-	}
+	isBetter := func(other Controller) bool { return other.isLikelierVoter(c) && other.hasHandBackThatOthersMissed(all) }
 	return c.hasHandBackThatOthersMissed(all) && !slices.ContainsFunc(all, isBetter)
+}
+
+// isLikelierVoter compares two waiting nodes, because only a voter's directory proves a hand-back. An observer's log may be as
+// new as a voter's, and a node with an older log may have missed its own removal.
+func (c Controller) isLikelierVoter(other Controller) bool {
+	if c.VoterInOwnLog != other.VoterInOwnLog {
+		return c.VoterInOwnLog
+	}
+	return compareLogs(c.log(), other.log()) > 0
 }
 
 // log returns what the status knows of a waiting node's log.

@@ -229,6 +229,7 @@ func (w *world) status() (_ Action, _, leader *host) {
 			c.Reason, _ = WaitReason(h.facts())
 			log := h.describe()
 			c.Epoch, c.LastEpoch, c.End = log.Epoch, log.LastEpoch, log.End
+			c.VoterInOwnLog = log.IsOfVoter()
 			c.Blocks = c.Reason != "" || !h.rehearsed || !h.sealed
 		}
 		if leader != nil {
@@ -386,9 +387,20 @@ func (w *world) rescueByHand() {
 }
 
 func (w *world) requireLastResort(what string) {
-	if !w.harmed || !w.amnesia && w.couldElect() {
+	voterMayBeLost := w.harmed || slices.ContainsFunc(w.hosts, w.missedOwnPromotion)
+	if !voterMayBeLost || !w.amnesia && w.couldElect() {
 		end(lossIsLastResort, "the status advises %s, although enough directories are left", what)
 	}
+}
+
+// missedOwnPromotion reports whether Apache's quorum counts a node as a voter that has missed both its promotion and the
+// hand-back. It hands back only once Apache has a leader, which may need its vote if the operator has removed another voter.
+func (w *world) missedOwnPromotion(h *host) bool {
+	if h.data.log == nil || h.entry != nil || w.committed == nil {
+		return false
+	}
+	inApachesQuorum := Voter{ID: h.id, Directory: handedBackDir(h.data.dir)}
+	return h.among(h.data.log.learners) && slices.Contains(w.committed.voters, inApachesQuorum)
 }
 
 // requireWhole checks a quorum of which the status says that nothing is left to do.

@@ -197,6 +197,7 @@ func (s *search) ask(ctx context.Context, addr string) *Controller {
 		c.facts.Epoch = status.State.Epoch
 		c.facts.LastEpoch = status.State.LastEpoch
 		c.facts.End = status.State.End
+		c.facts.VoterInOwnLog = status.State.IsOfVoter()
 		c.Detail = cmp.Or(status.WhyNot, "go on")
 	}
 
