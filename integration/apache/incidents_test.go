@@ -41,10 +41,11 @@ func TestReportPredictsWhatYAKtDoes(t *testing.T) {
 	for _, incident := range incidents {
 		kinds = append(kinds, incident.Kind)
 	}
-	if want := []string{"earlier-unclean-election", "new-disk-elected", "broker-failed"}; !slices.Equal(kinds, want) {
+	want := []string{"earlier-unclean-election", "same-unclean-election", "new-disk-elected", "broker-failed"}
+	if !slices.Equal(kinds, want) {
 		t.Fatalf("want the incidents %v, got %+v", want, incidents)
 	}
-	unclean, newDisk, crash := incidents[0], incidents[1], incidents[2]
+	unclean, sameUnclean, newDisk, crash := incidents[0], incidents[1], incidents[2], incidents[3]
 
 	y := harness.StartYakt(t, "--override", noRebalance, "--override", stageSession)
 	s := newStage(t, y, y.ClusterID, func(id int32) *Broker { return StartBroker(t, Current, id, y, ByVoters(y), patientRegistration) })
@@ -62,6 +63,7 @@ func TestReportPredictsWhatYAKtDoes(t *testing.T) {
 		}
 		return nil
 	})
+	s.awaitLeaders(sameUnclean.Topics.First, sameUnclean.YAKtLeaders.First)
 	s.awaitLeaders(newDisk.Topics.First, newDisk.YAKtLeaders.First)
 
 	// The new disk has cost no records, and the unclean election has cost the second 100, as the consequences say.
@@ -126,12 +128,13 @@ func stageUnderApache(t *testing.T) []reportedIncident {
 	})
 	expectLatest(1, []string{"unclean"})
 
+	// Apache's controller holds the unclean election when the first broker registers, and elects the new disk at its unfencing.
 	s.replaceDisk()
-	expectLatest(2, []string{"wiped"}, s.first.ID)
+	expectLatest(3, []string{"wiped"}, s.first.ID)
 	s.awaitRecords("wiped", 0)
 
 	s.crashLeader()
-	expectLatest(3, []string{"unclean"}, s.first.ID)
+	expectLatest(4, []string{"unclean"}, s.first.ID)
 
 	if total := shadowReportOf(t, shadow).Total; total.Differs+total.NotJudged > 0 {
 		t.Errorf("got %+v", total)
