@@ -193,6 +193,37 @@ func TestProducerOfJavaIsNotToldOfTheControllerWhileAllBrokersAreDown(t *testing
 	visit(t, c, elsewhere, "app", "kgo").expectNodesIn(oneTopic, "another library, whose one client does both", 1, 1)
 }
 
+func TestLibrdkafkaGetsNoTopicsWithoutANode(t *testing.T) {
+	for _, tc := range []struct {
+		name                  string
+		software              string
+		isConsumer, isFenced  bool
+		hideController        bool
+		wantNodes, wantTopics int
+	}{
+		{name: "a consumer with a broker", software: "librdkafka", isConsumer: true, wantNodes: 1, wantTopics: 1},
+		{name: "a consumer without a broker", software: "librdkafka", isConsumer: true, isFenced: true},
+		{name: "a producer that sees the controller", software: "librdkafka", isFenced: true, wantNodes: 1, wantTopics: 1},
+		{name: "a producer that does not", software: "librdkafka", isFenced: true, hideController: true},
+		{name: "another library", software: "kgo", isFenced: true, hideController: true, wantTopics: 1},
+	} {
+		c := startWithOrders(t, func(cfg *Config) { cfg.HideController = tc.hideController })
+		if tc.isFenced {
+			fenceBroker(t, c)
+		}
+		client := visit(t, c, elsewhere, "app", tc.software)
+		if tc.isConsumer {
+			client.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: "readers"})
+		}
+
+		resp := client.ask(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse)
+		if len(resp.Brokers) != tc.wantNodes || len(resp.Topics) != tc.wantTopics {
+			t.Errorf("%s: got %d nodes and %d topics, want %d and %d",
+				tc.name, len(resp.Brokers), len(resp.Topics), tc.wantNodes, tc.wantTopics)
+		}
+	}
+}
+
 func TestOnlyClientsAreToldOfTheAPIsOfBrokers(t *testing.T) {
 	c := startWithOrders(t, func(*Config) {})
 	for _, tc := range []struct {

@@ -68,6 +68,14 @@ func Metadata(q *Context, req *kmsg.MetadataRequest) kmsg.Response {
 	return &metadataResponse{MetadataResponse: resp, brokers: nodes.bytes, topics: topics.list}
 }
 
+// EmptyMetadata returns a response with neither nodes nor topics.
+func EmptyMetadata(q *Context, req *kmsg.MetadataRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.MetadataResponse)
+	resp.ClusterID = &q.ClusterID
+	resp.ControllerID = unknownNode
+	return resp
+}
+
 const (
 	// metadataOperationsVersion is the first version of Metadata with authorized operations (KIP-430).
 	metadataOperationsVersion = 8

@@ -82,6 +82,15 @@ func (q *Context) standIn(brokers []node) (standIn *node, found bool) {
 // BrokerCanServe reports whether the metadata has a broker that the caller can use.
 func (q *Context) BrokerCanServe() bool { return q.unfencedBrokers().anyServes }
 
+// ListsAnyNode reports whether Metadata has a broker or the controller for the caller.
+func (q *Context) ListsAnyNode() bool {
+	if len(q.unfencedBrokers().nodes) > 0 {
+		return true
+	}
+	listing, _ := q.listingOf(nil)
+	return listing.addsController
+}
+
 // clientNodes returns the nodes for clients of brokers, in the order of their ids, and the id of the controller. Clients
 // accept only a controller that is one of the nodes. If there is none, the id is -1, and clients retry.
 func (q *Context) clientNodes(withFenced bool) (nodes []node, controllerID int32) {

@@ -3,6 +3,7 @@ package apache
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"os/exec"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
 )
@@ -49,6 +52,52 @@ func TestNoLibrdkafkaConsumerHangs(t *testing.T) {
 	if err != nil || !strings.Contains(out.String(), "500 consumers got a partition") {
 		t.Fatalf("want a partition for each of 500 consumers: %v\n%s", err, &out)
 	}
+}
+
+// TestLibrdkafkaConsumerOutlivesATimeWithoutBrokers starts a consumer before any broker, so that the controller is the only
+// node that it knows. It refreshes its metadata while the only broker is still fenced, and must find a later one.
+func TestLibrdkafkaConsumerOutlivesATimeWithoutBrokers(t *testing.T) {
+	const topic = "awaited-topic"
+	needClients(t)
+	y := harness.StartYakt(t)
+	program := exec.Command(pythonWithLibrdkafka(t), filepath.Join(applicationDir, "early_consumer.py"))
+	consumer := startApplication(t, topic, program, y.Addr)
+	waitForNodes := func(want string) {
+		harness.Eventually(t, applicationTimeout, "the consumer sees the nodes "+want, func() error {
+			nodes, err := consumer.ask(t, "refresh")
+			if err == nil && nodes != want {
+				return fmt.Errorf("it sees %q", nodes)
+			}
+			return err
+		})
+	}
+	waitForNodes("1")
+
+	fenced := harness.NewFakeBroker(t, harness.NewFollower(y.ClusterID, 102, "102", y.Addr))
+	fenced.StartLogRecovery(t)
+	const refreshes = 10 // the consumer survives some of the responses that can disconnect it
+	for range refreshes {
+		harness.Eventually(t, applicationTimeout, "the consumer gets a response without nodes", func() error {
+			if nodes, _ := consumer.ask(t, "refresh"); nodes != "" {
+				return fmt.Errorf("it sees %q", nodes)
+			}
+			return nil
+		})
+	}
+
+	broker := StartBroker(t, Current, 101, y, ByBootstrapServers(y), "auto.create.topics.enable=false")
+	broker.WaitRunning(t)
+	client := broker.Client(t)
+	if err := createOn(t.Context(), client, topic, broker.ID); err != nil {
+		t.Fatal(err)
+	}
+	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("first")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	waitForNodes("101")
+
+	consumer.produced = []string{"first"}
+	consumer.waitConsumed(t)
 }
 
 // serveSlowly passes connections on to an address until the listener is closed.

@@ -281,7 +281,7 @@ func (a *application) waitDescribed(t *testing.T, topic string) {
 	})
 }
 
-// exchangeRecords produces with send, and waits until the consumer has seen each record that was ever acknowledged.
+// exchangeRecords produces with send, and waits for the consumer.
 func (a *application) exchangeRecords(t *testing.T, send func(command string)) {
 	const count = 20 // enough keys to reach the partitions of both brokers
 	for range count {
@@ -289,6 +289,11 @@ func (a *application) exchangeRecords(t *testing.T, send func(command string)) {
 		send("produce " + value)
 		a.produced = append(a.produced, value)
 	}
+	a.waitConsumed(t)
+}
+
+// waitConsumed waits until the consumer has seen each record that was acknowledged.
+func (a *application) waitConsumed(t *testing.T) {
 	harness.Eventually(t, applicationTimeout, "the consumer has all records", func() error {
 		text := a.output.String()
 		for _, value := range a.produced {
