@@ -154,8 +154,9 @@ func (c *changeCheck) checkLeader(now *image.Image) (clean bool) {
 
 // displacesLastKnownLeader reports whether an election by the logs takes the place of that of the last known leader.
 func (c *changeCheck) displacesLastKnownLeader(now *image.Image) bool {
+	goesByLogs := c.api == recoveryAPI || c.uncleanRequested()
 	noClaims := len(c.before.ISR)+len(c.before.ELR) == 0
-	return c.api == recoveryAPI && noClaims && leaderByMetadata(now, &c.before, topicRules{}) != records.NoLeader
+	return goesByLogs && noClaims && leaderByMetadata(now, &c.before, topicRules{}) != records.NoLeader
 }
 
 // electsMovedReplica reports whether an election by the logs takes a replica in a new directory. It must have had a

@@ -38,6 +38,13 @@ func TestSeeds(t *testing.T) {
 	runSeeds(t, Chaos)
 }
 
+// TestPinnedSeedAtTheNormalPace runs a seed that has failed before. An operator asks for an unclean election while one
+// replica may return, and a better log displaces that of the last known leader.
+func TestPinnedSeedAtTheNormalPace(t *testing.T) {
+	harness.Slow(t)
+	checkReport(t, Run(Options{Seed: 9975806, Scenario: Chaos, Time: 10 * time.Minute}))
+}
+
 // TestGoals sets and undoes goals of the balancer during the same faults.
 func TestGoals(t *testing.T) {
 	harness.Slow(t)
