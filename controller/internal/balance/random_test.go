@@ -174,7 +174,10 @@ func (s *story) recover() {
 	wanted, quiet := goals.Read(s.img), 0
 	s.until("the balancer rests", func() bool {
 		before := s.img
-		if s.checkedStep(); s.img != before || s.reassigning() > 0 {
+		s.checkedStep()
+
+		// A rebalance writes nothing while it waits for the space of old replicas, but that wait must end too.
+		if s.img != before || s.reassigning() > 0 || s.progress().State == query.GoalsPlanning {
 			quiet = 0
 		}
 		quiet++
