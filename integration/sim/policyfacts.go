@@ -200,6 +200,7 @@ func (w *world) factsOfPartition(img *image.Image, t *image.Topic, id int32, p *
 		Exempt:   t.Name == w.policies.exempt,
 		Asked:    f.asked[key],
 	}
+	facts.Reassigning = p.Reassigning()
 	facts.MinISRIsHidden = w.moves.shy && !hasMinISR(img, t.Name)
 	facts.IsUnsettled = w.moves.shy && w.now-f.changedAt[key] <= lagTime*3/2
 	if p.HasLeader() {

@@ -93,6 +93,8 @@ type Partition struct {
 	MinISRIsHidden bool
 	// IsUnsettled says that the brokers refuse to tell their offsets, and that it has changed too lately to trust its ISR.
 	IsUnsettled bool
+	// Reassigning says that a new replica has not joined the ISR yet.
+	Reassigning bool
 	// Size is what a new replica has to copy.
 	Size int
 	// Exempt says that an operator has exempted its topic from automatic moves.
