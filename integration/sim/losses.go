@@ -15,7 +15,8 @@ import (
 // was sent, so the runs of a seed can be compared.
 type Records struct {
 	Acknowledged, Lost []int
-	Early              []EarlyFencing // those of members of the ISR
+	Early              []EarlyFencing  // those of members of the ISR
+	Shutdowns          map[int32][]int // by replica, the rounds in which its broker's controlled shutdowns have ended
 	Changes            []string
 }
 
@@ -122,7 +123,10 @@ func (w *world) countRecords() {
 		if p.HasLeader() {
 			w.broker(p.Leader).checkGuarantee(key, p.LeaderEpoch)
 		}
-		r := Records{Changes: past.changes}
+		r := Records{Changes: past.changes, Shutdowns: map[int32][]int{}}
+		for _, replica := range p.Replicas {
+			r.Shutdowns[replica] = w.broker(replica).shutdowns
+		}
 		for _, e := range past.early {
 			r.Early = append(r.Early, e.outcome(w.pace.session))
 		}

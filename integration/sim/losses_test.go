@@ -86,6 +86,23 @@ var causes = []struct {
 	{"the crashed broker was back sooner, and a later outage took another course", func(early, _ Records) bool {
 		return slices.ContainsFunc(early.Early, func(e EarlyFencing) bool { return e.Returned })
 	}},
+	{"a controlled shutdown ended sooner, so its broker copied less", func(early, late Records) bool {
+		return len(without(early.Lost, roundsGainedByShutdowns(early, late))) <= len(late.Lost)
+	}},
+}
+
+// roundsGainedByShutdowns returns the rounds in which a replica's broker had shut down with early fencing, and was still
+// shutting down without it. A controlled shutdown waits until all unfenced brokers know of it.
+func roundsGainedByShutdowns(early, late Records) (rounds []int) {
+	for replica, ends := range early.Shutdowns {
+		laterEnds := late.Shutdowns[replica]
+		for i := range min(len(ends), len(laterEnds)) {
+			for number := ends[i]; number <= laterEnds[i]; number++ {
+				rounds = append(rounds, number)
+			}
+		}
+	}
+	return rounds
 }
 
 // explain returns the gravest cause among the partitions that lose more with early fencing.
