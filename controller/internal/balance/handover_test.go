@@ -3,6 +3,7 @@ package balance
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -76,6 +77,41 @@ func TestLeaderStaysThroughAnOutageDuringItsDrain(t *testing.T) {
 		w.finish()
 		w.wantReplicas(0, 1, 1)
 	})
+}
+
+func TestFailedNewReplicaStaysOnlyWhileItMayHaveTheSecondCopy(t *testing.T) {
+	// failTarget kills the target of a move that replaces a dead replica, and waits until the move would be given up.
+	failTarget := func(minISR int32, hasJoined bool) (w *world, target int32) {
+		w = newWorld(t, brokers(4)...)
+		w.settings.MinISR = minISR
+		w.topic("orders", 100*mib, []int32{1, 2})
+		w.kill(2)
+		w.store(add(drain(2)))
+		w.untilMoving(1)
+		if hasJoined {
+			w.until("the new replica has joined the ISR", func() bool { return w.moves() > 0 })
+		}
+		target = w.partition("orders", 0).Replicas[2]
+		w.kill(target)
+		w.pass(2 * targetDownTimeout)
+		return w, target
+	}
+	wantReplaced := func(w *world, target int32) {
+		t.Helper()
+		w.finish()
+		if p := w.partition("orders", 0); p.HasReplica(target) || len(p.ISR) != 2 {
+			t.Errorf("the partition is %+v, expected two replicas in sync, and none on broker %d", p, target)
+		}
+	}
+
+	w, target := failTarget(2, true)
+	w.wantPartition("orders", 1, 1, 2, target)
+	w.wantBlocked("orders", fmt.Sprintf("yakt drain %d", target))
+	w.store(add(drain(target)))
+	wantReplaced(w, target)
+
+	wantReplaced(failTarget(2, false))
+	wantReplaced(failTarget(1, true))
 }
 
 func TestAcceptedStallLosesNoRecord(t *testing.T) {
