@@ -405,7 +405,6 @@ func TestBalancerLeavesNothingToApache(t *testing.T) {
 		}
 	}
 	m.topics.waitFor(t, 150) // so that Apache's checkpoints have the goal
-	m.log = nil              // they replace all of it
 	runYakt(t, "migrate", "check", "--server", m.Addrs[0], "--config", m.fileOf(0))
 
 	m.rollIn(t, 0)

@@ -27,6 +27,7 @@ import (
 type movingCluster struct {
 	*Controllers // Apache's
 	killed       bool
+	checkpoints  bool // they are frequent
 	brokers      []*Broker
 	topics       *creator
 	steady       *steadyProducer
@@ -87,7 +88,7 @@ func (m migration) start(t *testing.T) *movingCluster {
 		properties = lines(t, s.File("broker"))
 	}
 	harness.Binary(t) // builds it now, not during the move
-	c := &movingCluster{Controllers: quorum.Start(t), killed: m.killed, work: harness.TempDir(t)}
+	c := &movingCluster{Controllers: quorum.Start(t), killed: m.killed, checkpoints: m.checkpoints, work: harness.TempDir(t)}
 	c.properties, c.asAdmin = properties, asAdmin
 	c.WaitInSync(t)
 	for i := range m.brokers {
@@ -333,7 +334,9 @@ func (c *movingCluster) checkLogBytes(t *testing.T, log []byte) {
 	for len(before) > 0 && binary.BigEndian.Uint64(before) < start {
 		before = before[12+binary.BigEndian.Uint32(before[8:]):]
 	}
-	if !bytes.HasPrefix(log, before) || len(before) == 0 && len(c.log) > 0 {
+	// How much is written between two moves depends on the machine, so a frequent checkpoint may replace all of the old log.
+	isReplaced := len(before) == 0 && len(c.log) > 0
+	if !bytes.HasPrefix(log, before) || isReplaced && !c.checkpoints {
 		t.Errorf("the log does not begin with the %d bytes after offset %d from before the move", len(before), start)
 	}
 	c.log = log
