@@ -319,6 +319,29 @@ func TestRebalanceSendsNothingToARepairedBrokerInACrashLoop(t *testing.T) {
 	w.within(6*time.Minute, "the end of the repair", func() bool { return !goals.Draining(w.img, 1) })
 }
 
+func TestReliefWaitsUntilARepairedBrokerIsBack(t *testing.T) {
+	// The only broker with room has just returned from an outage.
+	afterOutage := func(outage time.Duration) *world {
+		w := newWorld(t, brokers(2)...)
+		w.disks[1], w.disks[2] = []int64{1000 * mib}, []int64{4000 * mib}
+		w.topic("shared", mib, []int32{1, 2})
+		w.topic("small", 30*mib, slices.Repeat([][]int32{{1}}, 30)...)
+		w.set("repair.after=5m")
+		w.kill(2)
+		w.pass(outage)
+		w.revive(2)
+		w.set("relieve.above=85%")
+		return w
+	}
+
+	w := afterOutage(time.Minute)
+	w.within(4*time.Minute, "a move after a short outage", func() bool { return w.moves() > 0 })
+
+	w = afterOutage(6 * time.Minute)
+	w.wantRest(4*time.Minute, "Broker 2 was down for longer than repair.after")
+	w.within(3*time.Minute, "a move after a long outage", func() bool { return w.moves() > 0 })
+}
+
 func TestStartPausesARepairAndServingResetsIt(t *testing.T) {
 	harness.Slow(t)
 	w := repairable(t)

@@ -54,6 +54,7 @@ func returnTime(s goals.State) time.Duration { return min(repairAfter(s), maxRet
 func (e *Engine) advanceCountdowns(c *workplan.Cluster, s goals.State) {
 	previous := e.countdowns
 	e.countdowns = nil
+	e.Setbacks.givenUp = nil
 	if repairAfter(s) == 0 {
 		return
 	}
@@ -81,6 +82,7 @@ func (e *Engine) advanceCountdowns(c *workplan.Cluster, s goals.State) {
 		}
 		if count.serving < returnTime(s) {
 			collections.Put(&e.countdowns, b.ID, count)
+			collections.Put(&e.Setbacks.givenUp, b.ID, count.dead >= repairAfter(s))
 		}
 	}
 }

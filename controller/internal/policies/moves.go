@@ -12,12 +12,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/collections"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/planner"
+	"yakt/controller/internal/printed"
 	"yakt/controller/internal/shell"
 	"yakt/controller/internal/workplan"
 )
@@ -239,6 +241,8 @@ func (p *placer) place(at image.PartitionKey, partition *image.Partition, ch cho
 			refused.forRack = true
 		} else if ch.room(t) < size {
 			refused.forRoom = t
+		} else if p.setbacks.givenUp[t.ID] {
+			refused.forCrashes = t
 		} else if cause := p.setbacks.whyBacksOff(at, t.ID, p.cluster.Now); cause != "" {
 			refused.failure = cause
 		} else {
@@ -269,6 +273,8 @@ type refusals struct {
 	forRack bool
 	// forRoom is one that lacks the room, or nil.
 	forRoom *target
+	// forCrashes is one that has yet to show that it is back, or nil.
+	forCrashes *target
 	// failure is the cause for which the move to one has failed, or "".
 	failure string
 }
@@ -278,6 +284,9 @@ func (p *placer) explain(refused refusals, source int32) string {
 	switch {
 	case refused.failure != "":
 		return "The partition's move failed, and will be retried later. " + refused.failure
+	case refused.forCrashes != nil:
+		return fmt.Sprintf("Broker %d was down for longer than repair.after, so it gets replicas only once it has stayed healthy for %s.",
+			refused.forCrashes.ID, printed.Roughly(int64(returnTime(p.state)/time.Second)))
 	case refused.forRoom != nil:
 		return fmt.Sprintf("No eligible broker has room for the replica below %d %% disk usage; add a broker, or free some space.%s",
 			p.state.PolicyLimit(), p.scan.Sizes.DescribeFullest(refused.forRoom.ID))

@@ -34,6 +34,9 @@ type Setbacks struct {
 	failedMoves map[brokerinfo.Replica]failedMove
 	// futileReliefs has, by its broker, each relief that has not freed its space.
 	futileReliefs map[int32]futileRelief
+	// givenUp has the brokers that have been dead for repair.after, and have yet to show that they are back. In a crash loop,
+	// each start would otherwise draw replicas, and the next crash would cancel their moves or cost their partitions a copy.
+	givenUp map[int32]bool
 }
 
 // failedMove is a move that was cancelled although its goal still needs it.
