@@ -233,7 +233,7 @@
 //   - repairs-wait-their-time, policies-wait-for-outages: A policy drains no broker before its time. It starts no move while
 //     a broker is down, apart from one that is being drained.
 //   - failed-moves-back-off, nothing-swings-back: Without a new fault, the same move is cancelled at most three times in ten
-//     minutes, and no partition returns to a broker.
+//     minutes, and no partition returns to a broker, unless another of its replicas has been down or on a full disk since it left.
 //   - policies-come-to-rest: In the end nothing moves, and each dead broker or full disk that is left has a stated reason.
 //
 // # Invariants of delayed shutdowns

@@ -32,6 +32,21 @@ type replica struct {
 	broker    int32
 }
 
+// departure is the end of an automatic move, for the replica that it has taken away.
+type departure struct {
+	at time.Duration
+	// troubled has the partition's other replicas that were then waiting for a move of their own.
+	troubled []int32
+}
+
+// troubledAmong returns the brokers that are down or have a full disk.
+func (c *Cluster) troubledAmong(brokers []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool {
+		b := c.broker(id)
+		return b.DownFor == 0 && !b.Disk.hasReached(RelieveAbove)
+	})
+}
+
 // CheckChange checks a change that the balancer makes to the replicas of a partition. c is the cluster before it.
 func (k *Checker) CheckChange(c *Cluster, before, after Partition) *Violation {
 	if added := without(after.Replicas, before.Replicas...); len(added) > 0 {
@@ -91,7 +106,9 @@ func (k *Checker) checkStart(c *Cluster, before, after Partition, target *Broker
 
 	left, hadReplica := k.left[replica{before.Name, target.ID}]
 	servedSince := c.Now - target.ServingFor
-	if hadReplica && c.LastFault < left && servedSince < left-session {
+	// An older fault of another replica explains the move as well as a new one does.
+	hasOlderFault := slices.ContainsFunc(c.troubledAmong(left.troubled), func(id int32) bool { return slices.Contains(before.Replicas, id) })
+	if hadReplica && c.LastFault < left.at && servedSince < left.at-session && !hasOlderFault {
 		return violation("nothing-swings-back", "%v returns to broker %d without a new fault", before, target.ID)
 	}
 	return nil
@@ -100,7 +117,7 @@ func (k *Checker) checkStart(c *Cluster, before, after Partition, target *Broker
 // checkEnd checks that an automatic move has left a partition no worse than it was with the replicas from.
 func (k *Checker) checkEnd(c *Cluster, from []int32, before, after Partition) *Violation {
 	for _, id := range without(from, after.Replicas...) {
-		k.left[replica{before.Name, id}] = c.Now
+		k.left[replica{before.Name, id}] = departure{at: c.Now, troubled: c.troubledAmong(after.Replicas)}
 	}
 
 	preferred := from[0]

@@ -205,6 +205,8 @@ func TestHarmfulMovesAreFound(t *testing.T) {
 		{sharedDisk, from1To3, "policies-fill-no-disk"},
 		{kill(2), lists{{1, 2, 4}}, "policies-wait-for-outages"},
 		{none, slices.Concat(from1To3, lists{{3, 2, 1}}), "nothing-swings-back"},
+		{fill(2, 900), slices.Concat(from1To3, lists{{3, 2, 1}}), ""},
+		{fill(4, 900), slices.Concat(from1To3, lists{{3, 2, 1}}), "nothing-swings-back"},
 		{none, slices.Repeat(attempt, maxCancellations), ""},
 		{none, slices.Repeat(attempt, maxCancellations+1), "failed-moves-back-off"},
 	} {
