@@ -79,12 +79,13 @@ func metadata(c *Controller, ctx context.Context, from access.Caller, req *kmsg.
 
 	// A client that must repeat its request at a broker sees only brokers.
 	listed := !referral.ByClient && c.listsControllerInMetadata(ctx, from, req)
+	isLibrdkafka := c.visitors.IsLibrdkafka(ctx, from)
 	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {
 		q.HideController = !listed
 
 		// librdkafka takes a response with topics for complete, and drops each node that it lacks. Without any node, it never
 		// connects again (its issue 5301). It asks again after an empty response.
-		if !q.ListsAnyNode() && c.visitors.IsLibrdkafka(ctx, from) {
+		if isLibrdkafka && !q.ListsAnyNode() {
 			return query.EmptyMetadata(q, req)
 		}
 		return query.Metadata(q, req)
