@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/records"
 )
@@ -43,7 +44,7 @@ func New(superUsers, open string) (*Authorizer, error) {
 
 	a := &Authorizer{
 		superUsers:   map[string]bool{},
-		allowIfNoACL: strings.EqualFold(strings.TrimSpace(open), "true"),
+		allowIfNoACL: strings.EqualFold(configs.Trim(open), "true"),
 	}
 	for _, user := range users {
 		a.superUsers[user] = true
@@ -53,11 +54,8 @@ func New(superUsers, open string) (*Authorizer, error) {
 
 // Principals returns the entries of a list with semicolons, such as "User:admin;User:root". It skips empty ones.
 func Principals(list string) (all []string, err error) {
-	// Java's String.trim removes the space and all ASCII characters before it.
-	isBlank := func(r rune) bool { return r <= ' ' }
-
 	for name := range strings.SplitSeq(list, ";") {
-		name = strings.TrimFunc(name, isBlank)
+		name = configs.Trim(name)
 		if name == "" {
 			continue
 		}

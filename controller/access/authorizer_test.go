@@ -132,6 +132,15 @@ func TestSuperUsersNeedAType(t *testing.T) {
 	}
 }
 
+func TestOnlyKafkasTrueOpensResourcesWithoutACLs(t *testing.T) {
+	for value, want := range map[string]bool{" TRUE\t": true, "true\x00": true, "true\u00a0": false, "yes": false} {
+		a, _ := New("", value)
+		if got := a.Allowed(withACLs(nil), Caller{Principal: "User:a"}, Read, Topic("orders")); got != want {
+			t.Errorf("with the value %q, access is %v, want %v", value, got, want)
+		}
+	}
+}
+
 // BenchmarkAllowed decides with 10,000 ACLs on 1,000 topics.
 func BenchmarkAllowed(b *testing.B) {
 	var acls [][7]string

@@ -61,12 +61,12 @@ func CheckMatch(selector string) string {
 		return Quote(selector) + " is not a client selector: write it as NAME=REGEX."
 	}
 
-	attribute = trim(attribute)
+	attribute = Trim(attribute)
 	if !slices.Contains(clientAttributes, attribute) {
 		return Quote(attribute) + " selects no clients: it must be one of " + strings.Join(clientAttributes, ", ") + "."
 	}
 
-	pattern = trim(pattern)
+	pattern = Trim(pattern)
 	if !isJavaRegexp(pattern) {
 		return Quote(pattern) + " is not a valid Java regular expression."
 	}

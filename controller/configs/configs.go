@@ -129,7 +129,7 @@ func describeType(t kmsg.ConfigType) string {
 // Parse reads a value like Kafka. It returns a bool, an int64, a float64, a string or a []string.
 // The second result is false if the value does not have the config's type.
 func (d *Def) Parse(value string) (any, bool) {
-	value = trim(value)
+	value = Trim(value)
 	switch d.Type {
 	case boolean:
 		switch strings.ToLower(value) {
@@ -166,7 +166,7 @@ func splitList(value string) []string {
 
 	elements := strings.Split(value, ",")
 	for i := range elements {
-		elements[i] = trim(elements[i])
+		elements[i] = Trim(elements[i])
 	}
 	return elements
 }
@@ -190,5 +190,6 @@ func ParseBool(value string) (on, ok bool) {
 	return parsed.(bool), true
 }
 
-// trim removes the same characters as Java's String.trim.
-func trim(s string) string { return strings.TrimFunc(s, func(r rune) bool { return r <= ' ' }) }
+// Trim removes what Kafka removes around a config value, with Java's String.trim. Unlike strings.TrimSpace, it removes
+// control characters and keeps a no-break space. Otherwise the controller and a broker would read different values.
+func Trim(s string) string { return strings.TrimFunc(s, func(r rune) bool { return r <= ' ' }) }

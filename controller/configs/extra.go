@@ -30,7 +30,7 @@ var extraEntry = regexp.MustCompile(`^([\w.-]+) *: *(boolean|int|long|double|str
 func Extra(property string) (all []Def, err error) {
 	isComma := func(c rune) bool { return c == ',' }
 	for field := range strings.FieldsFuncSeq(property, isComma) {
-		entry := trim(field)
+		entry := Trim(field)
 		if entry == "" {
 			continue
 		}

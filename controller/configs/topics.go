@@ -218,10 +218,10 @@ func (d *Def) inherit(layer map[string]string, secret map[string]bool) (*string,
 // convert returns the value of the broker config as a value of the topic config. It returns false
 // if the value must be a number, but is not.
 func (s Synonym) convert(value string) (string, bool) {
-	value = trim(value)
+	value = Trim(value)
 	if s.isList {
 		first, _, _ := strings.Cut(value, ",")
-		return trim(first), true
+		return Trim(first), true
 	}
 	if s.unit == 0 {
 		return value, true

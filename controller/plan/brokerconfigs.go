@@ -231,7 +231,7 @@ func (v *View) onlyBrokerCanCheck(node string, change configChange) bool {
 
 	case connectionsOverrides:
 		// For the same reason, the overrides must not vanish while that limit is 0.
-		removesOverrides := change.value == nil || strings.TrimSpace(*change.value) == ""
+		removesOverrides := change.value == nil || configs.Trim(*change.value) == ""
 		if !removesOverrides {
 			return false
 		}
@@ -281,24 +281,24 @@ func (v *View) configsReachRunningBroker(node string) bool {
 
 // isZeroConfigValue reports whether a value is the number 0, in any spelling.
 func isZeroConfigValue(value string) bool {
-	n, err := strconv.Atoi(strings.TrimSpace(value))
+	n, err := strconv.Atoi(configs.Trim(value))
 	return err == nil && n == 0
 }
 
 // isConfigSublist reports whether all elements of a list with commas are in another such list. That holds for a blank
 // list, but not for one with an empty element.
 func isConfigSublist(list, superset string) bool {
-	if strings.TrimSpace(list) == "" {
+	if configs.Trim(list) == "" {
 		return true
 	}
 
 	allowed := strings.Split(superset, ",")
 	for i := range allowed {
-		allowed[i] = strings.TrimSpace(allowed[i])
+		allowed[i] = configs.Trim(allowed[i])
 	}
 
 	for element := range strings.SplitSeq(list, ",") {
-		element = strings.TrimSpace(element)
+		element = configs.Trim(element)
 		if element == "" || !slices.Contains(allowed, element) {
 			return false
 		}

@@ -62,13 +62,13 @@ type topicRules struct {
 func (v *View) topicRules(t *image.Topic) topicRules {
 	rules := topicRules{minISR: int(v.Settings.MinISR), unclean: v.Settings.UncleanElection}
 	if value, ok := v.topicConfig(t.Name, configs.MinISR); ok {
-		minISR, err := strconv.Atoi(strings.TrimSpace(value))
+		minISR, err := strconv.Atoi(configs.Trim(value))
 		if err == nil {
 			rules.minISR = minISR
 		}
 	}
 	if value, ok := v.topicConfig(t.Name, "unclean.leader.election.enable"); ok {
-		rules.unclean = strings.EqualFold(strings.TrimSpace(value), "true")
+		rules.unclean = strings.EqualFold(configs.Trim(value), "true")
 	}
 
 	// min.insync.replicas cannot exceed the number of replicas. Like Kafka, use that of partition 0 for all partitions.

@@ -91,7 +91,7 @@ func (v *View) checkStreamsAssignor(name string) *Refusal {
 	mayExist := false
 	for listed := range strings.SplitSeq(assignors, ",") {
 		isClass := strings.Contains(listed, ".")
-		isRequested := strings.TrimSpace(listed) == strings.TrimSpace(name)
+		isRequested := configs.Trim(listed) == configs.Trim(name)
 		if isClass && isRequested {
 			return refuse(kerr.InvalidConfig, "%s cannot be %s: that is a class name; use the assignor's short name.",
 				configs.StreamsAssignor, configs.Quote(name))
@@ -124,7 +124,7 @@ func (v *View) groupConfigNumber(groupConfigs map[string]string, key string) int
 
 // propertyNumber returns a property of this controller, or the default if it is missing or invalid.
 func (v *View) propertyNumber(name string, defaultValue int64) int64 {
-	text := strings.TrimSpace(v.Settings.Properties[name])
+	text := configs.Trim(v.Settings.Properties[name])
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
 		return defaultValue

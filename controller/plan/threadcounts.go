@@ -7,7 +7,6 @@ package plan
 import (
 	"cmp"
 	"strconv"
-	"strings"
 
 	"yakt/controller/configs"
 )
@@ -30,7 +29,7 @@ func (v *View) isSafeThreadCountChange(change configChange, before map[string]st
 		newText = *change.value
 	}
 
-	oldCount, oldErr := strconv.ParseInt(strings.TrimSpace(oldText), 10, 32)
-	newCount, newErr := strconv.ParseInt(strings.TrimSpace(newText), 10, 32)
+	oldCount, oldErr := strconv.ParseInt(configs.Trim(oldText), 10, 32)
+	newCount, newErr := strconv.ParseInt(configs.Trim(newText), 10, 32)
 	return oldErr == nil && newErr == nil && newCount >= oldCount/2 && newCount <= oldCount*2
 }

@@ -80,7 +80,7 @@ func ConfigWithoutUnit(kind int8, name, value string) (string, error) {
 // ConfigWithUnit returns the value of a config for people, such as "7d" or "1.5 GiB". It returns "" unless that is a time or a size.
 func ConfigWithUnit(kind int8, name, value string) string {
 	timeUnit, isSize := configUnitOf(kind, name)
-	number, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
+	number, err := strconv.ParseInt(configs.Trim(value), 10, 64)
 	switch {
 	case err != nil || number < 0:
 		return ""

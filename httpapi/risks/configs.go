@@ -164,7 +164,7 @@ func (v ConfigValue) orPresumed() ConfigValue {
 
 // numberOr returns the fallback if the value is unknown, or no number.
 func (v ConfigValue) numberOr(fallback int64) int64 {
-	number, err := strconv.ParseInt(strings.TrimSpace(v.Text), 10, 64)
+	number, err := strconv.ParseInt(configs.Trim(v.Text), 10, 64)
 	if err != nil || !v.Known {
 		return fallback
 	}

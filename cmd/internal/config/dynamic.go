@@ -44,7 +44,7 @@ func DynamicOf(img *image.Image, id int32, listeners []string, file map[string]s
 		for key, value := range img.Configs(image.ConfigBroker, resource) {
 			keyApplies := configs.ControllerApplies(key)
 			if keyApplies && isValidForOneNode(key, value) {
-				dynamic.Applied[key] = strings.TrimSpace(value)
+				dynamic.Applied[key] = configs.Trim(value)
 				continue
 			}
 

@@ -19,6 +19,7 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/peers"
+	"yakt/controller/configs"
 	"yakt/wire"
 )
 
@@ -113,8 +114,8 @@ func addOverrides(ctx context.Context, perIP map[string]int, overrides string, l
 		if colon < 0 {
 			continue
 		}
-		host := strings.TrimSpace(entry[:colon])
-		limit, err := strconv.Atoi(strings.TrimSpace(entry[colon+1:]))
+		host := configs.Trim(entry[:colon])
+		limit, err := strconv.Atoi(configs.Trim(entry[colon+1:]))
 		if err != nil {
 			continue
 		}

@@ -5,7 +5,6 @@ package node
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/version"
@@ -40,7 +39,7 @@ func (n *Node) addSettings(facts *httpapi.NodeFacts) {
 // value is no finding, because a file without the key gives 1.
 func brokerOverrides(img *image.Image, brokers map[int32]query.BrokerMinISR) map[int32]httpapi.OverrideFacts {
 	text, _ := img.Config(image.ConfigBroker, "", configs.MinISR)
-	stored, err := strconv.Atoi(strings.TrimSpace(text))
+	stored, err := strconv.Atoi(configs.Trim(text))
 	if err != nil {
 		return nil
 	}

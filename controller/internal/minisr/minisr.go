@@ -10,7 +10,6 @@ package minisr
 import (
 	"cmp"
 	"strconv"
-	"strings"
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
@@ -83,6 +82,6 @@ func stored(img *image.Image, kind int8, name string) int {
 	if !isSet {
 		return 0
 	}
-	n, _ := strconv.Atoi(strings.TrimSpace(text))
+	n, _ := strconv.Atoi(configs.Trim(text))
 	return max(n, 0)
 }

@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/collections"
@@ -228,7 +229,7 @@ func (c *Cluster) TopicsThrottledByOthers(s goals.State) (topics []string) {
 
 	for topic := range c.Image.ConfigResources(image.ConfigTopic) {
 		list, _ := c.Image.Config(image.ConfigTopic, topic, goals.ListConfig)
-		if strings.TrimSpace(list) == "" {
+		if configs.Trim(list) == "" {
 			continue
 		}
 		entries := strings.Count(list, ",") + 1

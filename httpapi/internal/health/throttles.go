@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"yakt/controller/configs"
 	"yakt/controller/image"
 )
 
@@ -79,7 +80,7 @@ func (c *cluster) throttledTopicOf(topic *image.Topic) *throttledTopic {
 func throttleEntries(list string) map[string]bool {
 	entries := map[string]bool{}
 	for entry := range strings.SplitSeq(list, ",") {
-		entries[strings.TrimSpace(entry)] = true
+		entries[configs.Trim(entry)] = true
 	}
 	return entries
 }
@@ -111,7 +112,7 @@ func (c *cluster) throttleRate(side throttleSide, broker int32) int64 {
 	if !hasOwn {
 		text, _ = c.img.Config(image.ConfigBroker, "", side.rateKey)
 	}
-	rate, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+	rate, err := strconv.ParseInt(configs.Trim(text), 10, 64)
 	if err != nil {
 		return noThrottleRate
 	}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"yakt/controller/configs"
 )
 
 // minSecretLength is the length from which a secret is hidden wherever it appears. A shorter one, such as a node id,
@@ -75,7 +77,7 @@ func spellings(text string) []string {
 
 	var all []string
 	for _, part := range parts {
-		part = trim(part)
+		part = configs.Trim(part)
 		if part == "" {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"strings"
 
+	"yakt/controller/configs"
 	"yakt/wire/sasl"
 )
 
@@ -82,8 +83,8 @@ func (l *List) protocols(in Input) []listenerProtocol {
 func ProtocolOf(listener, protocolMap string) (protocol string, mapped bool) {
 	for _, entry := range splitList(protocolMap) {
 		name, value, _ := strings.Cut(entry, ":")
-		if strings.EqualFold(trim(name), listener) {
-			protocol = strings.ToUpper(trim(value))
+		if strings.EqualFold(configs.Trim(name), listener) {
+			protocol = strings.ToUpper(configs.Trim(value))
 			mapped = true
 		}
 	}

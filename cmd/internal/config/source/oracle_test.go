@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"yakt/controller/configs"
 	"yakt/integration/apache"
 	"yakt/integration/harness"
 	"yakt/records/properties"
@@ -68,7 +69,7 @@ func TestApacheReadsTheSame(t *testing.T) {
 		all, ok := parseAnswer(t, answers[len(files)+i])
 		want := map[string]string{}
 		for _, p := range all {
-			want[p.Key] = trim(p.Value) // as Kafka does later
+			want[p.Key] = configs.Trim(p.Value) // as Kafka does later
 		}
 		l, err := Read(Input{File: path, Environ: environ, Variables: true})
 		if ok != (err == nil) || ok && !maps.Equal(texts(l), want) {

@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"yakt/controller/configs"
 )
 
 const (
@@ -118,7 +120,7 @@ func (r *resolver) replaceAll(v *Value, text string, warn warnFunc) string {
 		}
 		return r.replaceOne(v, ref, warn)
 	})
-	return trim(replaced)
+	return configs.Trim(replaced)
 }
 
 // isMeantAsReference reports whether a match of referencePattern within a value is probably meant as a reference. A

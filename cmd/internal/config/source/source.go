@@ -20,6 +20,7 @@ import (
 	"slices"
 	"strings"
 
+	"yakt/controller/configs"
 	"yakt/records/properties"
 )
 
@@ -219,7 +220,7 @@ func (l *List) addProperties(content []byte, origin Origin) (int, error) {
 		}
 		l.values[property.Key] = Value{
 			Key:    property.Key,
-			Text:   trim(property.Value),
+			Text:   configs.Trim(property.Value),
 			UTF8:   strings.TrimSpace(inUTF8[i].Value),
 			Origin: origin,
 		}
@@ -230,12 +231,12 @@ func (l *List) addProperties(content []byte, origin Origin) (int, error) {
 // addOverride adds one key=value. Backslashes stay as they are, because Kafka reads no escapes in its arguments.
 func (l *List) addOverride(override string) error {
 	key, text, found := strings.Cut(override, "=")
-	key = trim(key)
+	key = configs.Trim(key)
 	if !found || key == "" {
 		return errors.New("--override needs a key and a value; write it like --override node.id=1")
 	}
 
-	text = trim(text)
+	text = configs.Trim(text)
 	l.values[key] = Value{Key: key, Text: text, UTF8: text, Origin: Origin{Kind: Override}}
 	return nil
 }
@@ -245,15 +246,11 @@ func prefixLines(place string, err error) error {
 	return errors.New(place + ": " + strings.ReplaceAll(err.Error(), "\n", "\n"+place+": "))
 }
 
-// trim removes what Java's String.trim removes. strings.TrimSpace would also cut the last byte of à or Å,
-// when these are read as ISO 8859-1.
-func trim(text string) string { return strings.TrimFunc(text, func(r rune) bool { return r <= ' ' }) }
-
 // splitList returns the entries of a list with commas, without blanks around them and without empty ones.
 func splitList(list string) []string {
 	var entries []string
 	for entry := range strings.SplitSeq(list, ",") {
-		entry = trim(entry)
+		entry = configs.Trim(entry)
 		if entry != "" {
 			entries = append(entries, entry)
 		}
