@@ -17,8 +17,9 @@ var defects = map[string]harness.Defect{
 	"org.apache.kafka.server.UncleanLeaderElectionTest#testUncleanLeaderElectionDisabledClassic": {
 		Name: "unclean-election-without-permission",
 		File: "controller/plan/elections.go",
-		Old:  "if c.election == electUnclean && c.awaitedReplica() == records.NoLeader {",
-		New:  "if c.awaitedReplica() == records.NoLeader {",
+		// The test looks for only seconds, so the defect also skips the wait for the replicas' logs.
+		Old: "leader = c.defaultCandidate()",
+		New: "if leader = c.uncleanLeader(); leader != records.NoLeader { return leader, true }",
 	},
 	"kafka.api.AuthorizerIntegrationTest#testUnauthorizedDeleteTopicsWithDescribe": {
 		Name: "any-acl-allows-everything",

@@ -128,7 +128,7 @@ var wrongResults = map[Kind]harness.Defect{
 	},
 	Reassignment: {
 		Name: "added-replica-is-not-awaited", File: "controller/plan/reassignments.go",
-		Old: "c.adding = slices.Sorted(slices.Values(adding))", New: "",
+		Old: "c.adding = slices.Sorted(slices.Values(adding))", New: "_ = adding",
 	},
 	ProducerIDs: {
 		Name: "blocks-of-ids-overlap", File: "controller/plan/producerids.go",
