@@ -148,7 +148,7 @@ var mayImport = map[string][]string{
 	"raftlog/store":      {"records/histogram", "records/properties", "records"},
 	"controller/image":   {"records", "controller/image/internal/cow"},
 	"controller/configs": {},
-	"controller/access":  {"records", "controller/image"},
+	"controller/access":  {"records", "controller/configs", "controller/image"},
 	"controller/events": {
 		"records", "controller/image", "controller/query", "controller/internal/goals", "controller/internal/printed",
 		"controller/internal/shell", "controller/internal/ownstate",
@@ -199,7 +199,7 @@ var mayImport = map[string][]string{
 		"controller/internal/planner", "controller/internal/printed", "controller/internal/shell", "controller/internal/workplan",
 	},
 	"controller/internal/workplan": {
-		"records", "controller/image", "controller/query", "controller/internal/brokerinfo",
+		"records", "controller/configs", "controller/image", "controller/query", "controller/internal/brokerinfo",
 		"controller/internal/goals", "controller/internal/planner", "controller/internal/minisr", "controller/internal/dummies",
 	},
 	"controller/internal/suspension": {"records", "controller/image", "controller/internal/ownstate"},
