@@ -137,6 +137,49 @@ func TestLeaderWithoutMajorityRedirectsBrokers(t *testing.T) {
 	}
 }
 
+// TestNodeThatLearnsOfNoLeaderRedirectsBrokers has a former leader that has restarted, and that the other controllers
+// cannot reach. A broker that still takes it for the leader must get to ask another node.
+func TestNodeThatLearnsOfNoLeaderRedirectsBrokers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := leaderless()
+		defer l.close()
+		c.Attach(l)
+		keepsConnection := func(from access.Caller, epochsAhead int32) bool {
+			_, epoch := l.Leader()
+			finish, _ := c.Begin(t.Context(), from, fetchRequest(18, epoch+epochsAhead, 0, 0))
+			_, err := finish()
+			return err == nil
+		}
+		broker := access.Caller{ClientID: "raft-client-101"}
+
+		if !keepsConnection(broker, 0) {
+			t.Error("a broker loses its connection during an ordinary election")
+		}
+		time.Sleep(10 * time.Second)
+		if keepsConnection(broker, 0) || keepsConnection(broker, 1) {
+			t.Error("a broker stays with a node that learns of no leader")
+		}
+		if !keepsConnection(access.Caller{ClientID: "a-tool"}, 0) {
+			t.Error("a tool loses its connection")
+		}
+
+		l.elect(2)
+		for range 2 {
+			if !keepsConnection(broker, 0) {
+				t.Error("a broker loses its connection although the response names the leader")
+			}
+			time.Sleep(10 * time.Second)
+		}
+		l.mu.Lock()
+		l.epoch++
+		l.mu.Unlock()
+		l.elect(-1)
+		if !keepsConnection(broker, 0) {
+			t.Error("a broker loses its connection during the next election")
+		}
+	})
+}
+
 func respond(t *testing.T, c *Controller, req kmsg.Request) (kmsg.Response, error) {
 	finish, _ := c.Begin(t.Context(), access.Caller{}, req)
 	return finish()

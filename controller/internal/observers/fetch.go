@@ -81,7 +81,7 @@ func (s *Server) Fetch(
 
 	endpoint, known := s.node.VoterEndpoint(out.CurrentLeader.LeaderID, from)
 	completeFetch(resp, partitions, endpoint, known)
-	return resp, s.mustDisconnect(out.ErrorCode, out.CurrentLeader.LeaderID)
+	return resp, s.mustDisconnect(from, out.ErrorCode, out.CurrentLeader.LeaderID)
 }
 
 // isServed reports whether a response lets its observer follow the log. Only then does it have a high watermark.

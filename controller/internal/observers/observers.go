@@ -26,8 +26,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/internal/shared"
@@ -113,6 +111,8 @@ type Server struct {
 	catchUp *catchUp
 	// sizes limits the responses to observers with slow links.
 	sizes responseSizes
+	// leaderless knows for how long this node has refused brokers without knowing a leader.
+	leaderless leaderless
 
 	// mu protects observers.
 	mu sync.Mutex
@@ -163,11 +163,3 @@ func (s *Server) checkLeader(epoch, observerEpoch int32, leader int32) int16 {
 
 // leads reports whether this node is the given leader and still has its majority.
 func (s *Server) leads(leader, epoch int32) bool { return leader == s.nodeID && s.node.Leads(epoch) }
-
-// mustDisconnect reports whether this node has refused a broker that takes it for the leader. The connection
-// must end then, because Apache's brokers (4.3.0) ask another node only after that.
-// NOT_LEADER_OR_FOLLOWER with the same leader and epoch tells them nothing new, and they repeat the
-// request at once.
-func (s *Server) mustDisconnect(code int16, leader int32) bool {
-	return code == kerr.NotLeaderForPartition.Code && leader == s.nodeID
-}

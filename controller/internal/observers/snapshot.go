@@ -70,7 +70,7 @@ func (s *Server) FetchSnapshot(
 	topic := kmsg.FetchSnapshotResponseTopic{Topic: req.Topics[0].Topic}
 	topic.Partitions = []kmsg.FetchSnapshotResponseTopicPartition{out}
 	resp.Topics = []kmsg.FetchSnapshotResponseTopic{topic}
-	return resp, s.mustDisconnect(out.ErrorCode, leader)
+	return resp, s.mustDisconnect(from, out.ErrorCode, leader)
 }
 
 // checkSnapshotRequest returns an error code unless a request is for the metadata log, and this node leads the epoch
