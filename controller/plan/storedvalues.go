@@ -21,7 +21,7 @@ func storedValue(kind int8, key, requested string) string {
 	case image.ConfigGroup:
 		hasLimits := len(configs.GroupBounds(key)) > 0
 		if hasLimits {
-			return javaTrim(requested)
+			return configs.Trim(requested)
 		}
 	case image.ConfigTopic:
 		if isThrottledReplicasConfig(key) {
@@ -29,7 +29,7 @@ func storedValue(kind int8, key, requested string) string {
 		}
 	case image.ConfigBroker:
 		if isThrottleRateConfig(key) {
-			return javaTrim(requested)
+			return configs.Trim(requested)
 		}
 	}
 	return requested
@@ -52,7 +52,7 @@ func isThrottleRateConfig(key string) bool {
 func storedReplicas(requested string) string {
 	var elements []string
 	for element := range strings.SplitSeq(requested, ",") {
-		element = javaTrim(element)
+		element = configs.Trim(element)
 		if element != "" {
 			elements = append(elements, element)
 		}
@@ -61,7 +61,7 @@ func storedReplicas(requested string) string {
 
 	// Brokers ignore spaces around the whole text. They also ignore commas at the end of a list of replicas, but not
 	// after the "*" that stands for all replicas.
-	asBrokersRead := javaTrim(requested)
+	asBrokersRead := configs.Trim(requested)
 	if normalized != "*" {
 		asBrokersRead = strings.TrimRight(asBrokersRead, ",")
 	}
@@ -71,6 +71,3 @@ func storedReplicas(requested string) string {
 	}
 	return normalized
 }
-
-// javaTrim removes the same characters as Java's String.trim.
-func javaTrim(s string) string { return strings.TrimFunc(s, func(r rune) bool { return r <= ' ' }) }

@@ -220,7 +220,7 @@ func (l *List) addProperties(content []byte, origin Origin) (int, error) {
 		}
 		l.values[property.Key] = Value{
 			Key:    property.Key,
-			Text:   configs.Trim(property.Value),
+			Text:   configs.Trim(property.Value), // In ISO 8859-1, strings.TrimSpace would cut the last byte of à or Å.
 			UTF8:   strings.TrimSpace(inUTF8[i].Value),
 			Origin: origin,
 		}
