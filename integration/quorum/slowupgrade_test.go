@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -54,7 +55,7 @@ type laggingQuorum struct {
 	*upgrade
 	sites   *harness.Sites
 	lagging int
-	others  []int // a follower, and then the first leader
+	others  []int // a follower, and then the leader when the node returns
 }
 
 // startLaggingQuorum starts three nodes of a program. One of them has missed entries that the others have compacted.
@@ -72,6 +73,7 @@ func startLaggingQuorum(t *testing.T, program string) *laggingQuorum {
 	q.Nodes[u.lagging].Stop(t)
 	u.growUntilSnapshot(1)
 	u.growUntilSnapshot(2) // the log now begins at the first one
+	u.discardPendingRequest()
 
 	slow := harness.Regions.Link
 	slow.BitsPerSecond = slowBitsPerSecond
@@ -99,6 +101,17 @@ func (u *laggingQuorum) growUntilSnapshot(snapshots int) {
 			}
 			return nil
 		})
+	}
+}
+
+// discardPendingRequest restarts the leader. raft keeps one request ready for a follower that is down. If that had
+// the compacted entries, the lagging node could catch up without a snapshot.
+func (u *laggingQuorum) discardPendingRequest() {
+	u.t.Helper()
+	former := u.Leader(u.t)
+	u.restart(former, u.Nodes[former].Program)
+	if u.Leader(u.t) == u.others[0] {
+		slices.Reverse(u.others)
 	}
 }
 
