@@ -99,13 +99,14 @@ func TestRunWithoutFailuresPassesAndListsWhatItLeftOut(t *testing.T) {
 func TestRunEndsWithAllFailuresAndRetriesNone(t *testing.T) {
 	output, _ := shell(t, passingSteps+`
 step_golden() { touch rewritten; }
-step_long() { echo '--- FAIL: TestA'; false | true; }
+step_long() { printf '%s\n' '--- FAIL: TestA' 'there were failures' 'TestA: its error'; false | true; }
 step_hunt() { kill -KILL $$; }`, "YAKT_SEED=42 .ci/run")
 
 	expectLines(t, output, "--- FAIL: ", "TestA")
 	_, summary, _ := strings.Cut(output, "== what has failed")
 	expectLines(t, summary, "failed: ", "golden has changed files", "long", "hunt")
 	expectLines(t, summary, " +--- FAIL: ", "TestA")
+	expectLines(t, summary, " +TestA: ", "its error")
 	expectLines(t, summary, " +repeat: YAKT_SEED=42 .ci/run ", "golden", "long", "hunt")
 }
 

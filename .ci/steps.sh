@@ -50,10 +50,12 @@ require_steps() {
 }
 
 # note_failure WHAT COMMAND [OUTPUT] adds to the list of failures. The command repeats it, and the file names the failed tests.
+# Their errors are repeated too, because some CI systems show only the end of the output.
 note_failure() {
   {
     echo "failed: $1"
     awk '/^(--- FAIL|FAIL.|panic:)/ && !seen[$0]++ && shown++ < 20 { print "    " $0 }' "${3:-/dev/null}"
+    awk '/^there were failures$/ { errors = 1 } errors && shown++ < 40 { print "    " substr($0, 1, 300) }' "${3:-/dev/null}"
     echo "    repeat: YAKT_SEED=$seed $2"
   } >>"$work/failures"
 }
