@@ -77,7 +77,7 @@ func TestNewAddressesFenceOnlyADeadBroker(t *testing.T) {
 	onDemand(t)
 	const (
 		tries      = 10
-		deletePods = "kubectl delete pod yakt-1 yakt-2 yakt-3"
+		deletePods = "kubectl delete pod yakt-1 yakt-2 yakt-3 --wait=false" // see Kubernetes issue 135562
 		events     = "kubectl exec yakt-1 -- yakt events"
 		fenced     = "101 was fenced"
 	)
@@ -107,6 +107,7 @@ func TestNewAddressesFenceOnlyADeadBroker(t *testing.T) {
 
 	// The broker dies while no controller runs, so the new ones cannot tell that from a broker that still searches.
 	c.sh(upgrade + "maintenance=true; " + deletePods)
+	c.waitFor(state, "Running Running Running")
 	c.sh("kubectl delete pod broker --grace-period=1")
 	c.sh(upgrade + "maintenance=false; " + deletePods)
 	c.waitFor(state, "Ready Ready Ready")

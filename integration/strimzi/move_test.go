@@ -135,7 +135,12 @@ func (c *cluster) kill(t *testing.T, pod string) {
 
 	// The first process of the container is tini, once the start script has finished. Its only child is the controller.
 	const script = `grep -q tini /proc/1/comm && echo killing && kill -KILL $(cat /proc/1/task/1/children)`
+	isNotTerminating := fmt.Sprintf(`test -z "$(kubectl get -n kafka pod %s -o jsonpath={.metadata.deletionTimestamp})"`, pod)
 	await(t, "the controller is killed", func() error {
+		if _, err := c.try(t, isNotTerminating); err != nil {
+			return err
+		}
+
 		// The container ends at once, which may make kubectl fail.
 		output, err := c.try(t, fmt.Sprintf("kubectl exec -n kafka %s -- sh -c '%s'", pod, script))
 		if strings.Contains(output, "killing") {

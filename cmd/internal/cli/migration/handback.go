@@ -169,8 +169,10 @@ func (h handedBackLive) printNextStep(w io.Writer) {
 		for _, pod := range pods {
 			names = append(names, pod.Name)
 		}
+		// kubectl can wait forever for several pods that return under their names (Kubernetes issue 135562).
 		fmt.Fprintf(w, "\nLet Strimzi update its pod set without JAVA_HOME, as in docs/strimzi.md. Then run\n"+
-			"  kubectl delete pod -n %s %s\nThese pods return with Apache's controller", pods[0].Namespace, strings.Join(names, " "))
+			"  kubectl delete pod -n %s %s --wait=false\nThese pods return with Apache's controller",
+			pods[0].Namespace, strings.Join(names, " "))
 		if h.Kafka != "" {
 			fmt.Fprintf(w, ", which must be of Kafka %s or newer", h.Kafka)
 		}

@@ -22,7 +22,7 @@ func TestHandBackNamesTheNextStepOfItsPlatform(t *testing.T) {
 	}
 
 	inPods := pages("shop-kafka-brokers.prod.svc")
-	for _, want := range []string{"pause Strimzi", "kubectl delete pod -n prod pool-1 pool-3\n", "Kafka 4.2 or newer"} {
+	for _, want := range []string{"pause Strimzi", "kubectl delete pod -n prod pool-1 pool-3 --wait=false\n", "Kafka 4.2 or newer"} {
 		if !strings.Contains(inPods, want) || strings.Contains(inPods, "disable YAKt") {
 			t.Errorf("want %q, and no step for a host:\n%s", want, inPods)
 		}

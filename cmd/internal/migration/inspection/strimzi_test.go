@@ -18,7 +18,7 @@ func TestStepsUnderStrimziNameItsPods(t *testing.T) {
 		{[3]agreement.Role{apache, apache, apache}, apache, "To migrate, add JAVA_HOME"},
 		{[3]agreement.Role{apache, waiting, apache}, apache, "`kubectl delete pod -n prod a-b-pool-3`"},
 		{[3]agreement.Role{apache, agreement.Silent, apache}, apache, "Wait until the pod a-b-pool-2 runs"},
-		{[3]agreement.Role{handedBack, apache, handedBack}, "", "`kubectl delete pod -n prod a-b-pool-1 a-b-pool-3`"},
+		{[3]agreement.Role{handedBack, apache, handedBack}, "", "`kubectl delete pod -n prod a-b-pool-1 a-b-pool-3 --wait=false`"},
 	} {
 		report := Report{Active: c.active}
 		for i, role := range c.runs {
