@@ -12,8 +12,8 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/query"
-	"yakt/integration/harness"
 	"yakt/integration/harness/handlerpool"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -83,7 +83,7 @@ func (s pooledSite) resumeQueries(broker int32) *plan.Refusal {
 }
 
 func TestDiskThatHangsForADayCostsTwoHandlers(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	testHungLeader(t, 24*time.Hour)
 }
 

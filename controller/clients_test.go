@@ -16,7 +16,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/internal/clients"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // visitor is one connection of a client.
@@ -307,7 +307,7 @@ func TestBrokerThatOpensItsPortLateIsAskedForItsDefaults(t *testing.T) {
 }
 
 func TestSilentBrokerDoesNotStallDescribeConfigs(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	c := startWithOrders(t, func(cfg *Config) {
 		cfg.AskDefaults = func(context.Context, *image.Broker) (map[string]string, error) {
 			<-t.Context().Done()

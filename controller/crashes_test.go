@@ -14,7 +14,7 @@ import (
 	"yakt/controller/internal/liveness"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -55,7 +55,7 @@ func TestListenerMayOpenAndCloseLate(t *testing.T) {
 }
 
 func TestOneSignFencesNobody(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, fault := range map[string]func(*brokerProcess){
 		"frozen process":     func(*brokerProcess) {},
 		"proxy restarts":     (*brokerProcess).disconnect,

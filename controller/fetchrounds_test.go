@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -89,7 +89,7 @@ func loadFleet(s *site, fleet []*fleetMember) {
 }
 
 func TestManyBrokersGetManyChangesInFewResponses(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	inFleet(t, func(s *site, fleet []*fleetMember) {
 		s.createEachMillisecond(100)
 		if s.pass(100 * time.Millisecond); behind(fleet) > 0 {
@@ -110,7 +110,7 @@ func TestManyBrokersGetManyChangesInFewResponses(t *testing.T) {
 }
 
 func TestLargeRoundTakesOneResponse(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	inFleet(t, func(s *site, fleet []*fleetMember) {
 		loadFleet(s, fleet)
 		before := fleet[0].responses.Load()
@@ -144,7 +144,7 @@ func TestFencingAndShutdownWaitForNoRound(t *testing.T) {
 }
 
 func TestCrashUnderLoadIsFencedWithoutARound(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	inFleet(t, func(s *site, fleet []*fleetMember) {
 		topic := kmsg.CreateTopicsRequestTopic{Topic: "orders", NumPartitions: -1, ReplicationFactor: -1}
 		topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{11, 12, 13}}}
@@ -185,7 +185,7 @@ func TestChangeUnderLoadIsReadAtAnyBroker(t *testing.T) {
 // TestResponseWaitsBesideOneFencingButNotBesideMany has brokers that need 30 ms for each response. Each fencing changes
 // about 300 partitions, and the brokers fetch it before the next one, so none of them is ever far behind.
 func TestResponseWaitsBesideOneFencingButNotBesideMany(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	inFleet(t, func(s *site, fleet []*fleetMember) {
 		failing, others := fleet[:10], fleet[10:]
 		for _, m := range failing {

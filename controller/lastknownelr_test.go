@@ -15,7 +15,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/lastknown"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -99,7 +99,7 @@ func (o *blackout) wantWaitWithoutLimit(id int32) {
 }
 
 func TestNoTimerElectsWhileTheOnlyCopyIsAway(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, test := range map[string]struct{ leave, comeBack func(*blackout) }{
 		"it recovers its logs": {
 			func(o *blackout) { o.beginRecovering(12) },
@@ -132,7 +132,7 @@ func TestNoTimerElectsWhileTheOnlyCopyIsAway(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name != "it recovers its logs" {
-				harness.Slow(t)
+				tier.Gate(t)
 			}
 			inBlackout(t, nil, func(o *blackout) {
 				o.loseLeadersTail()
@@ -283,7 +283,7 @@ func (o *blackout) keepMarks() {
 }
 
 func TestEachWayOutOfTheWaitWorks(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, test := range map[string]struct {
 		end     func(*blackout)
 		seconds time.Duration

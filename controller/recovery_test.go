@@ -16,7 +16,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -435,7 +435,7 @@ func TestOperatorMayEndTheWait(t *testing.T) {
 }
 
 func TestMovedReplicaLeadsOnlyOnceNoOtherHasMore(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for end, leader := range map[int64]int32{100: 11, 90: 11, 89: records.NoLeader, 0: records.NoLeader} {
 		inBlackout(t, nil, func(o *blackout) {
 			o.kill(13, 12, 11)

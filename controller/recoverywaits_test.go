@@ -15,7 +15,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -79,7 +79,7 @@ func TestBrokersThatWereAlwaysBehindAFirewallCostNoWait(t *testing.T) {
 }
 
 func TestSilenceEndsNoWaitWithoutAFullCalmMinuteOfThisTerm(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	block := func(o *blackout) { o.fail(syscall.EHOSTUNREACH, 11, 12, 13) }
 	for name, before := range map[string]func(*blackout){
 		"half a minute":        func(o *blackout) { block(o); o.wait(30); o.kill(13, 12, 11) },

@@ -16,7 +16,7 @@ import (
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -207,7 +207,7 @@ func TestShutdownWaitsUntilAReplicaHasCaughtUp(t *testing.T) {
 }
 
 func TestWhichShutdownsAreDelayed(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	restarted := func(then func(*rollingSite)) func(*rollingSite) {
 		return func(r *rollingSite) {
 			r.restartA(nil)

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // steadyHeartbeat returns the heartbeat of a broker that has published the whole log, and wants no change.
@@ -174,7 +174,7 @@ func TestManyStartingBrokersAreAnsweredLessOften(t *testing.T) {
 }
 
 func TestFencedBrokersGetManyChangesInFewResponses(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	inFleet(t, func(s *site, fleet []*fleetMember) {
 		fenced := fleet[3:]
 		for _, m := range fenced {

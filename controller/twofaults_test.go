@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -52,7 +52,7 @@ func TestAddedReplicaThatWasInSyncTakesPartInTheElection(t *testing.T) {
 }
 
 func TestBalancerKeepsAnAddedReplicaThatHasTheSecondCopy(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	inBlackout(t, nil, func(o *blackout) {
 		o.syncOnlyAnAddedReplica()
 		o.kill(14)
@@ -170,7 +170,7 @@ func TestTimeoutCoversAnUnfencedBrokerWithAFailedDisk(t *testing.T) {
 }
 
 func TestWaitBesideAMovedReplicaIsReportedAsUnlimited(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	inBlackout(t, nil, func(o *blackout) {
 		o.kill(13, 12, 11)
 		o.fail(context.DeadlineExceeded, 13)

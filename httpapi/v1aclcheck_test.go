@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"yakt/controller/access"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -25,7 +25,7 @@ type authorizerVector struct {
 }
 
 func TestCheckAgreesWithTheRecordedAnswers(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	file, err := os.Open("../controller/access/testdata/authorizer.jsonl.gz")
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // genericLibraries has the libraries with large generic types, and the one package that may compile each of them.
@@ -23,7 +24,7 @@ const maxForeignFunctions = 100
 // TestGenericsDoNotLeak guards the time of a build. Go compiles the methods of a generic type again in each package
 // that can reach the type, even through private fields and methods. The test counts what the compiler has produced.
 func TestGenericsDoNotLeak(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	sources(t) // Go repeats a cached result unless a file has changed that the test itself has read.
 
 	const ownArchives = `{{if and .Module .Module.Main}}{{.ImportPath}} {{.Export}}{{end}}`

@@ -16,7 +16,7 @@ import (
 
 	"github.com/google/licensecheck"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // permissive lists the licenses that any dependency may have, by their SPDX names.
@@ -37,7 +37,7 @@ var licenseFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying)`)
 // TestDependenciesHaveAcceptedLicenses reads the licenses of all modules in go.mod. They include
 // the dependencies of tests and tools, and those for other platforms.
 func TestDependenciesHaveAcceptedLicenses(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	command := exec.Command("go", "mod", "download", "-json") // prints where the modules are
 	command.Stderr = os.Stderr
 	output, err := command.Output()
@@ -96,7 +96,7 @@ func checkLicenses(dir, alsoAccepted string) error {
 }
 
 func TestOtherLicensesAreRefused(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	const gpl = "This program is free software: you can redistribute it and/or modify it under the terms of the " +
 		"GNU General Public License as published by the Free Software Foundation, either version 3 of the License, " +
 		"or (at your option) any later version."

@@ -13,8 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/store"
 	"yakt/records"
 )
@@ -87,7 +87,7 @@ func (c *cluster) checkNothingStored(ups ...<-chan error) {
 
 // TestListedNodesFormOneQuorum starts the nodes in every order. Later restarts ignore the list.
 func TestListedNodesFormOneQuorum(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, order := range [][3]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
 		for _, apart := range []time.Duration{0, 3 * time.Second} {
 			synctest.Test(t, func(t *testing.T) {
@@ -320,7 +320,7 @@ func TestNodesThatAllWaitLogTheReason(t *testing.T) {
 // TestPowerFailureDuringBootstrapLosesNothing ends all nodes at one moment, before a file operation
 // of any of them. The nodes then form one quorum from their lists, with all acknowledged writes.
 func TestPowerFailureDuringBootstrapLosesNothing(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	type image struct {
 		disks []*vfs.MemFS
 		acked string

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -102,7 +102,7 @@ func TestAddVoterHonorsItsDeadline(t *testing.T) {
 // TestRemovedNodeStaysOutUntilAddedAgain also checks that a removed node causes no election, with
 // or without a restart.
 func TestRemovedNodeStaysOutUntilAddedAgain(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, down := range map[string]bool{"up": false, "down": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -229,7 +229,7 @@ func TestInvalidRemovalsAreRefused(t *testing.T) {
 // TestRemovedNodeFindsOutWhileOthersHang lets two of the five others accept connections and answer
 // nothing.
 func TestRemovedNodeFindsOutWhileOthersHang(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newClusterOf(t, 6)
 		l := c.leader(c.others(nil)...)

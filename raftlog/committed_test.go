@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/store"
 	"yakt/records"
 )
@@ -145,7 +145,7 @@ func (c rewinding) mustHealFrom(chosen int, name string) {
 }
 
 func TestSurvivorKeepsWhatARewoundMajorityLacks(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, test := range map[string]struct {
 		before func(c rewinding)               // runs before the volumes are put back
 		after  func(c rewinding, leader *node) // runs while the survivor is out of reach
@@ -306,7 +306,7 @@ func TestQuarantinedSurvivorCanBeReplaced(t *testing.T) {
 // TestNoSideLosesItsChangesIfTheSurvivorIsElected gives the survivor the highest term. The two others
 // then vote for it, although each side has committed what the other one lacks.
 func TestNoSideLosesItsChangesIfTheSurvivorIsElected(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, chosen := range map[string]int{"late": survivor, "after": 0} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

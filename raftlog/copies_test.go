@@ -17,7 +17,7 @@ import (
 	"yakt/raftlog/link"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 var (
@@ -64,7 +64,7 @@ func (c *cluster) mustBeWhole(want map[string]string) {
 }
 
 func TestCopiedClusterLeavesItsOriginalAlone(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, lists := range map[string][][]string{
 		"own addresses":         {stagingAddrs, stagingAddrs, stagingAddrs},
 		"one without a list":    {stagingAddrs, stagingAddrs, nil},
@@ -103,7 +103,7 @@ func TestCopiedClusterLeavesItsOriginalAlone(t *testing.T) {
 // TestCopyNeverReplacesItsCrashedMember has two faults at once. If the member has led, the next leader does
 // not know what it has acknowledged.
 func TestCopyNeverReplacesItsCrashedMember(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, member := range []int{0, 2} {
 		for _, list := range [][]string{nil, originalAddrs} {
 			for _, advertised := range []string{stagingAddrs[member], address(member)} {
@@ -270,7 +270,7 @@ func (c *cluster) runAsStaging(list ...string) {
 
 // TestStaleNameGivesACopyNothing lets the name of a crashed leader lead to its copy, which has got its IP address.
 func TestStaleNameGivesACopyNothing(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, startCopies := range []func(*cluster){
 		func(c *cluster) { c.moveTo(0, stagingAddrs[0], listing(stagingAddrs...)) },
 		func(c *cluster) { c.moveTo(0, stagingAddrs[0], listing(originalAddrs...)) },
@@ -303,7 +303,7 @@ func TestStaleNameGivesACopyNothing(t *testing.T) {
 }
 
 func TestRemovedNodeDoesNotFollowACopy(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		original, copies := copiedCluster(t)
 		copies.runAsStaging(stagingAddrs...)
@@ -322,7 +322,7 @@ func TestRemovedNodeDoesNotFollowACopy(t *testing.T) {
 
 // TestCopyWaitsUntilAnOlderReleaseCallsIt covers an original that cannot protect itself.
 func TestCopyWaitsUntilAnOlderReleaseCallsIt(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, list := range [][]string{stagingAddrs, stagingAddrs[:2]} {
 		synctest.Test(t, func(t *testing.T) {
 			original, copies := copiedCluster(t)
@@ -373,7 +373,7 @@ func TestAddedNodeOfAnOlderReleaseGetsTheLog(t *testing.T) {
 // TestCopyBesideItsMemberGetsNoVote has a voter that cannot check in time who runs at the leader's address.
 // The copy has an unchanged file and a log as new, so raft takes it for the leader.
 func TestCopyBesideItsMemberGetsNoVote(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, delay := range []time.Duration{600 * time.Millisecond, time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
 			original, copies := copiedCluster(t)

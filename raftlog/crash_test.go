@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -213,7 +213,7 @@ func TestCrashDuringRecoveryLosesNothing(t *testing.T) {
 // TestCrashTestsFailWithoutSyncs runs two crash tests without syncs. They must notice the lost
 // batches.
 func TestCrashTestsFailWithoutSyncs(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	if os.Getenv(noSync) != "" {
 		t.Skip("this process runs without syncs")
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/internal/contact"
 	"yakt/raftlog/link"
 )
@@ -182,7 +182,7 @@ func (c *cluster) mustHaveOneCandidate(after int32, among ...int) time.Duration 
 }
 
 func TestOneElectionReplacesALeaderAtAnyDistance(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for seed := range uint64(distanceSeeds) {
 		for failure, fail := range leaderFailures {
 			random := rand.New(rand.NewPCG(seed, 0))
@@ -219,7 +219,7 @@ func TestOneElectionReplacesALeaderAtAnyDistance(t *testing.T) {
 // longer than the head start of the best candidate. Each write takes less than half a second, so that the three of the
 // candidate and the three of the voter fit into a candidacy.
 func TestOneVoterStandsDespiteSlowDisks(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for seed := range uint64(distanceSeeds) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
@@ -269,7 +269,7 @@ func TestVoterPollsWithTheLastEntryOfADeadLeader(t *testing.T) {
 }
 
 func TestVoterThatCannotPollTheBestCandidateYieldsToIt(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l := distantCluster(t, 5, equalDistances(60*time.Millisecond))
 		term, _ := l.Leading()
@@ -283,7 +283,7 @@ func TestVoterThatCannotPollTheBestCandidateYieldsToIt(t *testing.T) {
 
 // TestPollWaitsForADistantCandidate has two voters that each have a majority of pre-votes before they hear of each other.
 func TestPollWaitsForADistantCandidate(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l := distantCluster(t, 5, equalDistances(20*time.Millisecond))
 		term, _ := l.Leading()
@@ -317,7 +317,7 @@ func TestHalfOpenConnectionsOfADeadLeaderSplitNoVote(t *testing.T) {
 
 // TestSecondFailureDelaysAnElectionOnlyBriefly breaks the best candidate of five voters too.
 func TestSecondFailureDelaysAnElectionOnlyBriefly(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, test := range map[string]struct {
 		breakNode func(c *cluster, i int) (heal func())
 		limit     time.Duration
@@ -355,7 +355,7 @@ func TestSecondFailureDelaysAnElectionOnlyBriefly(t *testing.T) {
 }
 
 func TestDistantLeaderTransfersItsLeadership(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l := distantCluster(t, 5, equalDistances(maxRoundTrip))
 		term, _ := l.Leading()
@@ -390,7 +390,7 @@ func (c *cluster) moveLeadership(leader *node, i int) *node {
 
 // TestDistantLeaderMovesWithoutAnOperator needs a successor that knows how far the leader's log was when it stopped.
 func TestDistantLeaderMovesWithoutAnOperator(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, betweenOthers := range map[string]time.Duration{"all are far apart": maxRoundTrip, "the others are close": 0} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -417,7 +417,7 @@ func TestDistantLeaderMovesWithoutAnOperator(t *testing.T) {
 // TestNewLeaderTakesNoSlowLoginForABrokenLink has three close voters and two distant ones. The successor's first
 // commit needs a distant one, and so waits for a new connection.
 func TestNewLeaderTakesNoSlowLoginForABrokenLink(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		const firstDistant = 3
 		c, l := distantCluster(t, 5, func(_, b int) time.Duration {
@@ -525,7 +525,7 @@ func TestLeaderRegainsItsLeaseWhenAFollowerHasRestarted(t *testing.T) {
 // TestOutdatedCandidateCostsNoTimeout has a voter that lacks an entry and stands without a poll, as older releases do.
 // Of five voters another one is lost too, so that nobody can prove that the quorum has no leader.
 func TestOutdatedCandidateCostsNoTimeout(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, voters := range []int{3, 5} {
 		for _, standsAfter := range []time.Duration{0, 5 * time.Millisecond} { // The second one splits the vote.
 			t.Run(fmt.Sprintf("%d voters, after %v", voters, standsAfter), func(t *testing.T) {
@@ -556,7 +556,7 @@ func TestOutdatedCandidateCostsNoTimeout(t *testing.T) {
 
 // TestOutdatedCandidateThatWinsStays has five voters, of which only one follower has the last entry.
 func TestOutdatedCandidateThatWinsStays(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l := distantCluster(t, 5, equalDistances(2*time.Millisecond), withLongTimeout)
 		term, _ := l.Leading()
@@ -576,7 +576,7 @@ func TestOutdatedCandidateThatWinsStays(t *testing.T) {
 
 // TestPollThatYieldsWaitsForNoLostVoter has a best candidate that has just restarted, and so never stands.
 func TestPollThatYieldsWaitsForNoLostVoter(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l := distantCluster(t, 5, equalDistances(0), withLongTimeout)
 		term, _ := l.Leading()

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -121,7 +121,7 @@ func clusterWithSlowDisks(t *testing.T) (*cluster, []*atomic.Int64) {
 // TestSlowDisksSplitNoVoteAfterADeath lets each election take up to two seconds.
 // A first candidate that lacks an entry leaves the election to the second.
 func TestSlowDisksSplitNoVoteAfterADeath(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, write := range []time.Duration{0, 60, 120, 250, 400} {
 		for _, lags := range []int32{0, 1} {
 			synctest.Test(t, func(t *testing.T) {
@@ -245,7 +245,7 @@ func TestSlowFollowerDelaysNoCommit(t *testing.T) {
 // TestLeaderWithAHangingDiskIsReplaced blocks a write of the leader. raft would send heartbeats
 // meanwhile, and no other node could lead until the write ends.
 func TestLeaderWithAHangingDiskIsReplaced(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, delays := clusterWithSlowDisks(t)
 		l := c.leader(0, 1, 2)
@@ -343,7 +343,7 @@ func (s slowConn) Write(p []byte) (n int, err error) {
 
 // TestSlowLinksCarryALargeChange needs longer for one entry than a leader may fail to deliver it.
 func TestSlowLinksCarryALargeChange(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := threeVoters(t)
 		c.restartEach(func(c *Config) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/link"
 	"yakt/raftlog/quorum"
 )
@@ -59,7 +59,7 @@ func TestForgedMoveOfTheLeaderIsIgnored(t *testing.T) {
 
 // TestForgedMovesPreventNoElection sends them all the time while no node leads.
 func TestForgedMovesPreventNoElection(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := threeVoters(t)
 		for i := range c.nodes {

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/offline"
 	"yakt/raftlog/quorum"
 	"yakt/records"
@@ -23,7 +23,7 @@ func (n *node) handedBack() bool { return n.handBack.index.Load() > 0 }
 // requests or the responses end after more and more bytes. Either the next leader continues, and no
 // node ever hands back, or no leader commits again.
 func TestNothingIsCommittedAfterTheLastEntry(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	outcomes := map[[2]bool]int{} // whether the leader saw success, and whether the log ended
 	for limit, requests := 0, true; ; limit += 50 {
 		synctest.Test(t, func(t *testing.T) {

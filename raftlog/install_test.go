@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/store"
 	"yakt/records"
 )
@@ -71,7 +71,7 @@ func TestNodeThatCannotKeepALoadedSnapshotEnds(t *testing.T) {
 
 // TestFollowerCatchesUpAfterAnyFailedStepOfAnInstallation fails each operation on the snapshot's file in turn.
 func TestFollowerCatchesUpAfterAnyFailedStepOfAnInstallation(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	hasFailed := true
 	for failing := int32(1); hasFailed; failing++ {
 		hasFailed = false

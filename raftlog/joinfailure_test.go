@@ -16,7 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/store"
 	"yakt/records"
 )
@@ -133,7 +133,7 @@ func writeDatabase(t *testing.T, disk *vfs.MemFS, id store.Identity, term bool) 
 // each file operation of the joining node. All acknowledged writes survive, and the new node
 // becomes a voter once.
 func TestPowerFailureDuringAJoinLosesNothing(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	type image struct {
 		disks [2]*vfs.MemFS
 		acked int

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/store"
 )
 
@@ -110,7 +110,7 @@ func TestReserveTakesBatchesButNoLargeSnapshot(t *testing.T) {
 
 // TestLeaderStaysIfAllDisksAreNearlyFull needs a leader that lasts longer than a broker's session.
 func TestLeaderStaysIfAllDisksAreNearlyFull(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := emptyCluster(t, 3)
 		var ups []<-chan error

@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -139,7 +139,7 @@ func (c *cluster) expectAddress(n *node, leader int32, want string) {
 // TestMovedMemberIsFoundAtItsNewAddress moves the leader or a follower three times. Every node
 // tells brokers the new address.
 func TestMovedMemberIsFoundAtItsNewAddress(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for i := range 3 {
 		synctest.Test(t, func(t *testing.T) {
 			c := threeVoters(t)
@@ -342,7 +342,7 @@ func TestMembersExchangeAddresses(t *testing.T) {
 // TestMemberMovesWhileTheLeaderDies stops the leader at several moments after the start of the
 // moved member.
 func TestMemberMovesWhileTheLeaderDies(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for after := time.Duration(0); after < 2*time.Second; after += 100 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			c := threeVoters(t)

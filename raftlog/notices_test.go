@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // These tests run in virtual time, which stands still during synctest.Wait. So no timer of raft can deliver a commit
@@ -82,7 +82,7 @@ func TestNonVoterLearnsOfACommitAtOnce(t *testing.T) {
 
 // TestSlowFollowerDelaysOnlyItself holds back the requests to one follower, while the other one makes the majority.
 func TestSlowFollowerDelaysOnlyItself(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for changes := 1; changes <= 5; changes++ {
 		synctest.Test(t, func(t *testing.T) {
 			c, l := idleCluster(t, 3)
@@ -203,7 +203,7 @@ func TestLeaderWithSlowCommitsIsBusyToo(t *testing.T) {
 // TestIdleLeaderSendsOnlyRaftsOwnRequests counts them. raft has two timers for each follower, and each waits for one to
 // two times its setting. The bound lies 5 % above their mean rate, which is many times what chance adds.
 func TestIdleLeaderSendsOnlyRaftsOwnRequests(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l := idleCluster(t, 3)
 		l.set("a", "1")

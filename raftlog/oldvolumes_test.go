@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // swapDisk restarts node i of three on another disk, and returns the one that it has had.
@@ -51,7 +51,7 @@ func (n *node) mustHaveSeats(want ...int32) {
 // TestQuorumRollsOntoOtherVolumesAndBack lets the first node return when no member is left that its log knows. The nodes
 // may take snapshots meanwhile, as long as the leader keeps the end of the returning log.
 func TestQuorumRollsOntoOtherVolumesAndBack(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, withSnapshot := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := threeVoters(t)
@@ -91,7 +91,7 @@ func (c *cluster) compactAll() {
 // TestSupersededDirectoryKeepsTheLastCopy puts two volumes back in time, and replaces the third one, which alone has
 // a change. The quorum then passes that volume's index and term before it is mounted again.
 func TestSupersededDirectoryKeepsTheLastCopy(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, test := range map[string]struct{ compacted, crashed bool }{
 		"the leader has other entries there": {},
 		"the leader has compacted them":      {compacted: true},
@@ -147,7 +147,7 @@ func TestSupersededDirectoryKeepsTheLastCopy(t *testing.T) {
 
 // TestNodeWithAnUnprovenDirectoryReturnsOnAnEmptyOne follows the remedy for a directory that is too old to be compared.
 func TestNodeWithAnUnprovenDirectoryReturnsOnAnEmptyOne(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := threeVoters(t)
 		old := c.swapDisk(2, vfs.NewMem())
@@ -184,7 +184,7 @@ func TestOldVolumeWithoutAListFollowsReplacedPeers(t *testing.T) {
 }
 
 func TestOnlyASupersededDirectoryAtTheMembersAddressRejoins(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, start := range map[string]func(*cluster) *node{
 		"at another address": func(c *cluster) *node { return c.moveTo(2, "copy:9093", listing(originalAddrs...)) },
 		"a copy that claims the address": func(c *cluster) *node {
@@ -222,7 +222,7 @@ func TestOnlyASupersededDirectoryAtTheMembersAddressRejoins(t *testing.T) {
 // TestLastCopySurvivesBesideAnEmptiedQuorum mounts one real volume again after all nodes have begun anew, with the same
 // cluster id. The new log is shorter, longer, or compacted beyond the old one.
 func TestLastCopySurvivesBesideAnEmptiedQuorum(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, test := range []struct{ changes, snapshots int }{{0, 0}, {30, 0}, {30, 3}} {
 		t.Run(fmt.Sprint(test), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -291,7 +291,7 @@ func TestSeatOutlastsALeaderThatHasOnlyRemovedTheOldDirectory(t *testing.T) {
 // TestNextLeaderFinishesARejoin has a leader that has only removed the newer directory. If that was an operator's
 // removal, the record of the voters says so, and the older directory stays out.
 func TestNextLeaderFinishesARejoin(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, byOperator := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := threeVoters(t)

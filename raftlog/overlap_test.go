@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // A heldLeader is a leader whose writes wait until release is called.
@@ -130,7 +130,7 @@ func TestLeaderHearsItsFollowersDuringASlowWrite(t *testing.T) {
 }
 
 func TestLeaderThatCrashesBeforeItsSyncRejoins(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, nodes := range []int{2, 3, 5} {
 		for _, downtime := range []time.Duration{0, 10 * time.Second} {
 			synctest.Test(t, func(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/quorum"
 	"yakt/raftlog/store"
 	"yakt/records"
@@ -70,7 +70,7 @@ func (c *cluster) mustNotBeQuarantined(nodes ...int) {
 }
 
 func TestVoterThatDiffersFromAMajorityTakesNoPart(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, change := range map[string]func(records.Batch) []byte{
 		"another batch": saying("yes", 0), "a dropped batch": saying("no", 7),
 	} {
@@ -141,7 +141,7 @@ func TestDifferenceWithoutAMajorityStopsNobody(t *testing.T) {
 }
 
 func TestThreeDifferentLogsConvictNobody(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := clusterToDamage(t)
 		for _, i := range []int{1, 2} {

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // droppingConn is a connection through a proxy that may hang up at the first bytes.
@@ -47,7 +47,7 @@ func behindProxy(address string, drops func(first []byte) bool) func(*Config) {
 }
 
 func TestDroppedConnectionsQuarantineNobody(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	var mu sync.Mutex
 	random := rand.New(rand.NewPCG(1, 2))
 	share := func(percent int) func([]byte) bool {
@@ -101,7 +101,7 @@ func (c *cluster) readmit(node int32, address string) error {
 
 // TestOnlyAnOperatorEndsAWrongQuarantine has two such voters, so no leader can help.
 func TestOnlyAnOperatorEndsAWrongQuarantine(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := threeVoters(t)
 		for _, i := range []int{1, 2} {

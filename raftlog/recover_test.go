@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/offline"
 	"yakt/raftlog/store"
 	"yakt/records"
@@ -187,7 +187,7 @@ func TestOldMembersCannotOverruleARecoveredNode(t *testing.T) {
 // then belongs to one of three members or to the only voter, always with the same log. A repeated
 // recovery yields a node that leads alone.
 func TestInterruptedRecoveryCanBeRepeated(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	type image struct {
 		disk *vfs.MemFS
 		at   string

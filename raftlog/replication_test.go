@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -345,7 +345,7 @@ func TestNewDirectoryAtAnOldAddressIsRefused(t *testing.T) {
 // TestReturningFollowerCatchesUpAtOnce checks that a follower gets the missing entries with the
 // next heartbeat. The length of its absence does not matter.
 func TestReturningFollowerCatchesUpAtOnce(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, away := range []time.Duration{time.Second, 10 * time.Second, 5 * time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t)

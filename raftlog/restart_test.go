@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // longTimeout is a controller.quorum.fetch.timeout.ms from the file of a real cluster. It is longer than
@@ -44,7 +44,7 @@ func (c *cluster) startAgain(change func(*Config), nodes ...int) {
 }
 
 func TestRestartedMajorityElectsDespiteALongTimeout(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, test := range map[string]struct {
 		// The leader is 0, and its followers are 1 and 2.
 		killed, started []int
@@ -87,7 +87,7 @@ func TestRestartedMajorityElectsDespiteALongTimeout(t *testing.T) {
 }
 
 func TestRestartedFollowersLeaveTheirLeaderInOffice(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, followers := range []int{1, 2} {
 		synctest.Test(t, func(t *testing.T) {
 			c, l := clusterWithLongTimeout(t)
@@ -108,7 +108,7 @@ func TestRestartedFollowersLeaveTheirLeaderInOffice(t *testing.T) {
 // TestNoEarlyElectionBesideALeaderThatIsCutOff restarts both followers, which then know no leader and are a majority.
 // The leader cannot be asked, and has its lease.
 func TestNoEarlyElectionBesideALeaderThatIsCutOff(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l := clusterWithLongTimeout(t)
 		term, _ := l.Leading()

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
+	"yakt/integration/harness/tier"
 )
 
 var (
@@ -51,7 +51,7 @@ func TestRandomSchedules(t *testing.T) {
 
 // TestManySchedules continues with the next seeds, for about two minutes.
 func TestManySchedules(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	runSchedules(t, testenv.Seed()+*runsFlag, 300)
 }
 

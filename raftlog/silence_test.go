@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // mustStillLead fails the test if any node has seen an election since a term.
@@ -118,7 +118,7 @@ func TestSilentLeaderGetsTheWholeConfiguredTimeout(t *testing.T) {
 
 // TestLeaderThatAMajorityHearsStays gives each fault half a minute, and then ends it.
 func TestLeaderThatAMajorityHearsStays(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	const l, a, b = 0, 1, 2 // the leader and its followers
 	type fault func(c *cluster, node [3]int, disk func(node int, write time.Duration)) (heal func())
 	slow := func(who ...int) fault {
@@ -187,7 +187,7 @@ func TestLeaderThatAMajorityHearsStays(t *testing.T) {
 // TestLeaderThatReturnsDuringTheElectionCostsOneTerm ends a silence at any moment around its limit.
 // Each write takes 40 ms, so that some of these moments lie between the pre-votes and the votes.
 func TestLeaderThatReturnsDuringTheElectionCostsOneTerm(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, delays := clusterWithSlowDisks(t)
 		for _, delay := range delays {

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // withSlowSnapshot returns a quorum of three whose leader has begun a transfer that takes about a minute.
@@ -22,7 +22,7 @@ func withSlowSnapshot(t *testing.T) (c *cluster, leader *node, lagging, other in
 }
 
 func TestCloseDoesNotWaitForASnapshot(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, who := range []string{"sender", "receiver"} {
 		t.Run(who, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -38,7 +38,7 @@ func TestCloseDoesNotWaitForASnapshot(t *testing.T) {
 }
 
 func TestFollowerThatReturnsGetsTheNewestSnapshot(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l, lagging, _ := withSlowSnapshot(t)
 		c.net.isolate(address(lagging), true)
@@ -70,7 +70,7 @@ func TestLeaderStopsWhileAChangeWaitsForASnapshot(t *testing.T) {
 }
 
 func TestRequestsOfAnotherVoterNeitherPileUpNorEndASnapshot(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l, lagging, other := withSlowSnapshot(t)
 		c.net.block(address(c.index(l)), address(other))
@@ -89,7 +89,7 @@ func TestRequestsOfAnotherVoterNeitherPileUpNorEndASnapshot(t *testing.T) {
 }
 
 func TestSnapshotIsSentOnceDespiteANewLeader(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l, lagging, other := withSlowSnapshot(t)
 		l.Resign()
@@ -102,7 +102,7 @@ func TestSnapshotIsSentOnceDespiteANewLeader(t *testing.T) {
 }
 
 func TestSnapshotSurvivesAShortPauseOfTheNetwork(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l, lagging, _ := withSlowSnapshot(t)
 		time.Sleep(30 * time.Second)
@@ -118,7 +118,7 @@ func TestSnapshotSurvivesAShortPauseOfTheNetwork(t *testing.T) {
 }
 
 func TestSnapshotIsSentOnceAlthoughItsLoadingPauses(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l, lagging, _ := withLaggingVoter(t, 20)
 		l.compact()
@@ -142,7 +142,7 @@ func TestSnapshotIsSentOnceAlthoughItsLoadingPauses(t *testing.T) {
 
 // TestSnapshotIsSentAgainIfItsEndWasLost has a leader that has sent each byte, but a follower that has installed nothing.
 func TestSnapshotIsSentAgainIfItsEndWasLost(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l, lagging, _ := withSlowSnapshot(t)
 		id := c.nodes[lagging].config.NodeID
@@ -187,7 +187,7 @@ func (n *node) writeUntil(seconds int, condition func() bool) bool {
 }
 
 func TestBusyLeaderKeepsTheEntriesThatContinueASnapshot(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, l, lagging := withBusyLeader(t, 100_000)
 		before, _ := l.LatestSnapshot()
@@ -203,7 +203,7 @@ func TestBusyLeaderKeepsTheEntriesThatContinueASnapshot(t *testing.T) {
 }
 
 func TestLeaderStopsPostponingSnapshots(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, test := range map[string]struct {
 		snapshotBytes int64
 		change        func(c *cluster, lagging int)
@@ -227,7 +227,7 @@ func TestLeaderStopsPostponingSnapshots(t *testing.T) {
 
 // TestVoterThatInstallsASnapshotDoesNotCountForATransfer has five voters, of which the successor needs three.
 func TestVoterThatInstallsASnapshotDoesNotCountForATransfer(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newClusterOf(t, 5)
 		l := c.leader(0, 1, 2, 3, 4)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -118,7 +118,7 @@ func (n *node) awaitTransfer(to *node) {
 }
 
 func TestLargeEntriesArriveOverASlowLink(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, entries := range []int{1, 20} {
 		synctest.Test(t, func(t *testing.T) {
 			c, l, lagging, _ := withLaggingVoter(t, entries)
@@ -157,7 +157,7 @@ func TestRestartedFollowerHasNotCaughtUpWhileEntriesAreOnTheirWay(t *testing.T) 
 }
 
 func TestSlowSnapshotIsSentOnce(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, slowDown := range map[string]func(c *cluster, i int, config *Config){
 		"a slow link": func(c *cluster, i int, _ *Config) { c.net.throttle(address(i), slowRate) },
 		"slow loading": func(_ *cluster, _ int, config *Config) {
@@ -211,7 +211,7 @@ func TestSlowSnapshotIsSentOnce(t *testing.T) {
 }
 
 func TestNewNodeJoinsOverASlowLink(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := oneNodeCluster(t)
 		l := c.leader(0)

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -37,7 +37,7 @@ func (c *cluster) respell(i int, dnsDown *atomic.Bool, list func(*Config)) *node
 
 // TestQuorumSurvivesOtherSpellingsAndLateDNS has no leader that could admit anybody, and one voter lags.
 func TestQuorumSurvivesOtherSpellingsAndLateDNS(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, list := range map[string]func(*Config){
 		"the old spellings are listed": listing(originalAddrs...),
 		"nothing is listed":            listing(),
@@ -207,7 +207,7 @@ func TestVoterWithoutItsLogVouchesForNoCopy(t *testing.T) {
 
 // TestNameThatIsStaleForEverybodyGivesACopyNothing lets the copy find itself under its member's name too.
 func TestNameThatIsStaleForEverybodyGivesACopyNothing(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, hasServed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			original, copies := copiedCluster(t)

@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestStallOfAllNodesIsNoSilence stops this process, with its three nodes, for three times as long
 // as a leader may be silent. It runs in real time.
 func TestStallOfAllNodesIsNoSilence(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	c := emptyCluster(t, 3)
 	for i := range c.nodes {
 		_, err := c.tryStart(i, func(config *Config) {

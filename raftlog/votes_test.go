@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/link"
 	"yakt/raftlog/store"
 	"yakt/records"
@@ -101,7 +101,7 @@ func TestForgedTransferDeposesNoLeader(t *testing.T) {
 // TestForgedVotesRaiseTheTermSlowly uses a quorum without a leader. The transfer flag has no effect
 // there.
 func TestForgedVotesRaiseTheTermSlowly(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		l := c.leader(0, 1, 2)

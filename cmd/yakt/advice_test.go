@@ -14,7 +14,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 var (
@@ -115,7 +115,7 @@ func isDryRun(line *kong.Context) bool {
 }
 
 func TestEachPrintedCommandWorksAsPrinted(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	checker := newCommandChecker()
 	found := commandsInProgram(t)
 	for _, position := range slices.Sorted(maps.Keys(found)) {
@@ -136,7 +136,7 @@ func TestEachPrintedCommandWorksAsPrinted(t *testing.T) {
 }
 
 func TestWrongCommandInAMessageIsFound(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	checker := newCommandChecker()
 	for message, wantError := range map[string]string{
 		"Run `yakt drain %d --yes`.":                             "",

@@ -17,6 +17,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/config"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestErrorsNameTheSubcommand(t *testing.T) {
@@ -106,7 +107,7 @@ func TestServicesIgnoreTheVariableForTheServer(t *testing.T) {
 }
 
 func TestCommandForAControllerRecognizesAShadow(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	_, controller := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	follow := shadow.Follow{Flags: client.Flags{Server: controller, Timeout: time.Minute}, DataDir: t.TempDir(), Addr: harness.FreeAddr(t)}
 	done := make(chan error)

@@ -10,7 +10,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"yakt/controller/query"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // parsed returns the command and the values of a command line.
@@ -67,7 +67,7 @@ func TestEachNumberIsDecimal(t *testing.T) {
 }
 
 func TestPrintedCommandsParseAgain(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip("needs a shell")
 	}

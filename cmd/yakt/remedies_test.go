@@ -14,6 +14,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // runLine runs a command line against a controller.
@@ -75,7 +76,7 @@ func awaitAdvice(t *testing.T, server, line, code, text string) (advice string) 
 
 // The first controller was started alone, so its own settings would start a second cluster.
 func TestFirstControllerRejoinsByTheRemedyForALostDisk(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	cmdtest.StopNode(t, nodes[0])
 
@@ -90,7 +91,7 @@ func TestFirstControllerRejoinsByTheRemedyForALostDisk(t *testing.T) {
 }
 
 func TestDeadBrokerIsDecommissionedByItsRemedyWhileTheBalancerIsPaused(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	settings := cmdtest.Settings(t, "", "-d", t.TempDir(), "--dummy-brokers=3", "--dummy-catch-up=10ms")
 	n, addr := cmdtest.RunNode(t, settings)
 	mustRunLine(t, addr, "yakt topics create orders -p 3 -r 2")

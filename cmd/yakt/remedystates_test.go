@@ -12,6 +12,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // longTimeouts keeps a stall of the machine from causing an election or a fencing.
@@ -90,7 +91,7 @@ func (s remedyScene) addSecondVoter() {
 }
 
 func TestRemediesForFeaturesAndConfigsEndTheirChecks(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	const status = "yakt status"
 	for _, test := range []struct{ line, code, firstFlags, laterFlags string }{
 		{status, "ELR_OFF", "--metadata-version 3.3", ""},
@@ -117,7 +118,7 @@ func TestRemediesForFeaturesAndConfigsEndTheirChecks(t *testing.T) {
 }
 
 func TestOverriddenFeatureThatCannotBeRaisedGetsNoCommand(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	s := startScene(t, "--metadata-version 3.9", "--feature eligible.leader.replicas.version=1")
 
 	advice := awaitAdvice(t, s.first.Addr(), "yakt status", "SETTING_OVERRIDDEN", "the cluster stores")
@@ -127,7 +128,7 @@ func TestOverriddenFeatureThatCannotBeRaisedGetsNoCommand(t *testing.T) {
 }
 
 func TestRemediesWithGoalsEndTheirChecks(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, version := range []string{"3.3", "3.9"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()

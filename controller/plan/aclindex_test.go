@@ -9,7 +9,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -30,7 +30,7 @@ func viewWithACLs(n int, fill func(i int, acl *records.AccessControlEntry)) *Vie
 
 // TestManyFiltersDeleteAmongManyACLs has 2,000 users with 50 topics each, of 500.
 func TestManyFiltersDeleteAmongManyACLs(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	user := func(i int) *string { return kmsg.StringPtr(fmt.Sprint("User:u", i%2000)) }
 	topic := func(i int) *string { return kmsg.StringPtr(fmt.Sprint("t", (i/2000+i%10*50)%500)) }
 	v := viewWithACLs(100_000, func(i int, acl *records.AccessControlEntry) {

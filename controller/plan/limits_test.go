@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -163,7 +163,7 @@ func TestControlledShutdownTakesSteps(t *testing.T) {
 }
 
 func TestUnfencingLeavesTheRestToElectLeaderless(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	s := largeTopic(t, maxRecords+500, 1)
 	for range 2 {
 		request(s, FenceBroker, 1)

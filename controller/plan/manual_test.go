@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -43,7 +43,7 @@ func (s *story) inSyncWith(broker int32) (n int) {
 }
 
 func TestManualOperationsOnManyPartitionsTakeSteps(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	const partitions = maxRecords + 500
 	yes := true
 	newDirs := []records.UUID{dirID("new")}

@@ -12,7 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/ownstate"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -186,7 +186,7 @@ func BenchmarkPlace(b *testing.B) {
 // broker. No rack has so many brokers that one replica of every partition is too little for it. The
 // first rack of "some without" has no name. Added partitions are placed like a new topic.
 func TestSmallTopicsSpreadOverUnevenRacks(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, test := range map[string]struct {
 		sizes                            []int
 		topics, partitions, factor, runs int

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -88,7 +88,7 @@ func TestTooManyNamedElectionsAreRefusedWhole(t *testing.T) {
 // TestElectionOfAllPartitionsTakesSteps also checks the response if the preferred leader is
 // offline.
 func TestElectionOfAllPartitionsTakesSteps(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	const partitions = 2*maxRecords + 7
 	s := unbalanced(t, partitions)
 	elect := func() (steps, elected, failed int) {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // Current is the version of Kafka that YAKt follows. All tests use its brokers and tools, except
@@ -66,7 +67,7 @@ func needJava(t testing.TB) {
 	_, benchmark := t.(*testing.B)
 	selected := slices.ContainsFunc(selectors, func(name string) bool { return os.Getenv(name) != "" })
 	if !benchmark && !selected {
-		harness.Long(t)
+		tier.NotQuick(t)
 	}
 	if err := checkJava(); err != nil {
 		unavailable(t, "install Java %d or later to test with Apache Kafka: %v", minJava, err)

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestStatusExplainsFaults causes one fault after another. Before each, `yakt can-stop` predicts it.
 // Afterwards, `yakt status` names the cause, and `yakt why` the broker that has to return.
 func TestStatusExplainsFaults(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	needJava(t)
 	q := harness.StartQuorum(t)
 	first := StartBroker(t, Current, 101, q.Nodes[0], ByBootstrapServers(q.Nodes...))

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // startWithAuthorizer starts a node on which the test and the browser are super users.
@@ -28,7 +29,7 @@ func createACL(t testing.TB, y *harness.Yakt, fields ...any) {
 
 func TestPageShowsACLsQuotasAndUsers(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	const markup = `<img src=x><b>&amp;</b>`
 	c := startChromium(t, profile{})
 	y := startWithAuthorizer(t)
@@ -100,7 +101,7 @@ func TestPageShowsACLsQuotasAndUsers(t *testing.T) {
 
 func TestPagePagesThroughManyACLs(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := startWithAuthorizer(t)
 	for i := range 20 {
@@ -130,7 +131,7 @@ func TestPagePagesThroughManyACLs(t *testing.T) {
 
 func TestPageSaysThatThereIsNoAuthorizer(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	c.open(t, "http://"+y.Addr+"/?access=constructor")
@@ -140,7 +141,7 @@ func TestPageSaysThatThereIsNoAuthorizer(t *testing.T) {
 
 func TestPageShowsWhatEachPermissionAllows(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	files := harness.NewSecured(t, "scram")
 	c := startChromium(t, profile{ca: files.CA, user: files.Login(t, "alice").User})
 	y := harness.LaunchYakt(t, harness.FreeAddr(t), filepath.Join(harness.TempDir(t), "yakt"),

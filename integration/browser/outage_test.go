@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 var screenshot = flag.String("screenshot", "", "write a PNG of the page during the outage of a rack to this file")
@@ -15,7 +16,7 @@ var screenshot = flag.String("screenshot", "", "write a PNG of the page during t
 // TestOutageOfARackIsNamedFirst has 30 brokers in three racks. The rack east and broker 103 are down.
 func TestOutageOfARackIsNamedFirst(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	racks := []string{"north", "east", "west"}
@@ -71,7 +72,7 @@ func TestOutageOfARackIsNamedFirst(t *testing.T) {
 
 func TestPossibleLossIsNamedFirst(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	register(t, y, 101, "north")

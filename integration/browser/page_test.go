@@ -20,6 +20,7 @@ import (
 
 	"yakt/integration/apache"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // serving has the verdicts of a cluster without a failure. The disk of this machine or a
@@ -107,7 +108,7 @@ func behindProxy(t testing.TB, y *harness.Yakt) string {
 
 func TestPageShowsAKilledBrokerAndKeepsItsUsersPlace(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	file := filepath.Join(harness.TempDir(t), "controller.properties")
 	check(t, os.WriteFile(file, []byte("broker.session.timeout.ms=4000"), 0o644))
@@ -152,7 +153,7 @@ func TestPageShowsAKilledBrokerAndKeepsItsUsersPlace(t *testing.T) {
 
 func TestPageFiltersByStateAndShowsOneBroker(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t, "--override", "broker.session.timeout.ms=3600000")
 	register(t, y, 101, "left")
@@ -204,7 +205,7 @@ func TestPageFiltersByStateAndShowsOneBroker(t *testing.T) {
 // TestPageFollowsADrain uses brokers without a process, so the moves never end.
 func TestPageFollowsADrain(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	yakt := func(args ...string) {
@@ -244,7 +245,7 @@ func TestPageFollowsADrain(t *testing.T) {
 
 func TestPageFormatsTheCommandInASummary(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	register(t, y, 101, "left")
@@ -269,7 +270,7 @@ func TestPageFormatsTheCommandInASummary(t *testing.T) {
 
 func TestPageShowsStrangersTextAsText(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	const markup = `<img src=x onerror="document.title='broken'"><b>&amp;</b>`
 	y := harness.StartYakt(t)
 	page := behindProxy(t, y)
@@ -303,7 +304,7 @@ func TestPageShowsStrangersTextAsText(t *testing.T) {
 
 func TestPageSaysWhatItsNodeCannotKnowAndRecovers(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	q := harness.StartQuorum(t)
 	own := q.Nodes[0]
@@ -340,7 +341,7 @@ func TestPageSaysWhatItsNodeCannotKnowAndRecovers(t *testing.T) {
 
 func TestPageWorksWithPasswordsAndCertificates(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for _, method := range harness.SecureMethods {
 		t.Run(method, func(t *testing.T) {
 			files := harness.NewSecured(t, method)
@@ -399,7 +400,7 @@ func TestPageWorksWithPasswordsAndCertificates(t *testing.T) {
 
 func TestPageStaysSmallWithManyTopicsAndEvents(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	register(t, y, 101, "left")

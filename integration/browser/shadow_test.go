@@ -10,11 +10,12 @@ import (
 
 	"yakt/integration/apache"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestShadowShowsKafkasQuickStartAsHealthy(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 
 	dir, broker, controller := harness.TempDir(t), harness.FreeAddr(t), harness.FreeAddr(t)

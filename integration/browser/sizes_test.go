@@ -9,6 +9,7 @@ import (
 
 	"yakt/integration/apache"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // takeRequests returns the addresses that the page has requested since the last call.
@@ -22,7 +23,7 @@ func (c *chromium) takeRequests() []string {
 
 func TestPageShowsSizesAndEffectiveConfigsOfRealBrokers(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t, "--override", "broker.session.timeout.ms=3600000")
 	first := apache.StartBroker(t, apache.Current, 101, y, apache.ByBootstrapServers(y),
@@ -74,7 +75,7 @@ func TestPageShowsSizesAndEffectiveConfigsOfRealBrokers(t *testing.T) {
 // TestPageAsksTheBrokersOnlyForAnOpenView uses brokers without a process, so all that they could tell is unknown.
 func TestPageAsksTheBrokersOnlyForAnOpenView(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	const markup = `<img src=x><b>&amp;</b>`
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
@@ -138,7 +139,7 @@ func TestPageAsksTheBrokersOnlyForAnOpenView(t *testing.T) {
 
 func TestPageReturnsToTheFirstPageWhenItsSizesAreGone(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	register(t, y, 101, "left")

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // clientTimeout limits a step of a client, with its retries.
@@ -150,7 +151,7 @@ func TestNewClusterAnswersWithoutBrokers(t *testing.T) {
 // TestTopicsOutliveTheirBrokers describes and deletes topics after all brokers have died and YAKt
 // has restarted.
 func TestTopicsOutliveTheirBrokers(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	y := harness.StartYakt(t)
 	broker := harness.StartFakeBroker(t, y, 101)

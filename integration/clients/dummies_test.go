@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // connect returns a client that bootstraps at YAKt.
@@ -207,7 +208,7 @@ func startDummyQuorum(t *testing.T, programs ...string) *harness.Quorum {
 }
 
 func TestDummyBrokersFollowTheRunningControllers(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := startDummyQuorum(t)
 	awaitDummiesAt(t, q.Nodes)
@@ -243,7 +244,7 @@ func TestDummyBrokersFollowTheRunningControllers(t *testing.T) {
 }
 
 func TestStandbysHostNoDummiesBesideARealBroker(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := startDummyQuorum(t)
 	awaitDummiesAt(t, q.Nodes)
@@ -267,7 +268,7 @@ func createAt(t *testing.T, y *harness.Yakt, topic string) error {
 }
 
 func TestEachDummyAcceptsChangesBesideAnOlderRelease(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	t.Parallel()
 	q := startDummyQuorum(t, harness.BinaryOf(t, "67d8eef6"))
 	older, newer := q.Nodes[:1], q.Nodes[1:]
@@ -343,7 +344,7 @@ func TestDummyBrokersMakeWayForARealOne(t *testing.T) {
 }
 
 func TestDrainOntoDummiesNamesTheFlagThatLetsItFinish(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	t.Parallel()
 	y := harness.StartYakt(t, "--dummy-brokers", "3")
 	y.Send(t, "POST", "/v1/topics", `{"name": "orders", "numPartitions": 3, "replicationFactor": 2}`)

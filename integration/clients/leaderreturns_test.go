@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestLeadersReturnBeforeTheTimerByDefault restarts a dummy broker twice. Only the second time does it have to wait.
 func TestLeadersReturnBeforeTheTimerByDefault(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	y := harness.StartYakt(t, "--dummy-brokers", "3", "--dummy-catch-up", "0s")
 	y.Send(t, "POST", "/v1/topics", `{"name": "orders", "numPartitions": 6, "replicationFactor": 3}`)

@@ -11,10 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestClientThatReachesNoBrokerStillCreatesTopics(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	y := harness.StartYakt(t)
 	port, err := net.Listen("tcp", "127.0.0.1:0") // YAKt reaches the broker.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // commandTimeout limits one command of the README, which may have to compile the program.
@@ -40,7 +41,7 @@ type reader struct {
 // command of YAKt that their output suggests. Only the ports and the directories differ. Kafka's commands in the output of a
 // first start are run by TestPrintedSettingsStartABroker in package apache.
 func TestQuickStartOfTheReadmeWorks(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip(err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"yakt/integration/harness"
 	"yakt/integration/harness/fakelogs"
+	"yakt/integration/harness/tier"
 )
 
 // outage has three brokers that have all restarted uncleanly. Broker 101 has led last, and has the shortest logs. Broker 103
@@ -119,7 +120,7 @@ const (
 )
 
 func TestWaitForAStartingBrokerOutlastsTheTimeoutAndAControllerRestart(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	o := startOutage(t)
 	o.awaitLeader("scratch", 103)
@@ -132,7 +133,7 @@ func TestWaitForAStartingBrokerOutlastsTheTimeoutAndAControllerRestart(t *testin
 }
 
 func TestPrintedElectionEndsTheWaitForAStartingBroker(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	o := startOutage(t)
 	advice := o.awaitOutput("status", hasNoLimit, knowsLogs)
@@ -144,7 +145,7 @@ func TestPrintedElectionEndsTheWaitForAStartingBroker(t *testing.T) {
 }
 
 func TestPrintedElectionEndsTheWaitForABrokerThatIsDownAgain(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	o := startOutage(t)
 	o.slow.Stop()
@@ -154,14 +155,14 @@ func TestPrintedElectionEndsTheWaitForABrokerThatIsDownAgain(t *testing.T) {
 }
 
 func TestStartupTimeoutLimitsTheWait(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	o := startOutage(t, "yakt.unclean.recovery.startup.timeout.ms=2000")
 	o.awaitLeader("orders", 103)
 }
 
 func TestPrintedElectionEndsTheWaitOfAPartitionThatTheControllerDoesNotList(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	o := startOutage(t, "num.partitions=600") // The report of the active controller lists 500.
 	o.acceptLoss(o.awaitOutput("why orders 599", isFailure, hasNoLimit, "Wait for broker 102"))

@@ -9,12 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestSecureControllersKnowTheirClients starts three controllers with the files of secure Apache
 // controllers. A client connects to each of them.
 func TestSecureControllersKnowTheirClients(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	for _, method := range harness.SecureMethods {
 		t.Run(method, func(t *testing.T) {

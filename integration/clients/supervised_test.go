@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const supervisorTimeout = time.Minute
@@ -72,7 +73,7 @@ func TestSignpostWithJSONLogsPrintsNothingElse(t *testing.T) {
 }
 
 func TestProbeFindsTheNodeByItsSettings(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	ca := harness.NewCA(t)
 	tls := "listener.security.protocol.map=CONTROLLER:SSL\n" + strings.Join(ca.Stores(t, "node"), "\n")

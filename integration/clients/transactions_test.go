@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestLargeTopicAppearsAtOnce creates a topic whose records need about thirty batches in a metadata
 // transaction. No reader may see a part of the topic.
 func TestLargeTopicAppearsAtOnce(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	y := harness.StartYakt(t)
 	harness.RegisterForLarge(t, y)
@@ -41,7 +42,7 @@ func TestLargeTopicAppearsAtOnce(t *testing.T) {
 // never read a part of a transaction that did not end.
 func TestKilledLargeTopicIsWholeOrAbsent(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	y := harness.StartYakt(t)
 	harness.RegisterForLarge(t, y)
 	observer := harness.StartObserver(t, y, 300)

@@ -15,13 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestUnreadResponsesTakeBoundedMemory has many clients that request much and read nothing.
 // Meanwhile a broker's heartbeats and another client's create must succeed. With YAKT_UNREAD=full
 // it has as many clients as the controller admits, and a larger cluster.
 func TestUnreadResponsesTakeBoundedMemory(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	topics, kafka, web, limit := 5, 120, 60, int64(300<<20)
 	switch size := os.Getenv("YAKT_UNREAD"); size {
 	case "":

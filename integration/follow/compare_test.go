@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"yakt/integration/apache"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func factsOf(lines ...string) (facts []fact) {
@@ -67,7 +67,7 @@ func TestOnlyWhatYaktLacksIsListed(t *testing.T) {
 // TestYaktLacksNothingOfTheReleaseThatItFollows fails when an entry drops out of one of YAKt's tables,
 // or when apache.Current is raised before the work is done.
 func TestYaktLacksNothingOfTheReleaseThatItFollows(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for _, tool := range []string{"java", "mvn"} {
 		if _, err := exec.LookPath(tool); err != nil && os.Getenv("YAKT_REQUIRE_APACHE") != "1" {
 			t.Skip(err)

@@ -7,6 +7,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"yakt/integration/harness/tier"
 )
 
 // echo connects two sites. The far end sends back what it receives.
@@ -51,7 +53,7 @@ func setLink(t *testing.T, s *Sites, a, b int, l Link) {
 }
 
 func TestConditionsTakeEffect(t *testing.T) {
-	Long(t)
+	tier.Soak(t, "long")
 	c := Conditions{Link: Link{RoundTrip: 50 * time.Millisecond}, Fsync: 200 * time.Millisecond}
 	s := c.Start(t, 3)
 

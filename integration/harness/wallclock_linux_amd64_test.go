@@ -6,13 +6,15 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"yakt/integration/harness/tier"
 )
 
 func TestMain(m *testing.M) { os.Exit(Main(m)) }
 
 // TestWallClockJumps notices if a new version of Go no longer calls the hook.
 func TestWallClockJumps(t *testing.T) {
-	Long(t)
+	tier.Soak(t, "long")
 	clock := WallClock(filepath.Join(t.TempDir(), "clock"))
 	if err := clock.Set(0); err != nil {
 		t.Fatal(err)

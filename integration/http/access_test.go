@@ -24,6 +24,7 @@ import (
 	"yakt/controller"
 	"yakt/httpapi"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // result is the outcome of one request with one credential.
@@ -179,7 +180,7 @@ var routes = map[string]struct {
 // credential. The node lists its APIs, and the router its routes. So a new one has to follow the
 // rules, or needs another one here. With -v, the test prints the table.
 func TestEveryPathNeedsItsCredential(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	ca, stranger, tokens := harness.NewCA(t), harness.NewCA(t), newIssuer(t)
 	authorizer := []string{

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // acl is an ACL as the routes have it.
@@ -82,7 +83,7 @@ func checkEntries[T any](t *testing.T, what string, got, want []T) {
 }
 
 func TestDeletionRemovesTheACLsThatItsFilterLists(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	y := startWithAuthorizer(t)
 	createACLs(t, y, someACLs...)
@@ -229,7 +230,7 @@ func TestACLsNeedAnAuthorizer(t *testing.T) {
 }
 
 func TestPreviewsAndChecksShowOnlyWhatTheCallerMaySee(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	_, expect := startSecuredQuorum(t)
 	const (

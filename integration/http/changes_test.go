@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 var seed = flag.Uint64("seed", 1, "seed of the random changes")
@@ -23,7 +24,7 @@ var seed = flag.Uint64("seed", 1, "seed of the random changes")
 // clients make random changes, several at a time. Meanwhile the replicas read the changes at random
 // times. Frequent snapshots truncate the log before slow replicas have read it.
 func TestReplayedChangesEqualTheMetadata(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	const rounds = 50
 	rnd := rand.New(rand.NewPCG(*seed, 0))

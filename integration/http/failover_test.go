@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // blockSize is the number of producer ids in a block.
@@ -41,7 +42,7 @@ type kill struct {
 // may win the election. YAKT_KILLS sets the number of kills.
 func TestStandbyRidesOutKillsOfTheLeader(t *testing.T) {
 	if os.Getenv("YAKT_KILLS") == "" {
-		harness.Long(t)
+		tier.Soak(t, "long")
 	}
 	t.Parallel()
 	kills, err := strconv.Atoi(cmp.Or(os.Getenv("YAKT_KILLS"), "3"))

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 // TestManyKafkaAndHTTPClientsGetResponses checks that all requests succeed and all acknowledged
 // changes exist.
 func TestManyKafkaAndHTTPClientsGetResponses(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	l := newLoad(t)
 	l.run(3000)
 	l.check()

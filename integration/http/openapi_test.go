@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 var rewrite = flag.Bool("rewrite", false, "record the responses in "+examplesFile)
@@ -53,7 +53,7 @@ type media struct {
 // TestOpenAPIExamplesSucceed sends the example of each route as the document shows it. The request, the response in
 // the document and the real response must all fit their schemas.
 func TestOpenAPIExamplesSucceed(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	var examples []recorded
 	text, err := os.ReadFile(examplesFile)

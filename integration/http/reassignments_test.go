@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const reassignments, cancellations = "/v1/reassignments", "/v1/reassignments/cancellations"
@@ -93,7 +94,7 @@ func TestReassignmentsStartTogetherAndCancelSeparately(t *testing.T) {
 }
 
 func TestStandbyReassignsAndChangesFeaturesAsItsCaller(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	_, expect := startSecuredQuorum(t)
 	const denied, downgrade = "CLUSTER_AUTHORIZATION_FAILED", `{"features":{"group.version":0},"allowDowngrade":true}`

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // credentialsByKafka returns a user's mechanisms and iterations, as Kafka's protocol describes them.
@@ -66,7 +67,7 @@ func TestUsersChangeAsAWhole(t *testing.T) {
 
 // TestStandbyChangesUsersAsItsCaller also has names that need escapes, which must survive the forwarding.
 func TestStandbyChangesUsersAsItsCaller(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	_, expect := startSecuredQuorum(t)
 	const bob, password, denied = "/v1/users/bob", `{"password":"p"}`, "CLUSTER_AUTHORIZATION_FAILED"

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // expectFunc sends a request as a user. It ends the test unless the response has a status and contains a text.
@@ -92,7 +93,7 @@ func TestStandbyChangesTopicsAsItsCaller(t *testing.T) {
 
 // TestStandbyChangesACLsQuotasAndConfigsAsItsCaller is the same for the routes that need permissions on the cluster.
 func TestStandbyChangesACLsQuotasAndConfigsAsItsCaller(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	_, expect := startSecuredQuorum(t)
 	grant := func(permission, operation string) { grantOnCluster(expect, permission, operation) }

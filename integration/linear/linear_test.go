@@ -20,6 +20,7 @@ import (
 
 	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
+	"yakt/integration/harness/tier"
 )
 
 var (
@@ -40,13 +41,13 @@ metadata.log.max.record.bytes.between.snapshots=100000
 // TestHistoriesAreLinearizable runs clients and a nemesis for a while. One controller without
 // faults must be able to give the same responses.
 func TestHistoriesAreLinearizable(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	checkHistory(t, startLocalQuorum)
 }
 
 // TestHistoriesAreLinearizableOverDistance does the same in each profile of slow links and disks.
 func TestHistoriesAreLinearizableOverDistance(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for _, profile := range harness.Profiles {
 		t.Run(profile.Name, func(t *testing.T) {
 			checkHistory(t, func(t *testing.T) (*harness.Quorum, *harness.Network) {
@@ -267,7 +268,7 @@ func list(counts map[string]int) string {
 // leader. Readers of that leader see changes that never happen. That is not certain to happen in
 // each run, so there are several attempts.
 func TestDefectIsCaught(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	if _, err := harness.StartNetwork(t, 1); err != nil {
 		t.Skipf("cannot isolate a leader, because there are no network namespaces: %v", err)
 	}

@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const exampleCode = `package example
 
-import "log/slog"
+import (
+	"log/slog"
+)
 
 func mayLead(inSync, fenced bool) bool { return inSync && !fenced }
 
@@ -46,7 +48,9 @@ func name(role int, closed chan bool) string {
 
 const exampleTests = `package example
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestLead(t *testing.T) {
 	if !mayLead(true, false) || mayLead(false, false) {
@@ -82,7 +86,7 @@ func allMutants() options {
 }
 
 func TestOnlyMutantsThatMakeAPassingTestFailAreCaught(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	defer func(margin time.Duration) { hangMargin = margin }(hangMargin)
 	hangMargin = 3 * time.Second
 	root := t.TempDir()

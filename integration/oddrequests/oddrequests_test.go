@@ -18,6 +18,7 @@ import (
 
 	"yakt/integration/harness"
 	"yakt/integration/harness/replay"
+	"yakt/integration/harness/tier"
 )
 
 var (
@@ -42,7 +43,7 @@ func program(t *testing.T) string {
 }
 
 func TestOddRequests(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	path := program(t)
 	var kafka *replay.JVM
 	if os.Getenv("YAKT_LONG") == "1" {
@@ -100,7 +101,7 @@ func (r *round) report(t *testing.T) {
 
 // In this release, a long topic name in a Metadata request ends the process.
 func TestGeneratorEndsTheProcessOfAnEarlierRelease(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	path := harness.BinaryOf(t, "4171c717")
 
 	const maxRounds = 20
@@ -121,7 +122,7 @@ func TestGeneratorEndsTheProcessOfAnEarlierRelease(t *testing.T) {
 
 // If a plausible request were refused, its odd variants would only test that first refusal.
 func TestPlausibleRequestsAreAccepted(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	expected := map[kmsg.Key]*kerr.Error{
 		kmsg.FindCoordinator:         kerr.CoordinatorNotAvailable, // no broker creates the topic of the groups
 		kmsg.SASLHandshake:           kerr.IllegalSaslState,
@@ -196,7 +197,7 @@ func firstErrorCode(v reflect.Value) int16 {
 
 // HTTP builds Kafka's requests and records without passing their decoder.
 func TestOddStringsOverHTTP(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	c := startCluster(t, program(t), withoutAuthorizer)
 	broker := fmt.Sprintf(`"brokerId": 9, "brokerPort": %d`, c.listener.Port())
 	requests := []struct{ method, path, body string }{

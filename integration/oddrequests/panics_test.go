@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // deliberatePanics makes requests for the topic "boom" panic: CreateTopics in its plan, and Metadata and
@@ -68,7 +69,7 @@ func buildWith(t *testing.T, defect harness.Defect) string {
 }
 
 func TestPanicFailsOnlyItsRequestAndIsReported(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	c := startCluster(t, buildWith(t, deliberatePanics), withoutAuthorizer)
 	c.yakt.Process().ExpectPanics()
 

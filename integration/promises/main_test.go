@@ -27,6 +27,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const (
@@ -80,7 +81,7 @@ func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 // repeats a cached result unless something has changed that the test process itself has read.
 func long(t *testing.T) {
 	t.Helper()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	sourceTree(t, today, "cmd", "controller", "httpapi", "raftlog", "records", "wire")
 }
 

@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // A change needs the disk of a follower, so it cannot be faster than a round trip and an fsync.
 func TestFiveControllersCommitAcrossRegions(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	conditions := harness.Regions
 	conditions.Fsync = 30 * time.Millisecond // long enough to stand out from the rest of a request
 	q := conditions.Start(t, 5).StartQuorum(t, 5, harness.SteadyLeader)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // backedUp returns a running quorum with a broker, and its backup.
@@ -27,7 +28,7 @@ func backedUp(t *testing.T) (q *harness.Quorum, file string) {
 
 // TestRestoredClusterShowsNoReaderItsOriginal asks as a new broker does, from the first moment on.
 func TestRestoredClusterShowsNoReaderItsOriginal(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q, file := backedUp(t)
 	addr, dir := harness.FreeAddr(t), filepath.Join(harness.TempDir(t), "restored")
@@ -84,7 +85,7 @@ func directoryOf(t *testing.T, y *harness.Yakt) []byte {
 
 // TestRestoreOnEachControllerEndsAsOneQuorum follows the advice of the nodes that give way.
 func TestRestoreOnEachControllerEndsAsOneQuorum(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q, file := backedUp(t)
 	for i, y := range q.Nodes {
@@ -124,7 +125,7 @@ func TestRestoreOnEachControllerEndsAsOneQuorum(t *testing.T) {
 // Only two copies run, so their log keeps the address of the third original.
 func TestUpgradeKeepsCopiesOfOtherReleasesOut(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	released, todays := harness.BinaryOf(t, "6b80c1f"), harness.Binary(t)
 	for name, programs := range map[string][2]string{"new copies": {released, todays}, "old copies": {todays, released}} {
 		t.Run(name, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // ownCredentials returns the ways in which controller NAME has a credential of its own. All
@@ -40,7 +41,7 @@ func ownCredentials(t *testing.T, ca *harness.CA) map[string]func(name string) [
 
 func TestControllersWithOwnCredentialsFormAQuorum(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for _, way := range []string{"certificate", "certificate beside SASL", "PLAIN user"} {
 		t.Run(way, func(t *testing.T) {
 			ca := harness.NewCA(t)
@@ -116,7 +117,7 @@ func forwards(t *testing.T, q *harness.Quorum, broker int) {
 // TestRollStopsAtANodeThatCannotCall restarts a follower with a password that nobody accepts. It still
 // follows its leader, but could never be elected.
 func TestRollStopsAtANodeThatCannotCall(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	const module = `org.apache.kafka.common.security.plain.PlainLoginModule required username="controller" password="%s"`
 	sending := func(password string) []string {

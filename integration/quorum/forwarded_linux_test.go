@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // A workstation is a network namespace from which no controller can be dialed. It runs its calls on its own thread.
@@ -137,7 +138,7 @@ var remoteCommands = []struct{ line, want string }{
 }
 
 func TestCommandsWorkThroughOneForwardedAddress(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for name, c := range map[string]struct{ toLeader, secure, dropped, hungFirst, leaderFirst bool }{
 		"leader":                         {toLeader: true},
 		"standby behind a hung address":  {hungFirst: true},

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // succeed runs a command that must succeed.
@@ -111,7 +112,7 @@ func startOn(t *testing.T, addr, dir string) *harness.Yakt {
 }
 
 func TestGoalsWaitAfterARestore(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	y, work := harness.StartYakt(t), harness.TempDir(t)
 	drainForEver(t, y, "")
@@ -123,7 +124,7 @@ func TestGoalsWaitAfterARestore(t *testing.T) {
 }
 
 func TestGoalsWaitAfterARecovery(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.StartSteadyQuorum(t)
 	y := q.Nodes[0] // the leader, so it has the whole log
@@ -140,7 +141,7 @@ func TestGoalsWaitAfterARecovery(t *testing.T) {
 }
 
 func TestGoalsWaitAfterAMigrationByHand(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	y, work := harness.StartYakt(t), harness.TempDir(t)
 	drainForEver(t, y, "")
@@ -169,7 +170,7 @@ func wantCommands(t *testing.T, page string, want ...string) {
 // TestHandBackWaitsForTheBalancer is refused while moves run. It succeeds after an undo, although the
 // moves cannot be cancelled without a leader.
 func TestHandBackWaitsForTheBalancer(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	y := harness.StartYakt(t)
 	drainForEver(t, y, `"follower.replication.throttled.replicas": "0:7, 1:7"`)
@@ -187,7 +188,7 @@ func TestHandBackWaitsForTheBalancer(t *testing.T) {
 }
 
 func TestGoalsWaitAfterAHandBackAndATakeOver(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	h := newApacheHosts(t)
 	h.start(0, 1, 2)

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // awaitStatus returns the submatches of a pattern, once `yakt status` at a node prints it.
@@ -49,7 +50,7 @@ func awaitCalmControllers(t *testing.T, nodes ...*harness.Yakt) {
 // TestUpgradeSurvivesOtherSpellings adds two voters by their IP addresses, although they advertise a name.
 func TestUpgradeSurvivesOtherSpellings(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for _, commit := range []string{"6b80c1f", "4171c717"} {
 		t.Run(commit, func(t *testing.T) {
 			released := harness.BinaryOf(t, commit)
@@ -131,7 +132,7 @@ func startProxy(t *testing.T, to string, broken *atomic.Bool) (addr string) {
 // is upgraded.
 func TestStatusSaysHowToReadmitAVoter(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	q := harness.ListedQuorum(t)
 	third := q.Nodes[2]
 	var broken atomic.Bool
@@ -174,7 +175,7 @@ func TestStatusSaysHowToReadmitAVoter(t *testing.T) {
 // that original.
 func TestStatusSaysWhatToDoAboutCopies(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	original, copies := harness.ListedQuorum(t), harness.ListedQuorum(t)
 	original.StartAll(t)
 	awaitCalmControllers(t, original.Nodes[0])

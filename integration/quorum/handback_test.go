@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const firstSegment = "__cluster_metadata-0/00000000000000000000.log"
@@ -57,7 +58,7 @@ func sameLog(t *testing.T, dirs ...string) (log []byte) {
 // TestHandBackKeepsEachAcknowledgedChange hands back under load, from a quorum in which each node has
 // another layout. One node is down, and another one is restarted afterwards.
 func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.ListedQuorum(t)
 	dirs := []string{q.Nodes[0].Dir, filepath.Join(harness.TempDir(t), "new"), filepath.Dir(q.Nodes[2].Dir)}
@@ -138,7 +139,7 @@ func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
 }
 
 func TestNodeOfAnEarlierHandBackDoesNotSpeakForALaterQuorum(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.StartQuorum(t)
 	q.WaitVoters(t, 3)
@@ -152,7 +153,7 @@ func TestNodeOfAnEarlierHandBackDoesNotSpeakForALaterQuorum(t *testing.T) {
 // last entry. Whether or not that is committed, the repeated command gives one log, without HTTP.
 func TestHandBackSurvivesTheDeathOfAllNodes(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for _, moment := range []string{"no further change is accepted", "raftlog: rollback:"} {
 		q := harness.StartQuorum(t)
 		register(t, q, q.Leader(t), 101)
@@ -195,7 +196,7 @@ func TestHandBackSurvivesTheDeathOfAllNodes(t *testing.T) {
 // nodes afterwards too.
 func TestHandBackNeedsPermission(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for _, method := range harness.SecureMethods {
 		t.Run(method, func(t *testing.T) {
 			s := harness.NewSecured(t, method)
@@ -214,7 +215,7 @@ func TestHandBackNeedsPermission(t *testing.T) {
 // the leader, and down.
 func TestHandBackNeedsItsReleaseOnAllNodes(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	q := harness.ListedQuorum(t)
 	old := q.Nodes[2]
 	old.Program = harness.BinaryOf(t, "4080192")
@@ -236,7 +237,7 @@ func TestHandBackNeedsItsReleaseOnAllNodes(t *testing.T) {
 // TestOlderReleaseStopsAtTheLastEntry covers a node that was downgraded while it was down.
 func TestOlderReleaseStopsAtTheLastEntry(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	y := harness.StartYakt(t)
 	handBack(t, y, true, yes, "handed back")
 	y.Stop(t)

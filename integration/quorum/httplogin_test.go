@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // askAs sends an HTTP request with a user and a password, like USER:PASSWORD. It returns the status
@@ -38,7 +39,7 @@ func askAs(config *tls.Config, user, method, url, body string) (string, error) {
 // TestHTTPTakesTheUsersOfTheCluster changes the cluster through each node. All but the leader
 // forward the request, with the user's principal.
 func TestHTTPTakesTheUsersOfTheCluster(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	ca := harness.NewCA(t)
 	q := harness.StartSASLQuorum(t, ca, plainUsers...)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // serve starts a formatted controller, and waits until it is ready.
@@ -47,7 +48,7 @@ func checkOutput(t *testing.T, succeeds bool, text string, args ...string) {
 }
 
 func TestConfigFindsNothingWrongUnderKafkasScripts(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	c := newScripted(t)
 	check := func(when string) {
@@ -73,7 +74,7 @@ func TestConfigFindsNothingWrongUnderKafkasScripts(t *testing.T) {
 }
 
 func TestCommandsFindTheDataUnderKafkasScripts(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	c, node := scriptedWithBroker(t)
 	inner := filepath.Join(c.dir, "yakt")
@@ -106,7 +107,7 @@ func TestCommandsFindTheDataUnderKafkasScripts(t *testing.T) {
 
 // TestQuorumIsRecoveredUnderKafkasScripts loses one of two voters, and follows the advice of the command.
 func TestQuorumIsRecoveredUnderKafkasScripts(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	first, node := scriptedWithBroker(t)
 	join := func() *harness.Yakt {
@@ -125,7 +126,7 @@ func TestQuorumIsRecoveredUnderKafkasScripts(t *testing.T) {
 }
 
 func TestBackupIsRestoredUnderKafkasScripts(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	c, node := scriptedWithBroker(t)
 	backup := filepath.Join(t.TempDir(), "backup")

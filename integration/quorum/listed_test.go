@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestListedNodesBootstrap starts three nodes of one list together. Later the node that
 // bootstrapped the quorum loses its disk.
 func TestListedNodesBootstrap(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)
@@ -39,7 +40,7 @@ func TestListedNodesBootstrap(t *testing.T) {
 // TestBootstrapWaitsForAllListedNodes starts two of three nodes. Neither may serve requests, or say
 // that it does.
 func TestBootstrapWaitsForAllListedNodes(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.ListedQuorum(t)
 	for _, i := range []int{2, 0} {
@@ -63,7 +64,7 @@ func TestBootstrapWaitsForAllListedNodes(t *testing.T) {
 // again.
 func TestBootstrapSurvivesKills(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for step, at := range map[string]int{
 		"all voters agree; starting the quorum":      0,
 		"elected":                                    0,
@@ -101,7 +102,7 @@ func waitForOutput(t *testing.T, y *harness.Yakt, text string) {
 // TestNodesMoveOneAtATime restarts each node at another port, under load, until none has the
 // address of the list.
 func TestNodesMoveOneAtATime(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)

@@ -10,12 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestClientsStayOnTheirListener has three controllers that recognize each other by certificate.
 // A second listener is for clients with a password. A client that knows one node finds the leader.
 func TestClientsStayOnTheirListener(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	ca := harness.NewCA(t)
 	q := harness.StartSecureQuorum(t, ca, append([]string{

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // filesIn returns the paths of all files below a directory.
@@ -101,7 +102,7 @@ func startWithSnapshots(t *testing.T) (*harness.Quorum, *creator) {
 // It then starts that voter beside the one that lacks the change. YAKT_TEST_PROGRAM selects another build.
 func TestNoLostFileLosesAChange(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	q, c := startWithSnapshots(t)
 	victim, witness, lagging := q.Nodes[0], q.Nodes[1], q.Nodes[2]
 
@@ -185,7 +186,7 @@ func restoreQuorum(t *testing.T, q *harness.Quorum, file string) {
 }
 
 func TestOnlyVoterOutlivesItsFiles(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	y := harness.StartYakt(t)
 	q := &harness.Quorum{Nodes: []*harness.Yakt{y}}
@@ -223,7 +224,7 @@ func TestOnlyVoterOutlivesItsFiles(t *testing.T) {
 // TestQuorumWithoutItsLogsContinuesFromASnapshot deletes the write-ahead logs of all voters. Their databases then know
 // nothing of the snapshots.
 func TestQuorumWithoutItsLogsContinuesFromASnapshot(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q, c := startWithSnapshots(t)
 	first := q.Nodes[0]
@@ -251,7 +252,7 @@ func TestQuorumWithoutItsLogsContinuesFromASnapshot(t *testing.T) {
 
 // TestBackupWithoutAMajority asks nodes that have restarted alone, and so have not applied their logs.
 func TestBackupWithoutAMajority(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)

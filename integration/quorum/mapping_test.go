@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // These rules give all certificates of a harness.CA one name, apart from that of admin.
@@ -46,7 +47,7 @@ func mappedQuorum(t *testing.T, ca *harness.CA, properties []string) *harness.Qu
 
 // TestSharedNameMakesNoApplicationAController has an application on node7, which gets the principal of the controllers.
 func TestSharedNameMakesNoApplicationAController(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	for name, properties := range map[string][]string{
 		"empty":           withMapping(emptyName),
@@ -134,7 +135,7 @@ func checkNeedsACLs(t *testing.T, y *harness.Yakt, client *tls.Config) {
 
 // TestControllersWithOneNameJoinFromAnyAddress starts nodes with -e, so the first knows no address of the others.
 func TestControllersWithOneNameJoinFromAnyAddress(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	for name, properties := range map[string][]string{
 		"numbered":    withMapping(`RULE:^CN=node[0-9]+,.*$/controller/,RULE:^CN=([^,]+),.*$/$1/`),
@@ -157,7 +158,7 @@ func TestControllersWithOneNameJoinFromAnyAddress(t *testing.T) {
 // TestUpgradeKeepsAQuorumWithASharedName begins with a release for which the name alone was enough.
 func TestUpgradeKeepsAQuorumWithASharedName(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for name, properties := range map[string][]string{
 		"SSL": withMapping(nameOfUnit),
 		"SASL_SSL": withMapping(nameOfUnit, "listener.security.protocol.map=CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms=PLAIN",

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // command runs `yakt quorum` against a node.
@@ -50,7 +51,7 @@ func quorumStatus(t *testing.T, at *harness.Yakt) (s status) {
 // again.
 func TestMembersAreAddedAndRemoved(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	q := &harness.Quorum{Nodes: []*harness.Yakt{harness.StartYakt(t, "-i", "1")}}
 	first := q.Nodes[0]
 	register(t, q, 0, 101)

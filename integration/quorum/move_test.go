@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestMemberMovesWithoutAnElection moves each follower of three to another address under load. The
 // leader stays, and no request fails.
 func TestMemberMovesWithoutAnElection(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.StartSteadyQuorum(t)
 	leader := q.Leader(t)
@@ -47,7 +48,7 @@ func TestMemberMovesWithoutAnElection(t *testing.T) {
 
 // TestFollowersTradeAddresses has no majority while both addresses are free. The leader outlasts that.
 func TestFollowersTradeAddresses(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.StartSteadyQuorum(t)
 	leader := q.Leader(t)
@@ -67,7 +68,7 @@ func TestFollowersTradeAddresses(t *testing.T) {
 // TestStatusSaysHowToAdmitAMove moves a leader that has crashed, so its successor cannot tell it from a
 // copy. The test follows each of the two remedies.
 func TestStatusSaysHowToAdmitAMove(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // withNotes is the first release that takes over and hands back by itself.
@@ -46,7 +47,7 @@ func (h *apacheHosts) interrupt(i int, phase string) {
 // TestUpgradeAgreesWithAReleasedNodeThatWaits lets each program win once. The third log is the older one.
 func TestUpgradeAgreesWithAReleasedNodeThatWaits(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for _, released := range []int{0, 2} {
 		t.Run(fmt.Sprint(released), func(t *testing.T) {
 			h := newApacheHosts(t)
@@ -64,7 +65,7 @@ func TestUpgradeAgreesWithAReleasedNodeThatWaits(t *testing.T) {
 // TestUpgradeGivesBackOnlyWhatNoVoteBinds has the notes of a candidate and its voter.
 func TestUpgradeGivesBackOnlyWhatNoVoteBinds(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	h := takenOverByRelease(t)
 	h.interrupt(0, "sealed")
 	h.interrupt(2, "sealed")
@@ -87,7 +88,7 @@ func TestUpgradeGivesBackOnlyWhatNoVoteBinds(t *testing.T) {
 // TestUpgradeHandsBackAReleasedTakeOver has upgraded only one of the two nodes.
 func TestUpgradeHandsBackAReleasedTakeOver(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	h := takenOverByRelease(t)
 	h.nodes[2].Stop(t)
 	h.start(2)
@@ -108,7 +109,7 @@ func TestUpgradeHandsBackAReleasedTakeOver(t *testing.T) {
 
 func TestUpgradeContinuesAFinishedTakeOver(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	h := takenOverByRelease(t)
 	body := `{"brokerId":101,"brokerHost":"h","brokerPort":1}`
 	resp, err := h.nodes[0].Do("POST", "/register_broker", strings.NewReader(body))
@@ -130,7 +131,7 @@ func TestUpgradeContinuesAFinishedTakeOver(t *testing.T) {
 // has a data directory.
 func TestUpgradeContinuesAnInterruptedTakeOver(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	h := takenOverByRelease(t)
 	h.interrupt(0, "won")
 	h.interrupt(2, "sealed")
@@ -144,7 +145,7 @@ func TestUpgradeContinuesAnInterruptedTakeOver(t *testing.T) {
 
 func TestUpgradeKeepsANodeHandedBack(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	y := harness.StartYakt(t)
 	y.Stop(t)
 	y.Program = harness.BinaryOf(t, withNotes)

@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestTLSIsTurnedOnAndOffUnderLoad restarts one node at a time, first with TLS beside plain text
 // and then with TLS alone. The same steps lead back.
 func TestTLSIsTurnedOnAndOffUnderLoad(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)
 	register(t, q, q.Leader(t), 101)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
@@ -170,7 +171,7 @@ func TestFollowerHasTheChangesItAcknowledged(t *testing.T) {
 // TestNodeWithEmptyDirectoryRejoins deletes the directory of a follower. The node gets the log from
 // the others and votes again.
 func TestNodeWithEmptyDirectoryRejoins(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.StartQuorum(t)
 	register(t, q, 0, 101)
@@ -195,7 +196,7 @@ func TestNodeWithEmptyDirectoryRejoins(t *testing.T) {
 }
 
 func TestRefusedJoinSaysWhy(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	first := harness.StartYakt(t, "-i", "1")
 	second := harness.StartYakt(t, "-i", "2", "-e", "1/"+first.Addr)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // yakt runs a command of the program to its end.
@@ -29,7 +30,7 @@ func yakt(t *testing.T, args ...string) (output string, status int) {
 // recover` changes nothing. With --yes the third node leads alone, with all acknowledged changes,
 // and two new nodes join it.
 func TestLastNodeRecoversTheQuorum(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.StartQuorum(t)
 	waitRegistered(t, q) // the topics must be the last records

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // controllers returns the controllers that node i reports (KIP-919), as "1@host:port …", and their
@@ -79,7 +80,7 @@ func registrations(t *testing.T, q *harness.Quorum, i int) map[int32][]string {
 // TestEachControllerRegistersOnce checks that each process registers once, also after the leader or
 // all nodes were killed.
 func TestEachControllerRegistersOnce(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.StartQuorum(t)
 	waitRegistered(t, q)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // awaitSetAside waits until /readyz of a node says that it is set aside.
@@ -63,7 +64,7 @@ func mustKnow(t *testing.T, q *harness.Quorum, broker int32) {
 
 // TestSurvivorOfARewindGivesItsChangesBack puts old copies of two volumes back while the third node is down.
 func TestSurvivorOfARewindGivesItsChangesBack(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)
@@ -132,7 +133,7 @@ func epochOf(t *testing.T, q *harness.Quorum) (epoch int32) {
 
 // TestRestoreThatHasGivenWayCanBeRecovered decides for a restored node that has lost against another one.
 func TestRestoreThatHasGivenWayCanBeRecovered(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q, file := backedUp(t)
 	for i, y := range q.Nodes {

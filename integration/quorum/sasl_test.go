@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const plainLogin = "org.apache.kafka.common.security.plain.PlainLoginModule required "
@@ -95,7 +96,7 @@ func TestStrangersCannotFindUsers(t *testing.T) {
 // TestControllersLogInWithAPassword adds a node whose certificate is not that of a controller. It
 // has the password. Commands log in too.
 func TestControllersLogInWithAPassword(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	ca := harness.NewCA(t)
 	properties := append([]string{

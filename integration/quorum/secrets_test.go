@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // secretValues maps the name of each planted secret to its bytes.
@@ -79,7 +80,7 @@ func plant(t *testing.T, admin *kadm.Client) secretValues {
 // TestSecretsStayInTheLog plants secrets in the properties file, in the metadata and in requests.
 // Then it searches all output of the program for them.
 func TestSecretsStayInTheLog(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	ca := harness.NewCA(t)
 	y := ca.Yakt(t, "controller", append([]string{

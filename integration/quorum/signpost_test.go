@@ -10,12 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestSignpostLeadsToTheMovedController moves a controller to another address. An observer with the
 // old address follows it, and no response would have ended a broker.
 func TestSignpostLeadsToTheMovedController(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	y := harness.StartYakt(t)
 	old := *y // with the address in the brokers' files
@@ -59,7 +60,7 @@ func checkOnlyRedirects(t *testing.T, addr string) {
 
 // TestBrokersLogInAtASignpost lets observers follow a secure controller that has moved.
 func TestBrokersLogInAtASignpost(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	for _, method := range harness.SecureMethods {
 		t.Run(method, func(t *testing.T) {

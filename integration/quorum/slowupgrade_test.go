@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 // TestUpgradeCompletesDuringASnapshot upgrades a quorum with TLS in which one node lags, behind a link that is too slow for
 // the old release. Each node is restarted while the lagging one receives a snapshot, or after it has caught up.
 func TestUpgradeCompletesDuringASnapshot(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	before, after := harness.BinaryOf(t, cutsOffSnapshots), harness.Binary(t)
 
 	t.Run("lagging node first", func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
+	"yakt/integration/harness/tier"
 )
 
 // recordedApache has the directories of three of Apache's controllers with static voters. The third
@@ -101,7 +102,7 @@ func (h *apacheHosts) winners() (all []int) {
 }
 
 func TestTakeOverContinuesTheNewestLog(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	h := newApacheHosts(t)
 	h.start(2) // it lags
@@ -162,7 +163,7 @@ func TestWaitingNodeKeepsApachesDirectoryLocked(t *testing.T) {
 }
 
 func TestTakeOverTidiesAfterAKill(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	h := newApacheHosts(t)
 	left := []string{filepath.Join(h.dirs[0], "yakt-rehearsal"), filepath.Join(h.dirs[0], "yakt.yakt-part")}
@@ -242,7 +243,7 @@ func TestTakeOverRefusesAWrongFile(t *testing.T) {
 
 // TestWinnerIsFoundAfterARestart stops the winner while no other node has joined it.
 func TestWinnerIsFoundAfterARestart(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	h := newApacheHosts(t)
 	h.start(0, 2)
@@ -269,7 +270,7 @@ func TestWinnerIsFoundAfterARestart(t *testing.T) {
 // TestTakeOverSurvivesKills starts all nodes at once, and kills them at random moments.
 func TestTakeOverSurvivesKills(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	random := testenv.Rand()
 	for round := range 6 {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
@@ -302,7 +303,7 @@ func (h *apacheHosts) showHighWatermark(i int) {
 }
 
 func TestOldCopiesDoNotWinAgainstABrokersHighWatermark(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	const veto = "broker 101 reports that the log is committed up to offset 5000"
 	h := newApacheHosts(t)
@@ -349,7 +350,7 @@ func (h *apacheHosts) formatStandalone(i int) {
 }
 
 func TestStandaloneLogNeitherWinsNorCounts(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	h := newApacheHosts(t)
 	h.formatStandalone(0)
@@ -372,7 +373,7 @@ func TestStandaloneLogNeitherWinsNorCounts(t *testing.T) {
 
 // TestNodeWithAnUnfitLogStillJoins ends one log inside a metadata transaction.
 func TestNodeWithAnUnfitLogStillJoins(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	h := newApacheHosts(t)
 	segment := filepath.Join(h.dirs[0], firstSegment)

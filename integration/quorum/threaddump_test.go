@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // dumpThreads sends SIGQUIT, and waits until the process has printed a stack with a function in it.
@@ -32,7 +33,7 @@ func dumpThreads(t *testing.T, p *harness.Process, function string) {
 }
 
 func TestThreadDumpEndsNoControllerOfKafkasScripts(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	// Before its first start, the node asks this controller whether it migrates. It gets no answer.
 	silent, err := net.Listen("tcp", "127.0.0.1:0")

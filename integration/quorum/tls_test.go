@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 var withAuthorizer = []string{
@@ -34,7 +35,7 @@ func toolConfig(t *testing.T, ca *harness.CA, name string) string {
 
 // TestOnlyControllersEnterASecureQuorum uses certificates of the same CA for other purposes.
 func TestOnlyControllersEnterASecureQuorum(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	ca := harness.NewCA(t)
 	q := harness.StartSecureQuorum(t, ca, withAuthorizer...)
@@ -79,7 +80,7 @@ func handshake(t *testing.T, ca *harness.CA, name string, with *harness.Yakt) st
 }
 
 func TestCommandsAndHTTPUseCertificates(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	ca := harness.NewCA(t)
 	q := harness.StartSecureQuorum(t, ca, withAuthorizer...)
@@ -137,7 +138,7 @@ func TestCommandsAndHTTPUseCertificates(t *testing.T) {
 // TestCAIsReplacedUnderLoad replaces all certificates and their CA, in the three steps that an
 // operator needs. No node restarts for that, and the leader stays.
 func TestCAIsReplacedUnderLoad(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	ca, next := harness.NewCA(t), harness.NewCA(t)
 	next.Dir = ca.Dir

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // upgradeFrom lists the released commits. A running quorum of each can be upgraded node by node.
@@ -87,7 +88,7 @@ func (u *upgrade) lead(node int) {
 // the old build.
 func TestRollingUpgradeLosesNothing(t *testing.T) {
 	t.Parallel()
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for _, commit := range upgradeFrom {
 		t.Run(commit, func(t *testing.T) { upgradeNodeByNode(t, harness.BinaryOf(t, commit), harness.Binary(t)) })
 	}

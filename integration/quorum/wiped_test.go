@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestWipedFirstNodeLeadsNoSecondCluster repeats the command of the README's first node on an empty
 // disk. The node stops once the real leader dials it, and does not start again until it may join.
 func TestWipedFirstNodeLeadsNoSecondCluster(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.StartQuorum(t)
 	first := q.Nodes[0]
@@ -45,7 +46,7 @@ func TestWipedFirstNodeLeadsNoSecondCluster(t *testing.T) {
 // TestClusterInUseIgnoresAnOlderOne lets the members of a quorum dial a node of another cluster,
 // which has a broker.
 func TestClusterInUseIgnoresAnOlderOne(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := harness.StartQuorum(t)
 	other := harness.StartYakt(t)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // defects lists deliberate mistakes, each with the invariant that it breaks.
@@ -353,7 +354,7 @@ func TestDefectsAreCaught(t *testing.T) {
 			continue
 		}
 		t.Run(d.Name, func(t *testing.T) {
-			harness.Long(t) // Each defect has the time limit to itself, since the sum grows with their number.
+			tier.Soak(t, "long") // Each defect has the time limit to itself, since the sum grows with their number.
 			overlay, err := d.Overlay(t.TempDir())
 			if err != nil {
 				t.Fatal(err)

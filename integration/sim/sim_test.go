@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const defaultSeeds = 60
@@ -34,20 +34,20 @@ var (
 
 // TestSeeds runs one simulation for each seed. The package comment describes the flags.
 func TestSeeds(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	runSeeds(t, Chaos)
 }
 
 // TestPinnedSeedAtTheNormalPace runs a seed that has failed before. An operator asks for an unclean election while one
 // replica may return, and a better log displaces that of the last known leader.
 func TestPinnedSeedAtTheNormalPace(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	checkReport(t, Run(Options{Seed: 9975806, Scenario: Chaos, Time: 10 * time.Minute}))
 }
 
 // TestGoals sets and undoes goals of the balancer during the same faults.
 func TestGoals(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	withGoals := func(seed uint64) Options {
 		o := options(Chaos, seed)
 		o.Goals, o.Steps = true, 2*o.Steps
@@ -60,49 +60,49 @@ func TestGoals(t *testing.T) {
 
 // TestOutages checks the order of deaths where brokers store records.
 func TestOutages(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	runSeeds(t, Outages)
 }
 
 // TestJudgements acts on the answers of status, why and can-stop.
 func TestJudgements(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	runSeeds(t, Judgements)
 }
 
 // TestMoves reaches a goal of the balancer where brokers store records.
 func TestMoves(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	runSeeds(t, Moves)
 }
 
 // TestPolicies lets the cluster repair and relieve its brokers by itself.
 func TestPolicies(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	runSeeds(t, Policies)
 }
 
 // TestDisks lets brokers return with empty disks.
 func TestDisks(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	runSeeds(t, Disks)
 }
 
 // TestElections takes all replicas down, and lets them return in any order.
 func TestElections(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	runSeeds(t, Elections)
 }
 
 // TestRestarts restarts brokers while the policy max.shutdown.delay is on.
 func TestRestarts(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	runSeeds(t, Restarts)
 }
 
 // TestSickness lets the policies deal with sick brokers, and with faults that only look like that.
 func TestSickness(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	runSeeds(t, Sickness)
 }
 
@@ -317,7 +317,7 @@ var mustHappenInChaos = []string{
 // TestTenMinutesAtNormalPace runs a few of the simulations that the flag -minutes runs in great
 // number.
 func TestTenMinutesAtNormalPace(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	last := uint64(3)
 	if testing.Short() {
 		last = 1

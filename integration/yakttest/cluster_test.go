@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/integration/yakttest"
 )
 
@@ -52,7 +53,7 @@ func listTopics(t *testing.T, cluster *yakttest.Cluster) kadm.TopicDetails {
 }
 
 func TestTopicsSurviveTheRestartOfEveryController(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	cluster := yakttest.Start(t, yakttest.Options{Controllers: 3, Binary: harness.Binary(t)})
 	addrs := cluster.Addrs()
@@ -151,7 +152,7 @@ func TestMistakesEndTheTestWithTheirCause(t *testing.T) {
 }
 
 func TestUnusableSecurityEndsTheTestWithItsCause(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	alice := map[string]string{"alice": "secret"}
 	for want, options := range map[string]yakttest.Options{

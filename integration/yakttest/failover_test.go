@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/integration/yakttest"
 )
 
@@ -43,7 +44,7 @@ func createListAndDelete(t *testing.T, client *kadm.Client, topic string) {
 }
 
 func TestNoCallFailsAfterAFailover(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	sizes, failovers := []int{4}, 2
 	if *fullFlag {
@@ -73,7 +74,7 @@ func TestNoCallFailsAfterAFailover(t *testing.T) {
 }
 
 func TestEachDummyAnswersAfterAStandbyIsKilled(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	cluster := startQuorum(t, yakttest.Options{})
 	standby := cluster.Leader()%3 + 1
@@ -87,7 +88,7 @@ func TestEachDummyAnswersAfterAStandbyIsKilled(t *testing.T) {
 
 // TestDummiesThatCannotSpreadAreNotAwaited has a metadata.version whose dummies stay at the active controller.
 func TestDummiesThatCannotSpreadAreNotAwaited(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	log := &logRecorder{TB: t}
 	cluster := yakttest.Start(log, yakttest.Options{Controllers: 3, Binary: harness.Binary(t), Args: []string{"--metadata-version", "3.6"}})
@@ -107,7 +108,7 @@ func (r *logRecorder) Logf(format string, args ...any) {
 }
 
 func TestEachNewTopicIsListed(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	topics := 50
 	if *fullFlag {
@@ -120,7 +121,7 @@ func TestEachNewTopicIsListed(t *testing.T) {
 }
 
 func TestEachDummyAppliesTheUsersAndACLs(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	users := map[string]string{"root": "secret", "alice": `a,b="c"]`}
 	cluster := startQuorum(t, yakttest.Options{Users: users, SuperUsers: []string{"root"}, ACLs: []yakttest.ACL{

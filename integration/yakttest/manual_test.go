@@ -12,12 +12,13 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestExampleOfTheManualPasses runs the example of docs/testing.md in a module of its own, which has to build the program.
 // YAKT_EXAMPLE_RUNS repeats it.
 func TestExampleOfTheManualPasses(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	root, err := filepath.Abs(filepath.Join("..", ".."))
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/offline"
 	"yakt/raftlog/store"
 )
@@ -123,7 +123,7 @@ func newYakt(t *testing.T) *vfs.MemFS {
 // TestCrashNeverLeavesTwoSides ends each command before each operation that changes a file. Both
 // sides can never start. The same command then finishes its work, and the opposite one undoes it.
 func TestCrashNeverLeavesTwoSides(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, test := range map[string]struct {
 		direction
 		disk  func(*testing.T) *vfs.MemFS
@@ -256,7 +256,7 @@ func checkCrash(t *testing.T, d direction, at string, crashed func() *vfs.MemFS)
 
 // TestCrashWithADraftNeverLeavesTwoSides finishes a draft, and seals two directories.
 func TestCrashWithADraftNeverLeavesTwoSides(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	disk := newApache(t, "")
 	if _, err := vfs.Clone(disk, disk, "old", "second", vfs.CloneSync); err != nil {
 		t.Fatal(err)

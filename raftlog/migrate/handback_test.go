@@ -16,7 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/offline"
 	"yakt/raftlog/store"
 	"yakt/records"
@@ -140,7 +140,7 @@ func layouts() map[string]*layout {
 // TestCrashedHandBackIsFinishedAtTheNextStart crashes before each operation that changes a file.
 // Whenever Apache can start, it does, and the next start must leave its votes alone.
 func TestCrashedHandBackIsFinishedAtTheNextStart(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, l := range layouts() {
 		t.Run(name, func(t *testing.T) {
 			crashes := crashEverywhere(t, l.prepare(t), l.handBack, func(at string, crashed func() *vfs.MemFS) {

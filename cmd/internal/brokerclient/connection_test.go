@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // diagnose says what the controller concludes from the result of a query.
@@ -69,7 +70,7 @@ func TestAcceptedConnectionWithoutAnAnswerIsSilent(t *testing.T) {
 }
 
 func TestSilentBrokerKeepsItsEstablishedConnection(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	var established atomic.Value
 	var timeOut atomic.Pointer[context.CancelFunc]

@@ -10,6 +10,7 @@ import (
 	"yakt/cmd/internal/brokerclient"
 	"yakt/controller/image"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -42,7 +43,7 @@ func startRawListener(t *testing.T, protocol int16, serve func(net.Conn)) record
 }
 
 func TestAcceptedConnectionIsNoAnswerToAPing(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	secure := harness.NewCA(t).Client(t, "broker")
 	mutual := secure.Clone()

@@ -16,6 +16,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/wire"
 )
 
@@ -62,7 +63,7 @@ func (l lines) Write(p []byte) (int, error) {
 }
 
 func TestDescribeExplainsAMissingMajority(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	gone := []string{nodes[1].Addr(), nodes[2].Addr()}
 	cmdtest.StopNode(t, nodes[1])
@@ -79,7 +80,7 @@ func TestDescribeExplainsAMissingMajority(t *testing.T) {
 }
 
 func TestDescribeExplainsASilentController(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

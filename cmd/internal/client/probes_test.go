@@ -16,6 +16,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // listen opens a port, and passes each connection to serve.
@@ -64,7 +65,7 @@ func clientOf(t *testing.T, servers ...string) *client.Client {
 
 // The timeout of an hour means that the test only ends if the hung server is skipped.
 func TestHungServerGetsOneProbeAndNoChange(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	var hungConns, changes atomic.Int32
 	hung := listen(t, func(net.Conn) { hungConns.Add(1) })
 	healthy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

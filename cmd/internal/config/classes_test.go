@@ -9,7 +9,7 @@ import (
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/config"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // load reads properties for a node with this data directory, without opening its stores.
@@ -27,7 +27,7 @@ var secured = []string{
 // TestEachKeyOfKafkaHasADecidedClass gives each key a value that asks for something, and checks that
 // a new node does what the table of Kafka's keys says. A long test compares that table with the jars.
 func TestEachKeyOfKafkaHasADecidedClass(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	table, err := os.ReadFile("../../../controller/configs/brokers.txt")
 	if err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/events"
 	"yakt/controller/plan"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestLifeOfATopic(t *testing.T) {
@@ -91,7 +91,7 @@ func TestEachChangeOfASharedBatchHasItsOwnAuthor(t *testing.T) {
 }
 
 func TestFencingOfManyLeadersIsOneEvent(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	n := single(t, "", 1)
 	names := numbered("t", 0, 20)

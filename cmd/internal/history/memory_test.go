@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"yakt/controller/events"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestStreamsThatReadNothingTakeBoundedMemory makes far more events than the sockets can hold.
 func TestStreamsThatReadNothingTakeBoundedMemory(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	const streams = 1000
 	n := single(t, "", 1)
 	n.create(numbered("first-", 0, 5000)...)

@@ -11,7 +11,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -314,7 +314,7 @@ func TestNewestEventsNeedNoRowsOfTopics(t *testing.T) {
 }
 
 func TestChangesOfPartitionsCannotPushOutOtherEvents(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 128 << 10
 		l := openWith(t, t.TempDir(), new(image.Image), limit, nil)

@@ -17,6 +17,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/controller/events"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog"
 )
 
@@ -107,7 +108,7 @@ func envelope(req kmsg.Request) *kmsg.EnvelopeRequest {
 }
 
 func TestAuthorOutlivesTheLogAndAllNodes(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := startQuorum(t, func(s *config.Settings) { s.HTTP = config.HTTPOff })
 	q.leader().create("orders")
@@ -135,7 +136,7 @@ func TestAuthorOutlivesTheLogAndAllNodes(t *testing.T) {
 }
 
 func TestNodeThatWasAwayFillsItsGap(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := startQuorum(t, func(*config.Settings) {})
 	away := q.nodes[2]
@@ -151,7 +152,7 @@ func TestNodeThatWasAwayFillsItsGap(t *testing.T) {
 }
 
 func TestConsumerResumesThroughFailovers(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	const changes, perRequest = 100_000, 500
 	q := startQuorum(t, func(s *config.Settings) { s.SnapshotBytes = 1 << 20 })
 	lastID, got, turn := q.leader().all(events.Query{})[0].ID, 0, 0

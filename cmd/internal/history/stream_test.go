@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/events"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
@@ -164,7 +164,7 @@ func TestCallersSeeWhatTheirACLsAllow(t *testing.T) {
 }
 
 func TestStreamEndsWithItsUser(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	settings := settingsWith(t, "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT\n"+
 		"sasl.enabled.mechanisms=SCRAM-SHA-256\n", "--add-scram", "SCRAM-SHA-256=[name=bob,password=secret]")

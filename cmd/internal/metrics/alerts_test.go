@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // All times are in seconds. Each incident begins at incidentAt, and the alerts are checked at endAt.
@@ -253,7 +253,7 @@ func (c alertCase) promtoolTest(name string, interval int) object {
 }
 
 func TestOnlyLastingFailuresPage(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("needs promtool, which comes with Prometheus, on the PATH")

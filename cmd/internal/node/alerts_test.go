@@ -8,6 +8,7 @@ import (
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog"
 )
 
@@ -56,7 +57,7 @@ func awaitSeries(t *testing.T, addr string, lines ...string) (page scraped) {
 }
 
 func TestMetricsFollowAQuorumToItsLoss(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 

@@ -9,6 +9,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // runWithTLS starts a node that may not be ready. It returns the address for health checks.
@@ -25,7 +26,7 @@ func runWithTLS(t *testing.T, file string) (*node.Node, string) {
 }
 
 func TestNodeIsNotReadyWithAnExpiredCertificate(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	const metric = "yakt_certificate_expiry_timestamp_seconds"
 	ca := harness.NewCA(t)

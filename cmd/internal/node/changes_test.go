@@ -9,13 +9,14 @@ import (
 	"yakt/controller/image"
 	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
+	"yakt/integration/harness/tier"
 )
 
 // A client applies the changes since its last request to its own image. It must arrive at the
 // node's image. Meanwhile four writers change metadata, the node takes snapshots, trims its log and
 // restarts.
 func TestChangesSurviveSnapshotsAndRestarts(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	dir := t.TempDir()
 	var followed *image.Image

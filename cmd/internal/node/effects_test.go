@@ -25,6 +25,7 @@ import (
 	"yakt/cmd/internal/node"
 	"yakt/controller"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // readElsewhere has the settings that change no config, each with the code that reads it.
@@ -215,7 +216,7 @@ func examples(t *testing.T) map[string]example {
 }
 
 func TestEverySettingHasAnEffect(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	chosen := examples(t)
 	o := &observer{t: t, dataDir: t.TempDir(), isSet: map[string]bool{}, baselines: map[string]*baseline{}}
 

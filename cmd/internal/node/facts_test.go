@@ -12,6 +12,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/controller/access"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestFactsOfANodeNeedThePermissionToDescribe(t *testing.T) {
@@ -38,7 +39,7 @@ func TestFactsOfANodeNeedThePermissionToDescribe(t *testing.T) {
 }
 
 func TestRemovedControllerReportsThatItIsNoVoter(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	last := nodes[len(nodes)-1]

@@ -21,6 +21,7 @@ import (
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog"
 )
 
@@ -121,7 +122,7 @@ func readSeries(t *testing.T, file string) (names []string, labels []map[string]
 // TestMetricsPageServesKafkasDashboards starts a quorum with a broker. It looks for every series
 // that dashboards, alert rules and Apache's own pages have.
 func TestMetricsPageServesKafkasDashboards(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	first, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	addrs := []string{addr}

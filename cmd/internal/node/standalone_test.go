@@ -13,6 +13,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // A launch is a node that starts in the background.
@@ -84,7 +85,7 @@ func openPorts(t *testing.T, n int) (ports []net.Listener, addrs []string) {
 
 // The third server never runs.
 func TestStandaloneStartsTheClusterThatOthersWaitFor(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	ports, addrs := openPorts(t, 2)
 	addrs = append(addrs, harness.FreeAddr(t))
@@ -96,7 +97,7 @@ func TestStandaloneStartsTheClusterThatOthersWaitFor(t *testing.T) {
 }
 
 func TestSeveralStandaloneNodesFormOneCluster(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	ports, addrs := openPorts(t, 4)
 	all := []*launch{
@@ -115,7 +116,7 @@ func TestSeveralStandaloneNodesFormOneCluster(t *testing.T) {
 
 // The port of the peer is open, but nothing answers until the node's request has timed out.
 func TestStandaloneWaitsForASlowPeer(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	t.Parallel()
 	ports, addrs := openPorts(t, 2)
 	wiped := launchNode(t, 1, ports[0], addrs, "--standalone")

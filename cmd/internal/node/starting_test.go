@@ -14,6 +14,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog"
 )
 
@@ -59,7 +60,7 @@ func beginNode(t *testing.T, s config.Settings) {
 }
 
 func TestNodeThatWaitsForItsQuorumAnswersHTTP(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	voters := []raftlog.Peer{{NodeID: 1, Addr: harness.FreeAddr(t)}, {NodeID: 2, Addr: harness.FreeAddr(t)},
 		{NodeID: 3, Addr: harness.FreeAddr(t)}}

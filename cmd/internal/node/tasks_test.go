@@ -11,11 +11,12 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/history"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
 func TestUnwritableHistoryIsReportedUntilItIsRepaired(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	dir := t.TempDir()
 	n, _ := cmdtest.RunNode(t, cmdtest.SettingsIn(dir))
@@ -44,7 +45,7 @@ func TestUnwritableHistoryIsReportedUntilItIsRepaired(t *testing.T) {
 }
 
 func TestLeaderWhoseWritesFailIsStuckUntilOneSucceeds(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	n, _ := cmdtest.RunNode(t, cmdtest.Settings(t, "metadata.max.idle.interval.ms=0", "-d", t.TempDir()))
 	misplaced := records.NewBatchBuilder(0, 0, 1)

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -271,7 +271,7 @@ func plausibleMistakes() []string {
 }
 
 func TestRulesAcceptOnlyOneResult(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, e := range examples {
 		right := e.scene.decision().yaktPartition()
 		for _, mistake := range plausibleMistakes() {

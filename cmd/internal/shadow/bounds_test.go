@@ -12,12 +12,13 @@ import (
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
 // The cluster keeps its size, but names, epochs and differences never repeat.
 func TestLongLogFillsNeitherMemoryNorDisk(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	const (
 		rounds       = 2000
 		historyLimit = 256 << 10

@@ -6,10 +6,11 @@ import (
 
 	"yakt/cmd/internal/peers"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestLeaderThatIsNoVoterVouchesForNobody(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	q := startFakeQuorum(t, 101, 1, 2, 3, 4)
 	q.locked(func() { q.commit(bootstrap) })
 	url, _ := runShadow(t, peers.Addr(loopback, q.ports[1]))
@@ -20,7 +21,7 @@ func TestLeaderThatIsNoVoterVouchesForNobody(t *testing.T) {
 }
 
 func TestLeaderThatIsNotListedLeavesStopsUnknown(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	q := startFakeQuorum(t, 101, 1, 2, 3, 4)
 	q.locked(func() { q.commit(bootstrap) })
 	url, _ := runShadow(t, peers.Addr(loopback, q.ports[1]))

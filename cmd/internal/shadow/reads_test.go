@@ -21,11 +21,12 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/httpapi"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
 func TestShadowSendsOnlyReadsUnderItsOwnID(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	// A voter and the broker have the ids that a shadow would like best.
 	q := startFakeQuorum(t, math.MaxInt32-1, 1, 2, math.MaxInt32)
 	disks := []records.UUID{{1}}

@@ -11,6 +11,7 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/shadow/judge"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -25,7 +26,7 @@ func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 // TestDirectoryOfTheReleaseOpensWhole upgrades a shadow. A checkpoint has replaced the log by then, so only the directory
 // can supply the earlier counts and events.
 func TestDirectoryOfTheReleaseOpensWhole(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for _, commit := range []string{firstWithShadow, firstWithIncidents} {
 		t.Run(commit, func(t *testing.T) { directoryOpensWhole(t, commit) })
 	}
@@ -64,7 +65,7 @@ func directoryOpensWhole(t *testing.T, commit string) {
 // TestIncidentOfTheReleaseIsKept upgrades a shadow that has seen a leader fail, and registrations without features, which
 // YAKt would refuse. A checkpoint has replaced those records.
 func TestIncidentOfTheReleaseIsKept(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	q := startFakeQuorum(t, 101, 1)
 	dir, server := t.TempDir(), "--server="+peers.Addr(loopback, q.ports[1])
 	topic, replicas := records.UUID{7}, []int32{101, 102}

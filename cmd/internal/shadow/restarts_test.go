@@ -10,6 +10,7 @@ import (
 	"yakt/controller/image"
 	"yakt/httpapi"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -68,7 +69,7 @@ func (q *fakeQuorum) registerBroker() {
 }
 
 func TestRestartedBrokerWithholdsTheYesUntilItServes(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	q := startFakeQuorum(t, 101, 1)
 	q.locked(func() {
 		q.registerBroker()
@@ -98,7 +99,7 @@ func TestRestartedBrokerWithholdsTheYesUntilItServes(t *testing.T) {
 }
 
 func TestRestartWithoutAPauseWithholdsTheYes(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := startFakeQuorum(t, 101, 1)
 	q.locked(func() {
@@ -148,7 +149,7 @@ func TestBrokerThatStopsAnsweringIsTrustedAfterASession(t *testing.T) {
 }
 
 func TestCalmClusterGetsAYesWithoutAccessToItsBrokers(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	q := startFakeQuorum(t, 101, 1)
 	q.locked(func() {
 		q.registerBroker()

@@ -17,6 +17,7 @@ import (
 	"yakt/cmd/internal/survey"
 	"yakt/httpapi"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 	"yakt/wire"
 )
@@ -66,7 +67,7 @@ func TestQuorumLossNeedsEvidence(t *testing.T) {
 }
 
 func TestWhatTheShadowCannotReachIsUnknown(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	q := startFakeQuorum(t, 101, 1, 2, 3)
 	q.locked(func() { q.commit(bootstrap) })
 	url, _ := runShadow(t, q.addr(1))
@@ -100,7 +101,7 @@ func TestWhatTheShadowCannotReachIsUnknown(t *testing.T) {
 }
 
 func TestRestartedShadowFindsTheOtherControllers(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	q := startFakeQuorum(t, 101, 1, 2, 3)
 	q.locked(func() {
 		q.voters = []int32{1, 2}

@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -23,7 +23,7 @@ func oneDisk(t *testing.T) *world {
 }
 
 func TestDiskIsFullWhenItsForecastSays(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := oneDisk(t)
 	w.pass(time.Hour)
 	if d := w.watched().Disks; len(d) != 2 || !d[0].Filling || d[0].Percent != 86 || d[0].FullInSeconds != 0 || d[1].Filling {
@@ -49,7 +49,7 @@ func TestForecastEndsWithItsBurst(t *testing.T) {
 }
 
 func TestRetentionIsNoGrowth(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, period := range []time.Duration{37 * time.Second, 5 * time.Minute, 3 * time.Hour} {
 		w := oneDisk(t)
 		w.inflow["orders"] = 100 * mib / int64(period/time.Second)

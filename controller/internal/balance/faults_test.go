@@ -13,7 +13,7 @@ import (
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestGoalThatIsSetAgainIsNotReachedAtOnce(t *testing.T) {
@@ -280,7 +280,7 @@ func TestTopicsThatMoveLaterNeedThePermissionToo(t *testing.T) {
 }
 
 func TestLargeClusterGivesTheWriterSmallSteps(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := newWorld(t, brokers(60)...)
 	w.topic("orders", 1000, striped(600, 1, 60)...)
 	w.store(add(factor("orders", 2)))

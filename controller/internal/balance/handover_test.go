@@ -17,7 +17,7 @@ import (
 	"yakt/controller/internal/ownstate"
 	"yakt/controller/plan"
 	"yakt/controller/query"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -115,7 +115,7 @@ func TestFailedNewReplicaStaysOnlyWhileItMayHaveTheSecondCopy(t *testing.T) {
 }
 
 func TestAcceptedStallLosesNoRecord(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, failOver := range []bool{false, true} {
 		eachAccess(t, 2, func(w *world) {
 			w.topic("orders", 100*mib, []int32{1})

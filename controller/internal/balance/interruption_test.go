@@ -9,7 +9,7 @@ import (
 
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // deathDuringMove returns a world in which orders-0 has copied its replica from broker 1 to broker 3 of the same rack, and
@@ -61,7 +61,7 @@ func TestReplicaThatDiesDuringAMoveIsReplacedInItsRack(t *testing.T) {
 }
 
 func TestInterruptedMoveEndsWhateverHappensMeanwhile(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, event := range map[string]func(*world){
 		"a failover":               func(w *world) { w.failOver(nil) },
 		"the relief is turned off": func(w *world) { w.set("relieve.above=off") },

@@ -9,7 +9,7 @@ import (
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/ownstate"
 	"yakt/controller/query"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // In these tests it matters whether an operator or a policy has asked for a move.
@@ -31,7 +31,7 @@ func rebalancedAndRelieved(t *testing.T) *world {
 }
 
 func TestOperatorsDiskLimitHoldsWhileItsSourceIsRelieved(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := rebalancedAndRelieved(t)
 	w.failOver(nil)
 	w.until("the replica has arrived", func() bool {

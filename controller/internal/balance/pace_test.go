@@ -12,12 +12,12 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/printed"
 	"yakt/controller/query"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
 func TestRetentionMakesNoMoveLookSlow(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, shy := range [][]int32{nil, {1, 2}} {
 		w := newWorld(t, brokers(2)...)
 		w.topic("orders", 2000*mib, []int32{1}, []int32{1})
@@ -39,7 +39,7 @@ func TestRetentionMakesNoMoveLookSlow(t *testing.T) {
 }
 
 func TestTargetThatGainsNothingIsNotBlamedOnTheRate(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, shy := range [][]int32{nil, {1, 2}} {
 		w := newWorld(t, brokers(2)...)
 		w.topic("orders", mib, []int32{1})

@@ -12,7 +12,7 @@ import (
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -132,7 +132,7 @@ func TestOnlyTimeThatWasSeenCounts(t *testing.T) {
 }
 
 func TestRepairHoldsBackAndSaysWhy(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	pause := func(on bool) func(*world) { return func(w *world) { w.store(query.GoalChange{Pause: &on}) } }
 	for reason, c := range map[string]struct{ cause, remedy func(*world) }{
 		"broker 4 has replicas and is unavailable": {func(w *world) { w.kill(4) }, func(w *world) { w.revive(4) }},
@@ -233,7 +233,7 @@ func (w *world) relieve() {
 }
 
 func TestReliefMovesJustEnoughToTheEmptiestDisk(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, failsOver := range []bool{false, true} {
 		w := crowded(t)
 		if failsOver {
@@ -254,7 +254,7 @@ func TestReliefMovesJustEnoughToTheEmptiestDisk(t *testing.T) {
 }
 
 func TestGrowingDiskIsRelievedAgainAndNothingMovesBack(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := crowded(t)
 	w.inflow["small"] = 10 << 10
 	for range 3 {
@@ -276,7 +276,7 @@ func TestGrowingDiskIsRelievedAgainAndNothingMovesBack(t *testing.T) {
 }
 
 func TestReliefHoldsBackAndSaysWhy(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	full := func(bytes int64) func(*world) {
 		return func(w *world) { w.otherFiles[2], w.otherFiles[3], w.otherFiles[4] = bytes, bytes, 7*bytes+bytes/3*2 }
 	}
@@ -323,7 +323,7 @@ func TestHoldIsNoWarningForAReliefThatHasEnded(t *testing.T) {
 }
 
 func TestReliefKeepsEachPartitionInItsRacks(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := newWorld(t, "a", "b", "b", "a")
 	w.disks[1], w.disks[4] = []int64{1000 * mib}, []int64{200 * mib}
 	w.topic("orders", 50*mib, slices.Repeat([][]int32{{1, 2}}, 19)...)
@@ -345,7 +345,7 @@ func sharingAFileSystem(t *testing.T, numBrokers int) *world {
 }
 
 func TestReliefStopsWhereBrokersShareAFileSystem(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := sharingAFileSystem(t, 2)
 	for _, rest := range []time.Duration{2 * time.Minute, 16 * time.Minute, 2 * time.Hour} {
 		w.relieve()
@@ -395,7 +395,7 @@ func TestReliefLeavesADiskThatOtherFilesFill(t *testing.T) {
 }
 
 func TestReliefAndRebalanceDoNotFight(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := crowded(t)
 	w.untilMoving(1)
 	w.store(add(rebalance))

@@ -12,7 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
 	"yakt/controller/query"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -39,7 +39,7 @@ func (w *world) layout() map[string]string {
 }
 
 func TestReliefEndsWhenItsDiskIsEnlarged(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := crowded(t)
 	w.untilRelief()
 	w.set("hold=10m")
@@ -91,7 +91,7 @@ func TestReliefWaitsForTheSpaceOfARebalance(t *testing.T) {
 }
 
 func TestReliefEndsWithItsBroker(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := crowded(t)
 	w.untilRelief()
 	w.kill(1)
@@ -110,7 +110,7 @@ func TestReliefEndsWithItsBroker(t *testing.T) {
 }
 
 func TestEachFullDirectoryIsTried(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := crowded(t)
 	w.disks[1], w.otherFiles[1] = []int64{1000 * mib, 1000 * mib}, 990*mib
 	w.pass(30 * time.Minute)
@@ -130,7 +130,7 @@ func TestReliefGivesNoLeaderToADemotedBroker(t *testing.T) {
 }
 
 func TestRepairIgnoresAHigherDiskLimitOfADrain(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := newWorld(t, brokers(4)...)
 	w.disks[3] = []int64{1000 * mib}
 	w.topic("orders", 95*mib, slices.Repeat([][]int32{{1, 2}}, 10)...)
@@ -146,7 +146,7 @@ func TestRepairIgnoresAHigherDiskLimitOfADrain(t *testing.T) {
 }
 
 func TestStoredRepairChangesNoPartitionWhileItIsHeldBack(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, event := range map[string]func(*world){
 		"hold":          func(w *world) { w.set("hold=1h") },
 		"second outage": func(w *world) { w.kill(6) },
@@ -188,7 +188,7 @@ func TestUnregisteringCostsARepairNoRack(t *testing.T) {
 }
 
 func TestDrainOfARackStopsNoRepair(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := newWorld(t, "a", "b", "c", "a", "b")
 	w.topic("three", 1000*mib, slices.Repeat([][]int32{{4, 2, 3}}, 10)...)
 	w.topic("two", 10*mib, []int32{1, 2})
@@ -219,7 +219,7 @@ func TestOutdatedFillCausesFewQuestions(t *testing.T) {
 }
 
 func TestAnyBrokerMayDieDuringARelief(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for victim := int32(1); victim <= 5; victim++ {
 		for _, delay := range []int{0, 2, 5, 9} {
 			w := newWorld(t, brokers(5)...)

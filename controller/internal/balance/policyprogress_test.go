@@ -15,7 +15,7 @@ import (
 	"yakt/controller/internal/collections"
 	"yakt/controller/internal/goals"
 	"yakt/controller/query"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -147,7 +147,7 @@ func TestStuckMoveIsMadeElsewhereAndHoldsUpNoOtherDisk(t *testing.T) {
 }
 
 func TestMoveThatCrawlsTriesAnotherTargetButEndsOnTheOnlyOne(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for _, hasOtherTarget := range []bool{true, false} {
 		w := newWorld(t, brokers(3)...)
 		w.disks[1], w.disks[3] = []int64{1000 * mib}, []int64{1000 * mib}
@@ -165,7 +165,7 @@ func TestMoveThatCrawlsTriesAnotherTargetButEndsOnTheOnlyOne(t *testing.T) {
 }
 
 func TestFullestDiskGetsTheLastRoom(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := newWorld(t, brokers(3)...)
 	w.disks[1], w.disks[2], w.disks[3] = []int64{1000 * mib}, []int64{1000 * mib}, []int64{200 * mib}
 	w.topic("full", 50*mib, slices.Repeat([][]int32{{1}}, 18)...)
@@ -177,7 +177,7 @@ func TestFullestDiskGetsTheLastRoom(t *testing.T) {
 }
 
 func TestBrokersOnOneDiskAreRelievedOnce(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := newWorld(t, brokers(3)...)
 	w.disks[1], w.disks[2] = []int64{1000 * mib}, []int64{1000 * mib}
 	w.topic("orders", 10*mib, slices.Repeat([][]int32{{1}, {2}}, 45)...)
@@ -219,7 +219,7 @@ func TestReliefCountsWhatAnotherToolMoves(t *testing.T) {
 }
 
 func TestNoDiskFillsUnderASteadyProducer(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := newWorld(t, brokers(5)...)
 	for id, size := range map[int32]int64{1: 600, 2: 900, 3: 1500, 4: 6000, 5: 6000} {
 		w.disks[id] = []int64{size * mib}
@@ -271,7 +271,7 @@ func TestRepairNeedsNoMinimum(t *testing.T) {
 }
 
 func TestCrashLoopIsRepaired(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for name, attempt := range map[string]func(*world){
 		"it fails to start": func(w *world) { w.start(1); w.pass(5 * time.Second); w.kill(1); w.pass(30 * time.Second) },
 		"it loads for long": func(w *world) { w.start(1); w.pass(time.Minute); w.kill(1); w.pass(3 * time.Second) },
@@ -293,7 +293,7 @@ func TestCrashLoopIsRepaired(t *testing.T) {
 }
 
 func TestRebalanceSendsNothingToARepairedBrokerInACrashLoop(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := repairable(t)
 	w.kill(1)
 	w.until("the broker is empty", func() bool { return w.replicasOn(1) == 0 })
@@ -343,7 +343,7 @@ func TestReliefWaitsUntilARepairedBrokerIsBack(t *testing.T) {
 }
 
 func TestStartPausesARepairAndServingResetsIt(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := repairable(t)
 	w.kill(1)
 	w.wantRest(4*time.Minute, "")
@@ -513,7 +513,7 @@ func TestLowerFactorIsNotedAgainstTheClustersRules(t *testing.T) {
 }
 
 func TestBlockedRebalanceLeavesTheLeadersAtRest(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	w := newWorld(t, brokers(5)...)
 	assignments := striped(15, 2, 4)
 	for i, replicas := range assignments {

@@ -16,7 +16,7 @@ import (
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -33,7 +33,7 @@ type story struct {
 }
 
 func TestRandomGoalsUnderRandomFaults(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := &story{Rand: rand.New(rand.NewPCG(seed, 37))}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // sizedTopic returns a topic with some equal partitions.
@@ -104,7 +104,7 @@ func TestReplicasOfNearlyTheSameSizeAreNotSwapped(t *testing.T) {
 
 // TestRebalanceOfUnequalDisksEndsAsPlanned has disks from far too small to ample.
 func TestRebalanceOfUnequalDisksEndsAsPlanned(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for seed := range uint64(60) {
 		rnd := rand.New(rand.NewPCG(seed, 4))
 		c := scattered(rnd, 3+rnd.IntN(4), 20)

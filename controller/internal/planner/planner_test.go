@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func drain(b *Broker)  { b.Drain = true }
@@ -200,7 +200,7 @@ func TestDrainGivesTheLargePartitionToTheBrokerWithFewerBytes(t *testing.T) {
 }
 
 func TestSkewedClustersMeetTheirBounds(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	checkBounds(t, grown(1, brokers("-------"), 6, 30, usualSizes, 1.5))
 	c := grown(2, brokers("abcabcabcabc"), 9, 30, usualSizes, 1.5)
 	checkBounds(t, c)
@@ -248,7 +248,7 @@ func TestBytesCrossRacksWhereCountsMay(t *testing.T) {
 // TestReplicasDoNotSwing plans again during a rebalance, and afterwards with other sizes. In the last
 // cluster, one partition is too large for any broker to be even.
 func TestReplicasDoNotSwing(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for seed := range uint64(4) {
 		c, rnd := grown(seed, brokers("abcabcabc"), 6, 20, usualSizes, 1), rand.New(rand.NewPCG(seed, 0))
 		if seed == 3 {
@@ -272,7 +272,7 @@ func TestReplicasDoNotSwing(t *testing.T) {
 
 // TestHugeClusterIsEvenedOutByDirectMoves has too many brokers and partitions for the exact search.
 func TestHugeClusterIsEvenedOutByDirectMoves(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	c := grown(1, brokers(strings.Repeat("abc", 67)[:200]), 150, 1000, usualSizes, 1)
 	if n := len(newState(c).partitions) * len(c.Brokers); n < maxExactSize {
 		t.Fatalf("the size is only %d", n)

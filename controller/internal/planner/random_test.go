@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // scattered returns a cluster with uneven racks and mixed factors, whose replicas are anywhere.
@@ -161,7 +161,7 @@ func TestNoPlacementOfASmallClusterIsBetterThanThePlan(t *testing.T) {
 }
 
 func TestRebalanceOfUnevenRacksHasTheFewestMoves(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for seed := range uint64(60) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		c := scattered(rnd, 4+rnd.IntN(8), 60)
@@ -200,7 +200,7 @@ func troubled(seed uint64) Cluster {
 }
 
 func TestEachPartitionReachesItsGoalsOrIsBlocked(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for seed := range uint64(4000) {
 		c := troubled(seed)
 		r := plan(t, c)

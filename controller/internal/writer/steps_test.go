@@ -7,7 +7,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -62,7 +62,7 @@ func (f *fixture) commitsTake(ms int64) {
 }
 
 func TestStepsGrowWhileTheirPlansAreQuick(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for planMs, want := range map[int64][]int{1: {1000, 4000, 10_000, 501}, 2: {1000, 2000, 4000, 8000, 501}} {
 		f := start(t, nil)
 		f.share(15_500)

@@ -8,8 +8,8 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/query"
-	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -52,7 +52,7 @@ func randomOutage(random *rand.Rand) *world {
 }
 
 func TestCohortsGiveTheResultOfAScanOfEachPartition(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	for seed := range uint64(40) {
 		w := randomOutage(rand.New(rand.NewPCG(seed, 0)))
 		sight := Sight{

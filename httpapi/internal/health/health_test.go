@@ -17,7 +17,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/query"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -433,7 +433,7 @@ func TestCanStopKeepsAMajority(t *testing.T) {
 // Then it checks that an offline partition recovers with exactly the brokers
 // that Explain names.
 func TestCanStopAllowsExactlyTheSafeStops(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	answers := map[Answer]int{}
 	for seed := range uint64(200) {
 		random, w := rand.New(rand.NewPCG(seed, 0)), newWorld(seed%2 == 0)

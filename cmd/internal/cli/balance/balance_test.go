@@ -25,6 +25,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const patience = 2 * time.Minute
@@ -210,7 +211,7 @@ func TestPreviewAndPlanChangeNothing(t *testing.T) {
 }
 
 func TestDrainIsShownEverywhere(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	c := newCluster(t)
 	first := c.drain(yesWait, 103).shows("moving, 0 of 4 replicas copied")
@@ -244,7 +245,7 @@ func TestDrainIsShownEverywhere(t *testing.T) {
 }
 
 func TestWaitTellsAReachedGoalFromAnUndoneOne(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	c := newCluster(t)
 	waiting := c.start(&Replicas{c.options(yesWait), "orders", 3}).shows("moving")
@@ -280,7 +281,7 @@ func TestUnregisteredBrokerIsDrainedAsAdvised(t *testing.T) {
 }
 
 func TestWaitEndsWhenTheGoalsStayBlocked(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	c := newCluster(t)
 	c.Send("PUT", "/broker_registration_change", `{"brokerId":103,"fenced":true}`)
@@ -294,7 +295,7 @@ func TestWaitEndsWhenTheGoalsStayBlocked(t *testing.T) {
 }
 
 func TestDemotedBrokerIsNoFault(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	c := newCluster(t)
 	c.start(&Demote{c.options(yesWait), []int32{101}}).ends(true, "Leaders to change: 2", "All goals are reached")
@@ -308,7 +309,7 @@ func TestDemotedBrokerIsNoFault(t *testing.T) {
 }
 
 func TestWaitSurvivesTheLossOfItsServer(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	c := newCluster(t, nodes...)
 	harness.Eventually(t, patience, "store the goal", func() error { return <-c.drain(yes, 103).ended }) // an election may come first

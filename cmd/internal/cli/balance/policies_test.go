@@ -9,10 +9,11 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/controller/query"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	c := newCluster(t, nodes...)

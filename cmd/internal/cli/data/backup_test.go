@@ -16,6 +16,7 @@ import (
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/logcopy"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 )
@@ -23,7 +24,7 @@ import (
 // TestRestoreAfterLossOfTheQuorum saves a quorum of three nodes while clients change the metadata.
 // Then all nodes are gone, and a new one starts from the backup.
 func TestRestoreAfterLossOfTheQuorum(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	first := cmdtest.SettingsIn(t.TempDir())
 	nodes, addr := cmdtest.RunQuorum(t, first)
 	n := nodes[0]
@@ -77,7 +78,7 @@ func TestRestoreAfterLossOfTheQuorum(t *testing.T) {
 // TestLossWithoutABackup continues the copy of a broker, and then the log of the last node. Both
 // may lack records too. So the new epoch must begin as after a restore.
 func TestLossWithoutABackup(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	first := cmdtest.SettingsIn(t.TempDir())
 	nodes, addr := cmdtest.RunQuorum(t, first)
 	cmdtest.MakeChanges(t, nodes[0].Controller(), 0, 0)
@@ -126,7 +127,7 @@ func TestLossWithoutABackup(t *testing.T) {
 // TestBackupAndRestoreLeaveOtherFiles has files whose names are near those of the results. It also
 // has the rest of a killed backup, with records that the restored cluster lacks.
 func TestBackupAndRestoreLeaveOtherFiles(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	cmdtest.MakeChanges(t, n.Controller(), 0, 0)
 	dir := filepath.Join(t.TempDir(), "yakt")

@@ -15,6 +15,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/datadir"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 )
@@ -127,7 +128,7 @@ func TestRecoverDoesNotChangeAnOnlyVoter(t *testing.T) {
 }
 
 func TestRecoverRefusesAFeatureOfALaterRelease(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	dir := t.TempDir()
 	first := cmdtest.SettingsIn(dir)
 	first.MaxIdleInterval = 0

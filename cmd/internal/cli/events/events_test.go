@@ -17,6 +17,7 @@ import (
 	"yakt/controller/events"
 	"yakt/controller/plan"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func register(t *testing.T, n *node.Node, id int32) {
@@ -63,7 +64,7 @@ func TestFlagsSelectEventsAndTextStaysText(t *testing.T) {
 }
 
 func TestFollowMovesToAnotherNode(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	var first *node.Node

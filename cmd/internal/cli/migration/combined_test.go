@@ -21,6 +21,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 )
@@ -123,7 +124,7 @@ func awaitStep(t *testing.T, server, text string) {
 }
 
 func TestTakeOverSucceedsOnlyOnceABrokerFollowsAndApacheDoesNotLead(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	kafka := harness.StartFakeCombined(t, 1, harness.CombinedState{Epoch: retiredEpoch})
 	yakt := newBesideNode(t, 11)

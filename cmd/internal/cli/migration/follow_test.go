@@ -18,6 +18,7 @@ import (
 	"yakt/cmd/internal/migration/logcopy"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 )
@@ -135,7 +136,7 @@ func (q *followedQuorum) checkMoved(t *testing.T) {
 }
 
 func TestFollowingMoveTakesACompleteLog(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	for name, ids := range map[string][]int{"the last leader": {1}, "the newer one of a majority": {2, 3}} {
 		t.Run(name, func(t *testing.T) {
@@ -159,7 +160,7 @@ func TestFollowingMoveTakesACompleteLog(t *testing.T) {
 
 // TestOperatorChoosesAmongDoubtfulLogs has only the directory of a standby.
 func TestOperatorChoosesAmongDoubtfulLogs(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := followQuorum(t, 2)
 	q.waitFor(t, "was not given the directory of node 1")
@@ -174,7 +175,7 @@ func TestOperatorChoosesAmongDoubtfulLogs(t *testing.T) {
 }
 
 func TestLeaderThatStopsFirstIsNotTrusted(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := followQuorum(t, 1)
 	q.save(t, 1)
@@ -185,7 +186,7 @@ func TestLeaderThatStopsFirstIsNotTrusted(t *testing.T) {
 }
 
 func TestCopyContinuesOnlyWithAcceptedLoss(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	for reason, ids := range map[string][]int{"no directory": nil, "had committed up to": {1}} {
 		t.Run(reason, func(t *testing.T) {
@@ -213,7 +214,7 @@ func TestCopyContinuesOnlyWithAcceptedLoss(t *testing.T) {
 }
 
 func TestOnlyOneCommandWritesADirectory(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	q := followQuorum(t, 1, 2)
 	q.save(t, 3)

@@ -12,12 +12,13 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/migration/byhand"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestMigrationSaysWhatIsNotProven writes three directories for Apache, and continues their log with
 // more or less knowledge of the others.
 func TestMigrationSaysWhatIsNotProven(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	_, runs := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	port, err := net.Listen("tcp", "127.0.0.1:0")

@@ -12,10 +12,11 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestStatusSaysThatANodeWaitsToJoin(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	addr := harness.FreeAddr(t)
 	s := cmdtest.Settings(t, "", "-i", "2", "-d", t.TempDir(), "-a", addr, "-e", "1/"+harness.FreeAddr(t), "--health", "off")
@@ -50,7 +51,7 @@ func TestStatusSpeaksOfNoMigrationWhereThereWasNone(t *testing.T) {
 // TestStatusWaitsForANodeThatIsStarting lets the node find its peer only after the command has said
 // that it waits.
 func TestStatusWaitsForANodeThatIsStarting(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	addr, peer := harness.FreeAddr(t), harness.FreeAddr(t)
 	start := func(args ...string) {

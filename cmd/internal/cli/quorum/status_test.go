@@ -19,6 +19,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/controller/query"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog"
 )
 
@@ -33,7 +34,7 @@ func matchesAll(text string, patterns ...string) error {
 }
 
 func TestStatusProtectsPartitions(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	s := cmdtest.SettingsIn(t.TempDir())
 	s.SessionTimeout = 2 * time.Second
@@ -67,7 +68,7 @@ func TestStatusProtectsPartitions(t *testing.T) {
 }
 
 func TestStatusNoticesAStoppedControllerAtOnce(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	status := func(patterns ...string) error {

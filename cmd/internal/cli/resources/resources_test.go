@@ -19,6 +19,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/controller"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // cluster runs commands against a node with the dummy brokers 101 to 103.
@@ -182,7 +183,7 @@ func serve(t *testing.T, handler http.HandlerFunc) string {
 }
 
 func TestChangeIsRepeatedOnlyIfItHadNoEffect(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	c := newCluster(t, config.Default())
 	withoutLeader := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, `{"detail": "There is no leader."}`, http.StatusServiceUnavailable)

@@ -15,6 +15,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/httpapi"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 var noLog = slog.New(slog.DiscardHandler)
@@ -34,7 +35,7 @@ func start(t *testing.T, c Follow) {
 }
 
 func TestShadowServesReadsAndRefusesChanges(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	c := follow(t, addr)
 	start(t, c)

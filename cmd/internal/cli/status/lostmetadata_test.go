@@ -11,11 +11,12 @@ import (
 
 	"yakt/cmd/internal/peers"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestBrokerThatOnlyAStandbySeesFailsTheStatus has a new quorum, and a broker that keeps asking its former leader.
 func TestBrokerThatOnlyAStandbySeesFailsTheStatus(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	first, second := harness.FreeAddr(t), harness.FreeAddr(t)
 	startAt(t, t.TempDir(), first, "-i", "1")

@@ -9,10 +9,11 @@ import (
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestSettingOfAStandbyIsNamedUntilItIsCorrected(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	dir, first, third := t.TempDir(), harness.FreeAddr(t), harness.FreeAddr(t)
 	startAt(t, t.TempDir(), first, "-i", "1")
@@ -33,7 +34,7 @@ func TestSettingOfAStandbyIsNamedUntilItIsCorrected(t *testing.T) {
 }
 
 func TestControllerWithOtherCredentialsIsNotToldToStart(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	const plain = `listeners=CONTROLLER://127.0.0.1:0
 listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT

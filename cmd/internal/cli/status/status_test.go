@@ -23,6 +23,7 @@ import (
 	"yakt/controller/plan"
 	"yakt/httpapi"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog"
 )
 
@@ -85,7 +86,7 @@ func (f writerFunc) Write(p []byte) (int, error) {
 }
 
 func TestCommandsFollowTheFailureOfABroker(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	broker := plan.ManualBroker{BrokerID: 101, Host: "h", Port: 1, Rack: new("a\x1b[2J")}
@@ -134,7 +135,7 @@ func TestCommandsFollowTheFailureOfABroker(t *testing.T) {
 // TestEachNodeKnowsTheFaultsOfAll gives the controllers certificates for one day. The commands use
 // the controllers' own file.
 func TestEachNodeKnowsTheFaultsOfAll(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	properties := cmdtest.SecureFile(t, harness.NewCA(t))
 	var nodes []*node.Node
@@ -217,7 +218,7 @@ func TestNodesThatHaveBegunTheirOwnClustersSaySo(t *testing.T) {
 
 // A login over TLS and a request take this long between distant regions.
 func TestStatusFindsADistantOtherCluster(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	dir, first, second := t.TempDir(), harness.FreeAddr(t), harness.FreeAddr(t)
 	startAt(t, t.TempDir(), second, "-i", "2")
@@ -244,7 +245,7 @@ func TestFrozenNodeDoesNotDelayTheAnswer(t *testing.T) {
 }
 
 func TestStatusOfACopyIsNotThatOfItsOriginal(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	dir, copied, first, second := t.TempDir(), t.TempDir(), harness.FreeAddr(t), harness.FreeAddr(t)
 	startAt(t, t.TempDir(), first, "-i", "1")
@@ -263,7 +264,7 @@ func TestStatusOfACopyIsNotThatOfItsOriginal(t *testing.T) {
 // TestDiagnosticsWorkWithoutAMajority has a node that restarts alone before its first snapshot. The
 // other voter has lost its directory, and waits to join.
 func TestDiagnosticsWorkWithoutAMajority(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	t.Parallel()
 	dir, first, second := t.TempDir(), harness.FreeAddr(t), harness.FreeAddr(t)
 	_, stopFirst := startAt(t, dir, first, "-i", "1")

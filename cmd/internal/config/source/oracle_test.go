@@ -13,7 +13,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/integration/apache"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records/properties"
 )
 
@@ -25,7 +25,7 @@ var (
 // TestApacheReadsTheSame compares generated files with java.util.Properties, and generated variables
 // with KafkaDockerWrapper, the class behind the apache/kafka image.
 func TestApacheReadsTheSame(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	files, sets := make([]string, 1000), make([][]string, 40)
 	if *full {
 		files, sets = make([]string, 10_000), make([][]string, 200)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const here = "cmd/internal/migration/agreement/"
@@ -93,7 +94,7 @@ func TestDefectsMatchTheSources(t *testing.T) {
 
 // TestModelFindsEachDefect builds the model with one defect at a time.
 func TestModelFindsEachDefect(t *testing.T) {
-	harness.Long(t)
+	tier.Soak(t, "long")
 	for _, d := range defects {
 		t.Run(d.Name, func(t *testing.T) { d.Breaks(t, d.property, "TestNoMigrationLosesARecord", 10_000) })
 	}

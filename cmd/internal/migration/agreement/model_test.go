@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 var (
@@ -62,7 +62,7 @@ func TestPinnedSeedsHaveTheirRightEnding(t *testing.T) {
 }
 
 func TestNoMigrationLosesARecord(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	c := newCoverage()
 	for seed := *fromFlag; seed < *fromFlag+*seedsFlag; seed++ {
 		w := newWorld(seed)

@@ -10,11 +10,12 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // The TLS handshake and the question each fit into probeTimeout, but not both together.
 func TestProberReachesADistantController(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	ca := harness.NewCA(t)
 	_, addr := cmdtest.RunNode(t, cmdtest.Settings(t, cmdtest.SecureFile(t, ca), "-d", t.TempDir()))
 	distant := harness.StartSlowRelay(t, addr, probeTimeout*6/10)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -300,7 +300,7 @@ func (w *world) requireWhole() {
 }
 
 func TestNoElectionLosesARecord(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	endings, rounds, handedBack := map[string]int{}, 0, 0
 	for seed := *fromFlag; seed < *fromFlag+*seedsFlag; seed++ {
 		w := newWorld(seed)

@@ -16,6 +16,7 @@ import (
 	"yakt/cmd/internal/migration/logcopy"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 )
@@ -129,7 +130,7 @@ func (c *endlessCopy) Committed(int64) (done bool, err error) {
 // TestCopyFollowsTheLeader transfers leadership while a copy follows the log. The observer knows
 // one address only.
 func TestCopyFollowsTheLeader(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	defer func() {
 		for _, n := range nodes {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -179,7 +179,7 @@ func TestFailureOfALeaderIsOneIncidentButItsShutdownIsNone(t *testing.T) {
 }
 
 func TestOutageOfTenThousandPartitionsIsOneIncident(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	const n = 10_000
 	c := stoppedCluster(t, n)
 	c.unfence(1, c.restart(1, newDisk))

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog/store"
 	"yakt/records"
 )
@@ -90,7 +90,7 @@ var (
 )
 
 func TestOperationOfSeveralBatchesIsOneDecision(t *testing.T) {
-	harness.Slow(t)
+	tier.Gate(t)
 	const n = 25_000
 	c := newCluster(t, n, 1)
 	c.write(slices.Concat(changes(n, records.NoLeader), fence)...)
