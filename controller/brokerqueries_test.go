@@ -83,7 +83,7 @@ func (s pooledSite) resumeQueries(broker int32) *plan.Refusal {
 }
 
 func TestDiskThatHangsForADayCostsTwoHandlers(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "hung_disk")
 	testHungLeader(t, 24*time.Hour)
 }
 

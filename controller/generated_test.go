@@ -26,6 +26,7 @@ import (
 	"yakt/integration/harness/generator"
 	"yakt/integration/harness/replay"
 	"yakt/integration/harness/testenv"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -54,6 +55,7 @@ func TestGeneratedRequests(t *testing.T) {
 // The broker code runs with default properties and without sockets, logs or thread pools, so the test does not show that
 // those components accept a new config. It generates no HTTP requests and no balancer changes.
 func TestKafkaReplaysGeneratedLogs(t *testing.T) {
+	tier.Soak(t, "requests")
 	jvm := replay.Start(t)
 	generate(t, func(g *generated) {
 		for _, finding := range jvm.Replay(t, replay.Log{Batches: g.log.batches}, replay.Broker{ID: 1}) {

@@ -131,9 +131,6 @@ func TestNoTimerElectsWhileTheOnlyCopyIsAway(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if name != "it recovers its logs" {
-				tier.Gate(t)
-			}
 			inBlackout(t, nil, func(o *blackout) {
 				o.loseLeadersTail()
 				test.leave(o)

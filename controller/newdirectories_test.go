@@ -16,6 +16,7 @@ import (
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/integration/harness/replay"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -282,6 +283,7 @@ func TestDeferredAssignmentsAreNeitherConfigsNorEvents(t *testing.T) {
 }
 
 func TestKafkaReplaysDeferredAssignments(t *testing.T) {
+	tier.Soak(t, "oracles")
 	jvm := replay.Start(t)
 	var logs []replay.Log
 	inDiskOutage(t, func(o *diskOutage) {

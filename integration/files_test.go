@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"yakt/integration/harness/tier"
 )
 
 // projectFiles returns the files of the module, relative to it and with slashes. It leaves out test data.
@@ -114,7 +116,7 @@ func TestUntrackedFilesAreNoPartOfTheProject(t *testing.T) {
 	expect("an archive", ".ci/run", "README.md", "wire/a.go")
 
 	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("the rest needs git")
+		tier.Lacks(t, tier.Program, "git")
 	}
 	create("docs/draft.md", "new/f.go")
 	for _, args := range [][]string{{"init"}, {"add", "--force", "README.md", "new", "wire/a.go", "wire/testdata"}} {

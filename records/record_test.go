@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"yakt/integration/harness/tier"
 )
 
 func TestWriterRefusesValuesThatTheVersionHasNoFieldFor(t *testing.T) {
@@ -119,7 +121,7 @@ func TestRecordDoesNotReferToItsInput(t *testing.T) {
 
 func TestWritingAllocatesNothing(t *testing.T) {
 	if raceEnabled {
-		t.Skip("the race detector drops objects from pools")
+		tier.Lacks(t, tier.Feature, "a build without the race detector, which drops objects from pools")
 	}
 	buf := make([]byte, 0, 4096)
 	for name, r := range benchRecords() {

@@ -69,7 +69,7 @@ func TestEachNumberIsDecimal(t *testing.T) {
 func TestPrintedCommandsParseAgain(t *testing.T) {
 	tier.Gate(t)
 	if _, err := exec.LookPath("sh"); err != nil {
-		t.Skip("needs a shell")
+		tier.Lacks(t, tier.Program, "a shell")
 	}
 	for _, name := range []string{"orders", "--yes", "-", "-h", "--", "a b", "it's", "$HOME;`x`", "*", "~", "a=b"} {
 		for command, want := range map[string]map[string]string{

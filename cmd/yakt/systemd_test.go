@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestSystemdHearsOfReadinessAndItsObstacles(t *testing.T) {
 	socket := filepath.Join(harness.TempDir(t), "notify")
 	systemd, err := net.ListenPacket("unixgram", socket)
 	if err != nil {
-		t.Skipf("this system has no such sockets: %v", err)
+		tier.Lacks(t, tier.Feature, "Unix datagram sockets: %v", err)
 	}
 	defer systemd.Close()
 	systemd.SetDeadline(time.Now().Add(time.Minute))

@@ -41,9 +41,9 @@ type reader struct {
 // command of YAKt that their output suggests. Only the ports and the directories differ. Kafka's commands in the output of a
 // first start are run by TestPrintedSettingsStartABroker in package apache.
 func TestQuickStartOfTheReadmeWorks(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Gate(t)
 	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip(err)
+		tier.Lacks(t, tier.Program, "%v", err)
 	}
 	readme, err := os.ReadFile(filepath.Join("..", "..", "README.md"))
 	if err != nil {

@@ -19,35 +19,42 @@ import (
 )
 
 // TestUnreadResponsesTakeBoundedMemory has many clients that request much and read nothing.
-// Meanwhile a broker's heartbeats and another client's create must succeed. With YAKT_UNREAD=full
-// it has as many clients as the controller admits, and a larger cluster.
+// Meanwhile a broker's heartbeats and another client's create must succeed.
 func TestUnreadResponsesTakeBoundedMemory(t *testing.T) {
 	tier.Gate(t)
-	topics, kafka, web, limit := 5, 120, 60, int64(300<<20)
-	switch size := os.Getenv("YAKT_UNREAD"); size {
-	case "":
-	case "full":
-		topics, kafka, web, limit = 25, 4096, 600, 1<<30
-	default:
-		t.Fatalf("YAKT_UNREAD=%s matches no size; use full", size)
-	}
+	testUnreadResponses(t, greedyLoad{topics: 5, kafkaClients: 120, webClients: 60, memoryLimit: 300 << 20})
+}
+
+// TestUnreadResponsesOfAllAdmittedClientsTakeBoundedMemory has as many clients as the controller admits, and a larger cluster.
+func TestUnreadResponsesOfAllAdmittedClientsTakeBoundedMemory(t *testing.T) {
+	tier.Soak(t, "load")
+	testUnreadResponses(t, greedyLoad{topics: 25, kafkaClients: 4096, webClients: 600, memoryLimit: 1 << 30})
+}
+
+// greedyLoad is the size of a test with clients that read nothing.
+type greedyLoad struct {
+	topics, kafkaClients, webClients int
+	memoryLimit                      int64 // in bytes
+}
+
+func testUnreadResponses(t *testing.T, load greedyLoad) {
 	y := withProperties(t, "max.connections=4200")
 	if _, err := y.Process().PeakResidentBytes(); errors.Is(err, os.ErrNotExist) {
-		t.Skip("needs the memory figures of Linux")
+		tier.Lacks(t, tier.Feature, "the memory figures of Linux")
 	}
 	broker := harness.StartFakeBroker(t, y, 101)
-	epoch := largeCluster(t, y, topics)
-	t.Logf("%d topics: %d MiB at most", topics, peakMiB(t, y))
+	epoch := largeCluster(t, y, load.topics)
+	t.Logf("%d topics: %d MiB at most", load.topics, peakMiB(t, y))
 
 	requests := greedyRequests(y.ClusterID, epoch)
 	var answered sync.WaitGroup
-	for i := range kafka {
+	for i := range load.kafkaClients {
 		req := requests[i%len(requests)](int64(i))
 		frame := kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)
 		conn := openConn(t, y)
 		answered.Go(func() { sendOnly(conn, append(frame, frame...)) })
 	}
-	for i := range web {
+	for i := range load.webClients {
 		path := []string{"/broker_mgmt/1", "/client_mgmt/1", "/get_metadata", "/get_topic/large-0"}[i%4]
 		conn := openConn(t, y)
 		answered.Go(func() { sendOnly(conn, []byte("GET "+path+" HTTP/1.1\r\nHost: localhost\r\n\r\n")) })
@@ -63,12 +70,12 @@ func TestUnreadResponsesTakeBoundedMemory(t *testing.T) {
 	if !inService(t, y, broker.ID) {
 		t.Error("the broker is fenced")
 	}
-	t.Logf("%d Kafka and %d HTTP clients: %d MiB at most", kafka, web, peakMiB(t, y))
+	t.Logf("%d Kafka and %d HTTP clients: %d MiB at most", load.kafkaClients, load.webClients, peakMiB(t, y))
 	if os.Getenv("YAKT_TEST_RACE") != "" {
 		return // the race detector needs memory of its own
 	}
-	if peak := peakMiB(t, y); peak > limit>>20 {
-		t.Errorf("the controller had %d MiB resident, want at most %d", peak, limit>>20)
+	if peak := peakMiB(t, y); peak > load.memoryLimit>>20 {
+		t.Errorf("the controller had %d MiB resident, want at most %d", peak, load.memoryLimit>>20)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"yakt/integration/harness/tier"
 )
 
 // Conditions describes the network between controllers, and their disks. Start applies all of it. A test that has
@@ -57,14 +59,14 @@ func (c Conditions) Start(t testing.TB, sites int) *Sites {
 	t.Helper()
 	network, err := StartNetwork(t, sites)
 	if err != nil {
-		t.Skipf("real conditions need root and network namespaces: %v", err)
+		tier.Lacks(t, tier.Namespaces, "%v", err)
 	}
 	if err := network.SetLinks(c.Link); err != nil {
-		t.Skipf("slow links need TAP devices, and tc with clsact, u32 and mirred: %v", err)
+		tier.Lacks(t, tier.Feature, "TAP devices, and tc with clsact, u32 and mirred, for slow links: %v", err)
 	}
 	s := &Sites{Network: network}
 	if s.parent, err = onSlowDisk(c.Fsync); err != nil {
-		t.Skipf("slow disks need root and seccomp: %v", err)
+		tier.Lacks(t, tier.Feature, "seccomp, for slow disks: %v", err)
 	}
 	if !c.TLS {
 		return s

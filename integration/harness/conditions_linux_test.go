@@ -53,7 +53,7 @@ func setLink(t *testing.T, s *Sites, a, b int, l Link) {
 }
 
 func TestConditionsTakeEffect(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "quorum")
 	c := Conditions{Link: Link{RoundTrip: 50 * time.Millisecond}, Fsync: 200 * time.Millisecond}
 	s := c.Start(t, 3)
 

@@ -5,12 +5,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"yakt/integration/harness/tier"
 )
 
 func TestDiskHoldsAndFailsSyncs(t *testing.T) {
 	d, err := NewDisk()
 	if err != nil {
-		t.Skip(err)
+		tier.Lacks(t, tier.Feature, "%v", err)
 	}
 	sync := func() *Process { return d.StartProcess(t, "sync", exec.Command("sync", t.TempDir())) }
 

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"yakt/integration/harness/tier"
 )
 
 const (
@@ -29,7 +31,7 @@ func (p *Process) Throttle(t testing.TB, cores float64) {
 
 	group, err := os.MkdirTemp(parent, "yakt-test-")
 	if err != nil {
-		t.Skipf("a CPU limit needs root and cgroups: %v", err)
+		tier.Lacks(t, tier.Feature, "root and cgroups, for a CPU limit: %v", err)
 	}
 	t.Cleanup(func() {
 		p.Kill()

@@ -14,7 +14,7 @@ func TestMain(m *testing.M) { os.Exit(Main(m)) }
 
 // TestWallClockJumps notices if a new version of Go no longer calls the hook.
 func TestWallClockJumps(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "quorum")
 	clock := WallClock(filepath.Join(t.TempDir(), "clock"))
 	if err := clock.Set(0); err != nil {
 		t.Fatal(err)

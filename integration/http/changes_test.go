@@ -3,7 +3,6 @@ package http
 import (
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -15,10 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/testenv"
 	"yakt/integration/harness/tier"
 )
-
-var seed = flag.Uint64("seed", 1, "seed of the random changes")
 
 // TestReplayedChangesEqualTheMetadata compares replicas with GET /get_metadata. HTTP and Kafka
 // clients make random changes, several at a time. Meanwhile the replicas read the changes at random
@@ -27,7 +25,7 @@ func TestReplayedChangesEqualTheMetadata(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
 	const rounds = 50
-	rnd := rand.New(rand.NewPCG(*seed, 0))
+	rnd := testenv.Rand()
 	y := harness.StartYakt(t, "--config", propertiesFile(t, "metadata.log.max.record.bytes.between.snapshots=8000"))
 	client, _ := admin(t, y)
 	w := &workload{t: t, y: y, kafka: client}
@@ -157,7 +155,7 @@ func compareAt(t *testing.T, r *replica, want any, limit int) bool {
 func checkSame(t *testing.T, r *replica, got, want any) {
 	t.Helper()
 	if !reflect.DeepEqual(got, want) {
-		t.Fatalf("seed %d: a replica of %s has\n%v\nwant\n%v", *seed, r.route, got, want)
+		t.Fatalf("seed %d: a replica of %s has\n%v\nwant\n%v", testenv.Seed(), r.route, got, want)
 	}
 }
 

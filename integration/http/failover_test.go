@@ -5,9 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -39,17 +37,19 @@ type kill struct {
 }
 
 // TestStandbyRidesOutKillsOfTheLeader has scripts that create topics and allocate producer ids at a standby. That node
-// may win the election. YAKT_KILLS sets the number of kills.
+// may win the election.
 func TestStandbyRidesOutKillsOfTheLeader(t *testing.T) {
-	if os.Getenv("YAKT_KILLS") == "" {
-		tier.Soak(t, "long")
-	}
-	t.Parallel()
-	kills, err := strconv.Atoi(cmp.Or(os.Getenv("YAKT_KILLS"), "3"))
-	if err != nil || kills < 1 {
-		t.Fatalf("YAKT_KILLS=%s: use a positive number", os.Getenv("YAKT_KILLS"))
-	}
+	tier.Gate(t)
+	testKillsOfTheLeader(t, 3)
+}
 
+func TestStandbyRidesOutFiftyKillsOfTheLeader(t *testing.T) {
+	tier.Soak(t, "load")
+	testKillsOfTheLeader(t, 50)
+}
+
+func testKillsOfTheLeader(t *testing.T, kills int) {
+	t.Parallel()
 	// A stall of the machine must not cause an election of its own. After a kill, the others notice the closed port.
 	q := harness.StartSteadyQuorum(t)
 	registerBrokers(t, q.Nodes[0], 101)

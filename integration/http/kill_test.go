@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/testenv"
 )
 
 // acknowledged holds the changes that the server has confirmed.
@@ -35,7 +36,7 @@ type createdTopic struct {
 func TestAcknowledgedHTTPChangesSurviveAKill(t *testing.T) {
 	t.Parallel()
 	const kills, clients = 5, 8
-	rnd := rand.New(rand.NewPCG(*seed, 1))
+	rnd := rand.New(rand.NewPCG(testenv.Seed(), 1))
 	y := harness.StartYakt(t, "--config", propertiesFile(t, "metadata.log.max.record.bytes.between.snapshots=20000"))
 	acked := &acknowledged{
 		topics: map[string]createdTopic{}, partitions: map[string]int32{},

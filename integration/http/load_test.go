@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/testenv"
 	"yakt/integration/harness/tier"
 )
 
@@ -128,7 +129,7 @@ func (l *load) run(requests int) {
 	began := time.Now()
 	for i := range webClients {
 		web.Go(func() {
-			c := webClient{load: l, id: i, rnd: rand.New(rand.NewPCG(*seed, uint64(i)))}
+			c := webClient{load: l, id: i, rnd: rand.New(rand.NewPCG(testenv.Seed(), uint64(i)))}
 			for left.Add(-1) >= 0 {
 				c.request(ctx)
 			}

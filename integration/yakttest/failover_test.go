@@ -2,7 +2,6 @@ package yakttest_test
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"testing"
 
@@ -17,16 +16,12 @@ import (
 	"yakt/integration/yakttest"
 )
 
-var fullFlag = flag.Bool("full", false, "run 20 failovers with each of 1, 3, 4 and 9 dummies, and list 5,000 new topics")
-
 // startQuorum starts three controllers whose leader outlasts a stall of the machine. In an election that the test has not
-// asked for, a client could repeat a change that has succeeded. With -full they have the defaults, as in a user's test.
+// asked for, a client could repeat a change that has succeeded. In the soak they have the defaults, as in a user's test.
 func startQuorum(t *testing.T, options yakttest.Options) *yakttest.Cluster {
 	options.Controllers = 3
 	options.Binary = harness.Binary(t)
-	if !*fullFlag {
-		options.Args = []string{"--override", harness.SteadyLeader}
-	}
+	options.Args = tier.Size([]string{"--override", harness.SteadyLeader}, options.Args)
 	return yakttest.Start(t, options)
 }
 
@@ -46,10 +41,8 @@ func createListAndDelete(t *testing.T, client *kadm.Client, topic string) {
 func TestNoCallFailsAfterAFailover(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
-	sizes, failovers := []int{4}, 2
-	if *fullFlag {
-		sizes, failovers = []int{1, 3, 4, 9}, 20
-	}
+	sizes := tier.Size([]int{4}, []int{1, 3, 4, 9})
+	failovers := tier.Size(2, 20)
 
 	for _, dummies := range sizes {
 		t.Run(fmt.Sprint(dummies, " dummies"), func(t *testing.T) {
@@ -110,10 +103,7 @@ func (r *logRecorder) Logf(format string, args ...any) {
 func TestEachNewTopicIsListed(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
-	topics := 50
-	if *fullFlag {
-		topics = 5000
-	}
+	topics := tier.Size(50, 5000)
 	client := admin(t, startQuorum(t, yakttest.Options{}))
 	for i := range topics {
 		createListAndDelete(t, client, fmt.Sprint("topic-", i))

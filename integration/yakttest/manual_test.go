@@ -1,7 +1,6 @@
 package yakttest_test
 
 import (
-	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,9 +15,9 @@ import (
 )
 
 // TestExampleOfTheManualPasses runs the example of docs/testing.md in a module of its own, which has to build the program.
-// YAKT_EXAMPLE_RUNS repeats it.
+// It repeats the example to show that it is not flaky.
 func TestExampleOfTheManualPasses(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "dummies")
 	root, err := filepath.Abs(filepath.Join("..", ".."))
 	if err != nil {
 		t.Fatal(err)
@@ -45,12 +44,12 @@ func TestExampleOfTheManualPasses(t *testing.T) {
 		}
 	}
 
-	runs := cmp.Or(os.Getenv("YAKT_EXAMPLE_RUNS"), "3")
-	cmd := harness.Go(dir, "test", "-v", "-count", runs, ".")
+	const runs = 100
+	cmd := harness.Go(dir, "test", "-v", "-count", strconv.Itoa(runs), ".")
 	cmd.Env = append(cmd.Env, "YAKT_BINARY=", "PATH="+pathWithoutYakt())
 	out, err := cmd.CombinedOutput()
-	if passed := strings.Count(string(out), "--- PASS"); err != nil || strconv.Itoa(passed) != runs {
-		t.Fatalf("%d of %s runs have passed: %v\n%s", passed, runs, err, out)
+	if passed := strings.Count(string(out), "--- PASS"); err != nil || passed != runs {
+		t.Fatalf("%d of %d runs have passed: %v\n%s", passed, runs, err, out)
 	}
 }
 

@@ -63,7 +63,7 @@ func (l lines) Write(p []byte) (int, error) {
 }
 
 func TestDescribeExplainsAMissingMajority(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Gate(t)
 	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	gone := []string{nodes[1].Addr(), nodes[2].Addr()}
 	cmdtest.StopNode(t, nodes[1])

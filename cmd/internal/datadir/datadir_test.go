@@ -12,6 +12,7 @@ import (
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/datadir"
+	"yakt/integration/harness/tier"
 )
 
 // writeFiles returns a new directory with files. A name that ends with a slash is a folder.
@@ -106,7 +107,7 @@ func TestOtherOwnerIsNamed(t *testing.T) {
 		"my data")
 	file := filepath.Join(dir, "raft", "a")
 	if err := errors.Join(os.Chown(file, 54321, -1), os.Chown(dir+"/meta.properties", 54321, -1)); err != nil {
-		t.Skip("only root can give files away:", err)
+		tier.Lacks(t, tier.Feature, "the right to give files away: %v", err)
 	}
 	err := datadir.WithRemedy(&fs.PathError{Op: "open", Path: file, Err: syscall.EACCES})
 	cmdtest.CheckRefused(t, err, "belongs to the user 54321")
@@ -121,7 +122,7 @@ func TestOtherOwnerIsNamed(t *testing.T) {
 func TestRootLeavesNewFilesToTheOwnerOfTheDirectory(t *testing.T) {
 	volume := writeFiles(t, map[string]string{"other/meta.properties": "", "linked/meta.properties": ""})
 	if err := os.Chown(volume, 54321, 54321); err != nil {
-		t.Skip("only root can give files away:", err)
+		tier.Lacks(t, tier.Feature, "the right to give files away: %v", err)
 	}
 	dir := filepath.Join(volume, "new", "data")
 	owner := datadir.OwnerOf(dir)

@@ -12,7 +12,7 @@ import (
 
 // TestStreamsThatReadNothingTakeBoundedMemory makes far more events than the sockets can hold.
 func TestStreamsThatReadNothingTakeBoundedMemory(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "load")
 	const streams = 1000
 	n := single(t, "", 1)
 	n.create(numbered("first-", 0, 5000)...)

@@ -152,7 +152,7 @@ func TestNodeThatWasAwayFillsItsGap(t *testing.T) {
 }
 
 func TestConsumerResumesThroughFailovers(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "load")
 	const changes, perRequest = 100_000, 500
 	q := startQuorum(t, func(s *config.Settings) { s.SnapshotBytes = 1 << 20 })
 	lastID, got, turn := q.leader().all(events.Query{})[0].ID, 0, 0

@@ -253,10 +253,10 @@ func (c alertCase) promtoolTest(name string, interval int) object {
 }
 
 func TestOnlyLastingFailuresPage(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "alerts")
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
-		t.Skip("needs promtool, which comes with Prometheus, on the PATH")
+		tier.Lacks(t, tier.Program, "promtool, which comes with Prometheus, on the PATH")
 	}
 	rules, err := filepath.Abs(rulesFile)
 	must(t, err)

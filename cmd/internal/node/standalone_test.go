@@ -116,7 +116,7 @@ func TestSeveralStandaloneNodesFormOneCluster(t *testing.T) {
 
 // The port of the peer is open, but nothing answers until the node's request has timed out.
 func TestStandaloneWaitsForASlowPeer(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Gate(t)
 	t.Parallel()
 	ports, addrs := openPorts(t, 2)
 	wiped := launchNode(t, 1, ports[0], addrs, "--standalone")

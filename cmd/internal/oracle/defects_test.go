@@ -2,7 +2,6 @@ package oracle
 
 import (
 	"encoding/json"
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,9 +9,8 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
-
-var defectsFlag = flag.Bool("defects", false, "compare Apache's controller with plans that lack some checks")
 
 // removedChecks has plans that lack a check, by the API whose answers must then differ. Each of these APIs also has
 // deliberate differences, whose rules must not hide the defect.
@@ -43,9 +41,17 @@ var removedChecks = map[string]harness.Defect{
 	},
 }
 
+func TestRemovedChecksFitTheSources(t *testing.T) {
+	for _, defect := range removedChecks {
+		_, err := defect.Overlay(t.TempDir())
+		must(t, err)
+	}
+}
+
 // TestRemovedChecksAreFound runs TestPlansAgreeWithApache without those checks. One run does for all, because a cluster never
-// goes on from YAKt's results. Without -defects the test only shows that the defects still fit the sources.
+// goes on from YAKt's results.
 func TestRemovedChecksAreFound(t *testing.T) {
+	tier.Soak(t, "oracles")
 	dir := t.TempDir()
 	var overlay struct{ Replace map[string]string }
 	for _, defect := range removedChecks {
@@ -55,16 +61,12 @@ func TestRemovedChecksAreFound(t *testing.T) {
 		must(t, err)
 		must(t, json.Unmarshal(text, &overlay)) // This adds to the map. Each defect is in another source file.
 	}
-	if !*defectsFlag {
-		return
-	}
 
 	text, err := json.Marshal(overlay)
 	must(t, err)
 	file := filepath.Join(dir, "all.json")
 	must(t, os.WriteFile(file, text, 0o600))
 
-	t.Setenv("YAKT_LONG", "1")
 	out, _ := exec.Command("go", "test", "-vet=off", "-overlay", file, "-run", "^TestPlansAgreeWithApache$", ".",
 		"-all", "-seed", "1", "-requests", "2500").CombinedOutput()
 	for api, defect := range removedChecks {

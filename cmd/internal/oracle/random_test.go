@@ -22,15 +22,15 @@ import (
 	"yakt/controller/plan"
 	"yakt/integration/harness/generator"
 	"yakt/integration/harness/testenv"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
 var (
-	seedFlag     = flag.Uint64("seed", 0, "seed of the first cluster; 0: YAKT_SEED chooses it")
-	requestsFlag = flag.Int("requests", 3*requestsPerCluster, "how many requests to compare")
+	seedFlag     = flag.Uint64("seed", 0, "seed of the first cluster; 0: YAKT_SEED or the checked-in one")
+	requestsFlag = flag.Int("requests", 10*requestsPerCluster, "how many requests to compare")
 	logsFlag     = flag.String("logs", "", "folder that gets the metadata log of each cluster")
 	clientsFlag  = flag.Int("clients", 1, "with -logs: send this many requests at once, and only record the logs")
-	pinnedFlag   = flag.Bool("pinned", false, "also run the seeds that have failed before")
 	allFlag      = flag.Bool("all", false, "go on after a difference that no rule explains")
 )
 
@@ -38,12 +38,9 @@ const (
 	requestsPerCluster = 2500
 	// requestsPerSkip is the average number of requests between two skips of the clock.
 	requestsPerSkip = 30
-	// triedSeeds is the number of first seeds among which CI chooses. A new seed may find a rare difference that has always
-	// been there, which must not stop an unrelated change.
-	triedSeeds = 10
 )
 
-// pinnedSeeds have failed before. They triple the time of the test, so the soak runs them and CI does not.
+// pinnedSeeds have failed before.
 var pinnedSeeds = []uint64{7044, 9017, 11010, 13041, 15024, 15038}
 
 // TestPlansAgreeWithApache sends random requests to Apache's controller, and gives each to YAKt's plan on the same
@@ -60,42 +57,48 @@ var pinnedSeeds = []uint64{7044, 9017, 11010, 13041, 15024, 15038}
 // older metadata versions. It skips the requests that scope_test.go excludes, and those that Apache's controller answers
 // with UNKNOWN_SERVER_ERROR.
 func TestPlansAgreeWithApache(t *testing.T) {
+	tier.Soak(t, "oracles")
 	jvm := startJVM(t)
 	counts := map[string]int{}
-	compare := func(seed uint64, requests int) (sent int) {
-		c := &cluster{t: t, seed: seed, yakt: newPlanner(seed), counts: counts}
-		c.random = rand.New(rand.NewPCG(seed, 0))
-		c.apache = jvm.startController(t, c.yakt.settings, seed%2)
-		if *clientsFlag > 1 && *logsFlag != "" {
-			c.runConcurrently(requests, *clientsFlag)
-		} else {
-			c.run(requests)
-		}
-		c.apache.stop(t)
-		if *logsFlag != "" {
-			must(t, os.WriteFile(filepath.Join(*logsFlag, fmt.Sprint(seed, ".log")), c.apache.log, 0o600))
-		}
-		return c.sent
-	}
 
 	// Some clusters end early. If nearly all do, partitions reach no deep states, and the test would show little.
-	seed := cmp.Or(*seedFlag, 1+testenv.Seed()%triedSeeds)
+	seed := cmp.Or(*seedFlag, testenv.Seed())
 	lastSeed := seed + uint64(10+2**requestsFlag/requestsPerCluster)
 	for left := *requestsFlag; left > 0; seed++ {
 		if seed > lastSeed {
 			t.Fatal("too many clusters have ended early")
 		}
-		left -= compare(seed, min(left, requestsPerCluster))
-	}
-	if *pinnedFlag {
-		for _, pinned := range pinnedSeeds {
-			compare(pinned, requestsPerCluster)
-		}
+		left -= compareCluster(t, jvm, seed, min(left, requestsPerCluster), counts)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%7d %s", counts[name], name)
 	}
+}
+
+func TestPinnedSeedsFindNoDifference(t *testing.T) {
+	tier.Soak(t, "oracles")
+	jvm := startJVM(t)
+	for _, seed := range pinnedSeeds {
+		compareCluster(t, jvm, seed, requestsPerCluster, map[string]int{})
+	}
+}
+
+// compareCluster compares the two controllers in the cluster of one seed, and adds to the counts of what has happened.
+func compareCluster(t *testing.T, jvm *jvm, seed uint64, requests int, counts map[string]int) (sent int) {
+	c := &cluster{t: t, seed: seed, yakt: newPlanner(seed), counts: counts}
+	c.random = rand.New(rand.NewPCG(seed, 0))
+	c.apache = jvm.startController(t, c.yakt.settings, seed%2)
+	if *clientsFlag > 1 && *logsFlag != "" {
+		c.runConcurrently(requests, *clientsFlag)
+	} else {
+		c.run(requests)
+	}
+	c.apache.stop(t)
+	if *logsFlag != "" {
+		must(t, os.WriteFile(filepath.Join(*logsFlag, fmt.Sprint(seed, ".log")), c.apache.log, 0o600))
+	}
+	return c.sent
 }
 
 // cluster is one cluster with both of its controllers.

@@ -21,7 +21,7 @@ func TestLeaderThatIsNoVoterVouchesForNobody(t *testing.T) {
 }
 
 func TestLeaderThatIsNotListedLeavesStopsUnknown(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Gate(t)
 	q := startFakeQuorum(t, 101, 1, 2, 3, 4)
 	q.locked(func() { q.commit(bootstrap) })
 	url, _ := runShadow(t, peers.Addr(loopback, q.ports[1]))

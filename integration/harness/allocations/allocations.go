@@ -7,6 +7,8 @@ package allocations
 import (
 	"runtime"
 	"testing"
+
+	"yakt/integration/harness/tier"
 )
 
 // Margin is the share by which an operation may exceed its budget. It leaves room for another release of Go or another
@@ -23,7 +25,7 @@ type Budget struct {
 func SkipIfInstrumented(t testing.TB) {
 	t.Helper()
 	if raceEnabled || testing.CoverMode() != "" {
-		t.Skip("the race detector and coverage change the allocations")
+		tier.Lacks(t, tier.Feature, "a build without the race detector and coverage, which change the allocations")
 	}
 }
 

@@ -10,12 +10,13 @@ import (
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/datadir"
+	"yakt/integration/harness/tier"
 )
 
 // TestUnwritableDirectoryIsReadButNotStarted stands for a read-only mount.
 func TestUnwritableDirectoryIsReadButNotStarted(t *testing.T) {
 	if os.Geteuid() <= 0 {
-		t.Skip("file modes do not stop this user")
+		tier.Lacks(t, tier.Feature, "a user whom file modes stop")
 	}
 	dir := cmdtest.StoppedWithSnapshots(t).Dir
 	for _, name := range []string{"raft/LOCK", "raft", datadir.MetadataDir} {

@@ -2,7 +2,6 @@ package source
 
 import (
 	"encoding/hex"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -13,25 +12,18 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/integration/apache"
+	"yakt/integration/harness/testenv"
 	"yakt/integration/harness/tier"
 	"yakt/records/properties"
-)
-
-var (
-	seed = flag.Uint64("seed", 1, "the seed of TestApacheReadsTheSame")
-	full = flag.Bool("full", false, "let TestApacheReadsTheSame compare 10,000 files and 200 sets of variables")
 )
 
 // TestApacheReadsTheSame compares generated files with java.util.Properties, and generated variables
 // with KafkaDockerWrapper, the class behind the apache/kafka image.
 func TestApacheReadsTheSame(t *testing.T) {
-	tier.Soak(t, "long")
-	files, sets := make([]string, 1000), make([][]string, 40)
-	if *full {
-		files, sets = make([]string, 10_000), make([][]string, 200)
-	}
+	tier.Soak(t, "oracles")
+	files, sets := make([]string, 10_000), make([][]string, 200)
 	const mounted = "# the variables win\nnode.id=1\nnum.partitions=2"
-	random := rand.New(rand.NewPCG(*seed, 0))
+	random := testenv.Rand()
 	var questions strings.Builder
 	for i := range files {
 		files[i] = join(random, 60, fileParts)

@@ -121,7 +121,7 @@ func FuzzRead(f *testing.F) {
 	f.Add("config.providers.env.param.allowlist.pattern=(?!B).*\na=${env:A}", `x\`, "")
 	f.Fuzz(func(t *testing.T, content, value, options string) {
 		if strings.Contains(options, jaasFileProperty) || strings.Contains(content+value, "ConfigProvider") {
-			t.Skip("would open files")
+			return // This input would open files.
 		}
 		environ := []string{"A=" + value, "KAFKA_A=" + value, "KAFKA_OPTS=" + options}
 		const env = "config.providers=env\nconfig.providers.env.class=" + providerPackage + "EnvVarConfigProvider\n"

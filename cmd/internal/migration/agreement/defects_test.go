@@ -94,7 +94,7 @@ func TestDefectsMatchTheSources(t *testing.T) {
 
 // TestModelFindsEachDefect builds the model with one defect at a time.
 func TestModelFindsEachDefect(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "models")
 	for _, d := range defects {
 		t.Run(d.Name, func(t *testing.T) { d.Breaks(t, d.property, "TestNoMigrationLosesARecord", 10_000) })
 	}

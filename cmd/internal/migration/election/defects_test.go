@@ -51,7 +51,7 @@ func TestDefectsMatchTheSources(t *testing.T) {
 
 // TestModelFindsEachDefect builds the model with one defect at a time.
 func TestModelFindsEachDefect(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "models")
 	for _, d := range defects {
 		t.Run(d.Name, func(t *testing.T) { d.Breaks(t, d.property, "TestNoElectionLosesARecord", 100_000) })
 	}

@@ -2,7 +2,7 @@ package judge
 
 // The logs in testdata are those of Apache's controller 4.4.0 under random requests. Package oracle records more:
 //
-//	YAKT_LONG=1 go test ./cmd/internal/oracle -run PlansAgree -requests 50000 -logs DIR
+//	YAKT_TIER=soak go test ./cmd/internal/oracle -run PlansAgree -requests 50000 -logs DIR
 //	go test ./cmd/internal/shadow/judge -v -run RecordedLogs -logs DIR
 
 import (
@@ -17,13 +17,11 @@ import (
 
 	"yakt/controller/image"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
-var (
-	logsFlag    = flag.String("logs", "testdata", "folder with logs that package oracle has recorded")
-	defectsFlag = flag.Bool("defects", false, "judge the recorded logs with plans that have wrong results")
-)
+var logsFlag = flag.String("logs", "testdata", "folder with logs that package oracle has recorded")
 
 func must(t testing.TB, err error) {
 	t.Helper()
@@ -136,14 +134,18 @@ var wrongResults = map[Kind]harness.Defect{
 	},
 }
 
-// Without -defects, this test only shows that the defects still fit the sources.
+func TestWrongResultsFitTheSources(t *testing.T) {
+	for _, defect := range wrongResults {
+		_, err := defect.Overlay(t.TempDir())
+		must(t, err)
+	}
+}
+
 func TestWrongResultsAreReported(t *testing.T) {
+	tier.Soak(t, "oracles")
 	for kind, defect := range wrongResults {
 		overlay, err := defect.Overlay(t.TempDir())
 		must(t, err)
-		if !*defectsFlag {
-			continue
-		}
 
 		out, _ := exec.Command("go", "test", "-vet=off", "-overlay", overlay, "-run", "^TestRecordedLogs", ".").CombinedOutput()
 		found := strings.Count(string(out), ": "+string(kind)+" differs")
