@@ -46,8 +46,8 @@ func TestTestsIgnoreTheCallersSettings(t *testing.T) {
 func withImports(files []source, packages map[string][]source) []source {
 	added := map[string]bool{}
 	for i := 0; i < len(files); i++ {
-		for imported := range files[i].imports() {
-			if dir, isOwn := strings.CutPrefix(imported, module+"/"); isOwn && !added[dir] {
+		for _, dir := range files[i].ownImports() {
+			if !added[dir] {
 				added[dir] = true
 				files = append(files, packages[dir]...)
 			}
@@ -75,5 +75,30 @@ func TestEachVariableOfTheProgramIsRemovedForTests(t *testing.T) {
 	}
 	if found < 20 {
 		t.Errorf("found only %d variables", found)
+	}
+}
+
+// variablesOfTests are all that tests may read, apart from the program's own settings. Choose tests by a tier, and their variants by
+// -run, instead of adding one.
+var variablesOfTests = []string{
+	// For people.
+	"YAKT_TIER", "YAKT_SEED", "YAKT_BINARY", "YAKT_REQUIRE_APACHE", "YAKT_TEST_RACE",
+	// Test data and programs from outside the repository.
+	"YAKT_AUTHORIZER_VECTORS", "YAKT_BALANCE_CLUSTERS", "YAKT_KAFKA_CACHE", "YAKT_RELEASE", "YAKT_STRIMZI", "YAKT_STRIMZI_JDK",
+	// From a test to the processes that it starts.
+	"YAKT_TEST_CHILD", "YAKT_TEST_OVERLAY", "YAKT_MUTANT", "YAKT_MUTANTS_REACHED", "TEST_WALL_CLOCK",
+}
+
+func TestTestsReadOnlyTheKnownVariables(t *testing.T) {
+	name := regexp.MustCompile(`\b(YAKT|TEST)_[A-Z0-9_]+`)
+	for _, s := range sources(t) {
+		if component, _ := componentOf(s.dir); !s.test && !slices.Contains(testCode, component) {
+			continue
+		}
+		for _, variable := range name.FindAllString(string(s.text), -1) {
+			if !slices.Contains(variablesOfTests, variable) && !testenv.Removes(variable) {
+				t.Errorf("%s names %s, which is not among variablesOfTests", s.file, variable)
+			}
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -110,18 +111,15 @@ func functions(t *testing.T) map[string]bool {
 
 // TestCINamesExistingTests matters because `go test` accepts unknown names after -run and -skip.
 func TestCINamesExistingTests(t *testing.T) {
-	script, err := os.ReadFile("../.ci/run")
-	if err != nil {
-		t.Fatal(err)
-	}
+	script := slices.Concat(readProjectFile(t, ".ci/run"), readProjectFile(t, ".ci/soak"))
 	tests := functions(t)
 	names := regexp.MustCompile(`\bTest[A-Z]\w*`).FindAllString(string(script), -1)
 	if len(names) == 0 {
-		t.Error(".ci/run names no test")
+		t.Error("the scripts name no test")
 	}
 	for _, name := range names {
 		if !tests[name] {
-			t.Errorf(".ci/run: there is no test %s", name)
+			t.Errorf("a script in .ci names %s, which does not exist", name)
 		}
 	}
 }

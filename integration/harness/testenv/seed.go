@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// checkedInSeed is in a file of its own, because .ci/run reads it too.
+// checkedInSeed is in a file of its own, because the scripts in .ci read it too.
 //
 //go:embed seed.txt
 var checkedInSeed string

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// settings has patterns for the variables that change what the program does. The other YAKT_ variables select tests.
+// settings has patterns for the variables that change what the program does. The other YAKT_ variables are for tests.
 var settings = []string{
 	"YAKT_SERVER", "YAKT_COMMAND_CONFIG", "YAKT_ENVIRONMENT", "YAKT_IMAGE", "YAKT_TAKE_OVER", "YAKT_ACCEPT_LOSS", "YAKT_OPTS", "YAKT_JAVA_*",
 	"KAFKA_*", "CLUSTER_ID", "STRIMZI_*", "KUBERNETES_*", "NOTIFY_SOCKET",

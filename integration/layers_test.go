@@ -1,0 +1,180 @@
+package integration
+
+// This file has the rules about imports.
+
+import (
+	"go/ast"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// layers lists the module's components from the bottom up. A component is a folder with all packages below it, except those that
+// are components themselves. It may import only itself and the layers below it. Tests may import anything.
+var layers = [][]string{
+	{"records"},
+	{"wire/minrate", "wire/shares"},
+	{"wire", "raftlog", "controller"},
+	{"httpapi"},
+	{"cmd"},
+	testCode,
+}
+
+// testCode is the top layer, so the program cannot import it.
+var testCode = []string{"integration", "cmd/internal/cmdtest", ".ci"}
+
+// componentOf returns the innermost component that contains a package, and the index of its layer.
+func componentOf(dir string) (component string, layer int) {
+	for i, components := range layers {
+		for _, c := range components {
+			if isWithin(dir, c) && len(c) > len(component) {
+				component, layer = c, i
+			}
+		}
+	}
+	return component, layer
+}
+
+func isWithin(dir, folder string) bool { return dir == folder || strings.HasPrefix(dir, folder+"/") }
+
+// ownImports returns the folders of the packages of this module that a file imports.
+func (s source) ownImports() (dirs []string) {
+	for p := range s.imports() {
+		if dir, isOwn := strings.CutPrefix(p, module+"/"); isOwn {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+func TestImportsFollowTheHouse(t *testing.T) {
+	for _, s := range sources(t) {
+		component, layer := componentOf(s.dir)
+		if s.test || slices.Contains(testCode, component) {
+			continue
+		}
+		for _, imported := range s.ownImports() {
+			if other, otherLayer := componentOf(imported); other != component && otherLayer >= layer {
+				t.Errorf("%s imports %s, but %s is not in a layer below %s", s.file, imported, other, component)
+			}
+		}
+		for imported := range s.imports() {
+			if isWithin(imported, "testing") {
+				t.Errorf("%s imports %s; only tests and %q may", s.file, imported, testCode)
+			}
+		}
+	}
+}
+
+// libraries lists the folders that may import a library. Their subfolders may import it too.
+var libraries = map[string][]string{
+	"github.com/hashicorp/raft":         {"raftlog"},
+	"github.com/cockroachdb/pebble":     {"raftlog", "cmd/internal/datadir"}, // the latter only for vfs.Default
+	"github.com/go-chi/chi":             {"httpapi"},
+	"github.com/alecthomas/kong":        {"cmd"},
+	"github.com/twmb/franz-go/pkg/kgo":  {"integration", "wire"}, // only for tests, see below
+	"github.com/twmb/franz-go/pkg/kadm": {"integration", "wire"},
+	"github.com/twmb/franz-go/pkg/kmsg": {"cmd", "controller", "httpapi", "integration", "wire"},
+	"github.com/tidwall/btree":          {"controller/image/internal/cow"},
+	"github.com/xdg-go/scram":           {"wire/sasl"},
+	"github.com/go-jose/go-jose":        {"wire/sasl"},
+
+	"net/http": {
+		"cmd/internal/client", "cmd/internal/cli/probe", "cmd/internal/metrics", "httpapi", "integration", "wire/sasl",
+		"cmd/internal/cli/status", "cmd/internal/cli/events", "cmd/internal/config/source", "cmd/internal/cmdtest",
+	},
+
+	"github.com/anishathalye/porcupine":    {"integration"},
+	"github.com/prometheus/client_golang/": {"cmd"},
+}
+
+func TestLibrariesStayInTheirPackage(t *testing.T) {
+	for _, s := range sources(t) {
+		for p := range s.imports() {
+			for library, dirs := range libraries {
+				if p != library && !strings.HasPrefix(p, strings.TrimSuffix(library, "/")+"/") {
+					continue
+				}
+				if s.test && library == "net/http" {
+					continue // a test may need an HTTP client or server
+				}
+				within := func(dir string) bool { return isWithin(s.dir, dir) }
+				if !slices.ContainsFunc(dirs, within) {
+					t.Errorf("%s imports %s; only %q may import it", s.file, p, dirs)
+				}
+			}
+			client := strings.HasSuffix(p, "/kgo") || strings.HasSuffix(p, "/kadm")
+			if client && !s.test && !strings.HasPrefix(s.dir, "integration") {
+				t.Errorf("%s imports %s; only tests may use a Kafka client", s.file, p)
+			}
+		}
+	}
+}
+
+// pure lists the packages that decide, and all that they import. They read no clock and do no I/O.
+var pure = []string{
+	"controller/access", "controller/configs", "controller/image", "controller/plan", "controller/query",
+	"controller/internal/bestlog", "controller/internal/brokerapis", "controller/internal/collections", "controller/internal/deferred",
+	"controller/internal/dummies", "controller/internal/errortext", "controller/internal/goals", "controller/internal/lastknown",
+	"controller/internal/minisr", "controller/internal/ownstate", "controller/internal/planner", "controller/internal/printed",
+	"controller/internal/shell", "controller/internal/suspension", "controller/internal/workplan",
+	"httpapi/risks", "httpapi/internal/health", "httpapi/internal/lint", "cmd/internal/migration/election",
+}
+
+// dataTypes lists what a pure package may import besides records, although that has locks or does I/O. It uses only their data types.
+var dataTypes = map[string]string{
+	"controller/image":             "controller/image/internal/cow",
+	"controller/internal/workplan": "controller/internal/brokerinfo",
+	"httpapi/internal/health":      "controller/events",
+}
+
+// TestDecisionsArePureFunctions checks that plans, queries and replay depend on their arguments
+// alone. Otherwise a simulation could not be repeated, and nodes could replay the same records to
+// different images.
+func TestDecisionsArePureFunctions(t *testing.T) {
+	forbidden := []string{
+		"net", "net/http", "os", "os/exec", "sync", "sync/atomic", "context", "log", "log/slog",
+		"crypto/rand", "math/rand",
+	}
+	localRandom := []string{"Rand", "Source", "PCG", "ChaCha8", "Zipf"}
+	clock := []string{"Now", "Since", "Until", "After", "AfterFunc", "Sleep", "Tick", "NewTicker", "NewTimer"}
+	for _, s := range sources(t) {
+		if s.test || !slices.Contains(pure, s.dir) {
+			continue
+		}
+		imports := s.imports()
+		for _, p := range forbidden {
+			if _, ok := imports[p]; ok {
+				t.Errorf("%s imports %s", s.file, p)
+			}
+		}
+		for _, imported := range s.ownImports() {
+			if !slices.Contains(pure, imported) && imported != "records" && imported != dataTypes[s.dir] {
+				t.Errorf("%s imports %s, which is not among the pure packages", s.file, imported)
+			}
+		}
+		ast.Inspect(s.tree, func(n ast.Node) bool {
+			switch n := n.(type) {
+			case *ast.GoStmt:
+				t.Errorf("%s starts a goroutine", s.at(n.Pos()))
+			case *ast.SelectStmt, *ast.SendStmt, *ast.ChanType:
+				t.Errorf("%s uses a channel", s.at(n.Pos()))
+			case *ast.SelectorExpr:
+				x, ok := n.X.(*ast.Ident)
+				if !ok || x.Obj != nil { // a variable may be called time
+					break
+				}
+				if x.Name == imports["time"] && slices.Contains(clock, n.Sel.Name) {
+					t.Errorf("%s reads the clock: time.%s", s.at(n.Pos()), n.Sel.Name)
+				}
+				// The types and constructors of math/rand are allowed. Its functions use the global
+				// source.
+				random := x.Name == imports["math/rand/v2"] && imports["math/rand/v2"] != ""
+				if random && !strings.HasPrefix(n.Sel.Name, "New") && !slices.Contains(localRandom, n.Sel.Name) {
+					t.Errorf("%s uses the global random source: rand.%s", s.at(n.Pos()), n.Sel.Name)
+				}
+			}
+			return true
+		})
+	}
+}
