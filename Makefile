@@ -18,7 +18,7 @@ help: ## List the targets
 build: ## Build ./yakt
 	go build ./cmd/yakt
 
-test-unit: ## Run the quick tests; PACKAGES=./cmd/... chooses others
+test-unit: ## Run the quick tests of the libraries; PACKAGES=./cmd/... chooses others
 	go test -short -vet=off $(PACKAGES)
 
 test: ## Run the README's tests, including a quorum of three nodes
@@ -27,10 +27,10 @@ test: ## Run the README's tests, including a quorum of three nodes
 lint: ## Run gofmt, go vet, staticcheck and actionlint
 	.ci/run lint
 
-ci: ## Run everything that a change must pass
+ci: ## Run the gate: everything that a change must pass
 	.ci/run
 
-soak: ## Run fresh seeds and all that CI leaves out, for hours; PARTS="raftlog hunt" chooses parts
+soak: ## Run all that the gate leaves out, with a fresh seed; PARTS="raftlog hunt" chooses parts
 	.ci/soak $(PARTS)
 
 release: ## Build a release into dist/, with the newest patch of the Go version in go.mod

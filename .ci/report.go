@@ -1,20 +1,15 @@
-// Command report turns the output of `go test -json` into readable text, with the output of failed
-// tests only. Tests that are skipped, or that no longer exist, pass silently in `go test`. Here they
-// are a failure if a file lists them. A skip that is accepted, and each line that a listed test logs
-// with "left out: ", is printed with that prefix.
-//
-//	go test -json ./... | go run ./.ci -want FILE
 package main
+
+// This file turns the output of `go test -json` into readable text, with the output of failed tests only. Tests that are skipped,
+// or that no longer exist, pass silently in `go test`. Here they are a failure if they are listed, unless tier.Lacks has skipped them.
 
 import (
 	"bufio"
 	"cmp"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -22,8 +17,12 @@ import (
 
 const module = "yakt"
 
-// leftOut begins a line about cases that have not run.
-const leftOut = "left out: "
+const (
+	// leftOut begins a line about a test that has not run. The scripts repeat these lines at their end.
+	leftOut = "left out: "
+	// lacks begins the message of tier.Lacks.
+	lacks = "this machine lacks "
+)
 
 // event is a line of test2json.
 type event struct {
@@ -37,31 +36,15 @@ type test struct{ pkg, name string }
 // report collects the results of a run.
 type report struct {
 	out      io.Writer
-	wanted   map[test]bool // top-level tests; true once they have ended
-	maySkip  []string
+	wanted   map[test]bool   // top-level tests; true once they have ended
 	output   map[test]string // of running tests
 	problems []string
 	ended    []event // of the wanted tests
 }
 
-func main() {
-	want := flag.String("want", "", "`file` with a folder, a tab and a test in each line; these tests must pass")
-	maySkip := flag.String("may-skip", "", "accept a skip whose message has one of these `texts`, separated by |")
-	flag.Parse()
-	list, err := os.ReadFile(*want)
-	if err == nil {
-		err = run(os.Stdin, os.Stdout, string(list), *maySkip)
-	}
-	if err != nil {
-		fmt.Println(err)
-		os.Exit(1)
-	}
-}
-
-// run reads the events. It returns an error unless all tests pass and the listed ones have run.
-func run(events io.Reader, out io.Writer, list, maySkip string) error {
+// printReport reads the events. It returns an error unless all tests pass and the listed ones have run.
+func printReport(events io.Reader, out io.Writer, list string) error {
 	r := report{out: out, wanted: map[test]bool{}, output: map[test]string{}}
-	r.maySkip = strings.FieldsFunc(maySkip, func(c rune) bool { return c == '|' })
 	for line := range strings.Lines(list) {
 		dir, name, _ := strings.Cut(strings.TrimSpace(line), "\t")
 		r.wanted[test{module + "/" + dir, name}] = false
@@ -122,9 +105,6 @@ func (r *report) add(e event) {
 		return
 	case e.Action == "output":
 		r.output[id] += e.Output
-		if _, cases, found := strings.Cut(e.Output, ": "+leftOut); found && wanted {
-			fmt.Fprintf(r.out, "%s%s: %s", leftOut, e.Test, cases)
-		}
 		return
 	case e.Action == "fail" && e.Test == "":
 		for running, output := range r.output {
@@ -152,8 +132,7 @@ func (r *report) add(e event) {
 func (r *report) noteSkip(id test) {
 	output := r.output[id]
 	for line := range strings.Lines(output) {
-		if slices.ContainsFunc(r.maySkip, func(excuse string) bool { return strings.Contains(line, excuse) }) {
-			message := sourcePosition.ReplaceAllString(strings.TrimSpace(line), "")
+		if message := sourcePosition.ReplaceAllString(strings.TrimSpace(line), ""); strings.HasPrefix(message, lacks) {
 			fmt.Fprintf(r.out, "%s%s: %s\n", leftOut, id.name, message)
 			return
 		}

@@ -6,6 +6,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"yakt/integration/harness/tier"
 )
 
 func TestListedTestsMustRunAndPass(t *testing.T) {
@@ -26,7 +28,7 @@ func TestListedTestsMustRunAndPass(t *testing.T) {
 		"in another package":  {[]event{{Action: "pass", Package: module, Test: "TestA"}}, "did not run"},
 		"skipped":             {skipped("TestA", "no Java"), "TestA was skipped: no Java"},
 		"subtest skipped":     {append(skipped("TestA/b", "no Java"), passed), "TestA/b was skipped"},
-		"skipped with reason": {skipped("TestA", "no namespaces"), ""},
+		"skipped with reason": {skipped("TestA", tier.LacksPrefix+"root"), ""},
 		"other test skipped":  {append(skipped("TestB", "no Java"), passed), ""},
 		"other test failed":   {[]event{passed, {Action: "fail", Package: pkg, Test: "TestB"}}, "TestB"},
 		"package failed":      {[]event{passed, {Action: "fail", Package: pkg}}, "yakt/long failed"},
@@ -37,7 +39,7 @@ func TestListedTestsMustRunAndPass(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		err := run(&events, io.Discard, "long\tTestA\n", "full clone|namespaces")
+		err := printReport(&events, io.Discard, "long\tTestA\n")
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
@@ -48,21 +50,18 @@ func TestWhatIsLeftOutIsPrinted(t *testing.T) {
 	const pkg = module + "/long"
 	var events, out bytes.Buffer
 	for _, e := range []event{
-		{Action: "output", Package: pkg, Test: "TestA", Output: "    a_test.go:7: left out: 4 of 5 cases\n"},
 		{Action: "pass", Package: pkg, Test: "TestA"},
-		{Action: "output", Package: pkg, Test: "TestB", Output: "    b_test.go:9: runs on demand\n"},
+		{Action: "output", Package: pkg, Test: "TestB", Output: "    b_test.go:9: " + tier.LacksPrefix + "root\n"},
 		{Action: "skip", Package: pkg, Test: "TestB"},
 	} {
 		if err := json.NewEncoder(&events).Encode(e); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := run(&events, &out, "long\tTestA\nlong\tTestB\n", "on demand"); err != nil {
+	if err := printReport(&events, &out, "long\tTestA\nlong\tTestB\n"); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"left out: TestA: 4 of 5 cases\n", "left out: TestB: runs on demand\n"} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("the report lacks %q:\n%s", want, &out)
-		}
+	if want := "left out: TestB: this machine lacks root\n"; !strings.Contains(out.String(), want) {
+		t.Errorf("the report lacks %q:\n%s", want, &out)
 	}
 }

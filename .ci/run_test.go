@@ -28,7 +28,7 @@ func read(t *testing.T, file string) string {
 func shell(t *testing.T, overrides, command string) (output string, passed bool) {
 	t.Helper()
 	repository := t.TempDir()
-	for _, file := range []string{".ci/run", ".ci/soak", ".ci/steps.sh", seedFile} {
+	for _, file := range []string{".ci/run", ".ci/soak", ".ci/steps.sh", ".ci/install.sh", seedFile} {
 		text := strings.Replace(read(t, "../"+file), "\nstart \"$@\"", "\n"+overrides+"\nstart \"$@\"", 1)
 		copied := filepath.Join(repository, file)
 		if err := os.MkdirAll(filepath.Dir(copied), 0o700); err != nil {
@@ -65,9 +65,8 @@ func stepsOfCI(t *testing.T) []string {
 	return strings.Fields(strings.Trim(linesAfter("steps=", read(t, "run"))[0], "()"))
 }
 
-// passingSteps replaces the work of both lanes.
+// passingSteps replaces the work of all steps.
 const passingSteps = `
-compile_ahead() { :; }
 for name in "${steps[@]}"; do eval "step_$name() { echo ran $name; }"; done
 `
 
@@ -89,34 +88,34 @@ func TestFailedFirstCommandOfAnyStepFailsTheRun(t *testing.T) {
 }
 
 func TestRunWithoutFailuresPassesAndListsWhatItLeftOut(t *testing.T) {
-	output, passed := shell(t, passingSteps+"step_hunt() { left_out the hunt; }", ".ci/run")
+	output, passed := shell(t, passingSteps+"step_race() { left_out a check; }", ".ci/run")
 	if !passed {
 		t.Errorf("the run fails:\n%s", output)
 	}
-	expectLines(t, output, "== what this run has left out.*\n", "the hunt")
+	expectLines(t, output, "== what this run has left out.*\n", "a check")
 }
 
 func TestRunEndsWithAllFailuresAndRetriesNone(t *testing.T) {
 	output, _ := shell(t, passingSteps+`
 step_golden() { touch rewritten; }
-step_long() { printf '%s\n' '--- FAIL: TestA' 'there were failures' 'TestA: its error'; false | true; }
-step_hunt() { kill -KILL $$; }`, "YAKT_SEED=42 .ci/run")
+step_gate() { printf '%s\n' '--- FAIL: TestA' 'there were failures' 'TestA: its error'; false | true; }
+step_race() { kill -KILL $$; }`, "YAKT_SEED=42 .ci/run")
 
 	expectLines(t, output, "--- FAIL: ", "TestA")
 	_, summary, _ := strings.Cut(output, "== what has failed")
-	expectLines(t, summary, "failed: ", "golden has changed files", "long", "hunt")
+	expectLines(t, summary, "failed: ", "golden has changed files", "gate", "race")
 	expectLines(t, summary, " +--- FAIL: ", "TestA")
 	expectLines(t, summary, " +TestA: ", "its error")
-	expectLines(t, summary, " +repeat: YAKT_SEED=42 .ci/run ", "golden", "long", "hunt")
+	expectLines(t, summary, " +repeat: YAKT_SEED=42 .ci/run ", "golden", "gate", "race")
 }
 
 func TestSeedIsCheckedInUnlessItIsChosen(t *testing.T) {
-	const printSeed = `step_tests() { echo "seed $(printenv YAKT_SEED)"; }`
-	output, _ := shell(t, printSeed, ".ci/run tests; YAKT_SEED=42 .ci/run tests")
+	const printSeed = `step_quick() { echo "seed $(printenv YAKT_SEED)"; }`
+	output, _ := shell(t, printSeed, ".ci/run quick; YAKT_SEED=42 .ci/run quick")
 	expectLines(t, output, "seed ", strings.TrimSpace(read(t, "../"+seedFile)), "42")
 
 	for _, invalid := range []string{"0", "010", "-1", "today"} {
-		if output, passed := shell(t, printSeed, "YAKT_SEED="+invalid+" .ci/run tests"); passed {
+		if output, passed := shell(t, printSeed, "YAKT_SEED="+invalid+" .ci/run quick"); passed {
 			t.Errorf("YAKT_SEED=%s is accepted:\n%s", invalid, output)
 		}
 	}

@@ -1,15 +1,25 @@
 package main
 
 import (
+	"fmt"
+	"os"
+	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
+// noInstall keeps a script from installing anything.
+const noInstall = `
+for name in $(compgen -A function need); do eval "$name() { :; }"; done
+`
+
 func TestSoakGoesOnAndItsLogsRepeatEachFailure(t *testing.T) {
 	const part = `step_trial() { run WORD=first sh -c 'echo "$WORD $YAKT_SEED"; false'; run echo second ran; }`
-	output, passed := shell(t, part, `! .ci/soak trial >/dev/null && cat soak-logs/*/trial.log &&
+	output, passed := shell(t, noInstall+part, `! .ci/soak trial >/dev/null && cat soak-logs/*/trial.log &&
 		! sed -n 's/^ *repeat: //p' soak-logs/*/summary.log | bash && ! .ci/soak trial`)
 	seeds := linesAfter("first ", output)
 	if !passed || len(seeds) != 3 {
@@ -21,52 +31,92 @@ func TestSoakGoesOnAndItsLogsRepeatEachFailure(t *testing.T) {
 	expectLines(t, output, "second ", "ran", "ran")
 }
 
-// TestSoakNamesExistingTestsFlagsAndVariables finds a renaming now, and not in the next soak.
-func TestSoakNamesExistingTestsFlagsAndVariables(t *testing.T) {
-	root, err := filepath.Abs("..")
+func TestSoakUsesTheCheckedInSeedIfAskedTo(t *testing.T) {
+	output, _ := shell(t, noInstall+`step_trial() { echo "seed $(printenv YAKT_SEED)"; }`, "YAKT_SEED=checked-in .ci/soak trial")
+	expectLines(t, output, "seed ", strings.TrimSpace(read(t, "../"+seedFile)))
+}
+
+// A soakCheck is one `go test` of the soak.
+type soakCheck struct {
+	part, dir    string
+	tests, flags []string
+}
+
+// projectTests reads the tests of this module.
+var projectTests = sync.OnceValues(func() ([]placedTest, error) { return readTests(os.DirFS("..")) })
+
+// dryRunOfTheSoak returns the project's tests, and what each part of the soak would run.
+func dryRunOfTheSoak(t *testing.T) (tests []placedTest, checks []soakCheck) {
+	t.Helper()
+	tests, err := projectTests()
 	if err != nil {
 		t.Fatal(err)
 	}
-	output, passed := shell(t, `check() { echo "check $*"; }; run() { :; }
-git() { command git -c safe.directory='*' -C '`+root+`' "$@"; }`, ".ci/soak")
-	checks := linesAfter("check ", output)
-	if !passed || len(checks) == 0 {
-		t.Fatal(output)
+	var lists strings.Builder
+	for _, test := range tests {
+		fmt.Fprintf(&lists, "%s\t%s\t%s\n", test.place, test.dir, test.name)
+	}
+	listFile := filepath.Join(t.TempDir(), "tests")
+	if err := os.WriteFile(listFile, []byte(lists.String()), 0o600); err != nil {
+		t.Fatal(err)
 	}
 
+	output, passed := shell(t, noInstall+`
+check() { echo "check $(printf '%s\n' "${FUNCNAME[@]}" | sed -n 's/^step_//p') $*"; }
+run() { :; }
+go() { :; }
+list_tests() { grep "^$1"$'\t' '`+listFile+`' | cut -f2-; }`, ".ci/soak")
+	if !passed {
+		t.Fatal(output)
+	}
+	for _, line := range linesAfter("check ", output) {
+		words := strings.Fields(line)
+		checks = append(checks, soakCheck{words[0], path.Clean(words[1]), strings.Split(words[2], "|"), words[3:]})
+	}
+	return tests, checks
+}
+
+// TestSoakNamesExistingTestsFlagsAndVariables finds a renaming now, and not in the next soak.
+func TestSoakNamesExistingTestsFlagsAndVariables(t *testing.T) {
+	tests, checks := dryRunOfTheSoak(t)
 	for _, check := range checks {
-		variables, rest, _ := strings.Cut(check, "./")
-		words := strings.Fields(rest)
-		var wanted []string
-		for variable := range strings.FieldsSeq(variables) {
-			name, _, _ := strings.Cut(variable, "=")
-			wanted = append(wanted, `"`+name+`"`)
-		}
-		for test := range strings.SplitSeq(words[1], "|") {
-			wanted = append(wanted, `func `+test+`\(`)
-		}
-		for _, word := range words[2:] {
-			if name, isFlag := strings.CutPrefix(word, "-"); isFlag && name != "parallel" && name != "count" {
-				wanted = append(wanted, `flag\.\w+\((&[\w.]+, )?"`+name+`"`)
+		for _, name := range check.tests {
+			if !slices.ContainsFunc(tests, func(test placedTest) bool { return test.dir == check.dir && test.name == name }) {
+				t.Errorf("the part %s runs %s, which %s lacks", check.part, name, check.dir)
 			}
 		}
-
-		source := sourceOf(t, words[0])
-		for _, expression := range wanted {
-			if !regexp.MustCompile(expression).MatchString(source) {
-				t.Errorf("check %s: the package has nothing like %s", check, expression)
+		for _, word := range check.flags {
+			name, isFlag := strings.CutPrefix(word, "-")
+			definition := regexp.MustCompile(`flag\.\w+\((&[\w.]+, )?"` + regexp.QuoteMeta(name) + `"`)
+			if isFlag && name != "parallel" && !definition.MatchString(sourceOf(t, check.dir)) {
+				t.Errorf("the part %s passes %s, which %s lacks", check.part, word, check.dir)
 			}
 		}
 	}
 }
 
-// TestSoakHasEachVariantWithRealBrokers prevents a test that neither CI nor the soak runs.
-func TestSoakHasEachVariantWithRealBrokers(t *testing.T) {
-	soak := read(t, "soak")
-	selector := regexp.MustCompile(`(?:selection\(t, "|repetitions\(t, "|runs on demand; set )(YAKT_\w+)`)
-	for _, match := range selector.FindAllStringSubmatch(sourceOf(t, "integration/apache"), -1) {
-		if !strings.Contains(soak, " "+match[1]+"=") {
-			t.Errorf("no part of .ci/soak sets %s", match[1])
+func TestEachTestOfTheSoakRunsInItsPart(t *testing.T) {
+	tests, checks := dryRunOfTheSoak(t)
+	for _, test := range tests {
+		runs := func(c soakCheck) bool {
+			return c.part == test.place && c.dir == test.dir && slices.Contains(c.tests, test.name)
+		}
+		if test.place != quick && test.place != gate && !slices.ContainsFunc(checks, runs) {
+			t.Errorf("%s of %s belongs to the part %s, but .ci/soak does not run it there", test.name, test.dir, test.place)
+		}
+	}
+}
+
+func TestContributingNamesEachPart(t *testing.T) {
+	output, _ := shell(t, "", ".ci/soak --list")
+	parts := strings.Fields(output)
+	if len(parts) == 0 {
+		t.Fatal("the soak lists no parts")
+	}
+	page := read(t, "../CONTRIBUTING.md")
+	for _, part := range parts {
+		if !regexp.MustCompile("(?m)^\\|.*`" + part + "`").MatchString(page) {
+			t.Errorf("the table in CONTRIBUTING.md lacks the part %s", part)
 		}
 	}
 }

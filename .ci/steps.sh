@@ -3,23 +3,35 @@
 # A script sets script, default_seed and the list steps, defines main and a function step_NAME for each step, and ends
 # with `start "$@"`. A step can use these variables:
 #
-#   seed          YAKT_SEED, or the script's default
+#   seed          YAKT_SEED, or the script's default; the word checked-in stands for the seed of `go test`
 #   work          a temporary directory that all steps share
 #   log, wanted   temporary files of this step alone
 
 export YAKT_REQUIRE_APACHE=1 # tests that lack a JVM or an old commit fail instead of skipping
 export CGO_ENABLED=0         # as for a release; only the race detector needs cgo
-unset YAKT_LONG YAKT_SLOW
+unset YAKT_TIER
 
 say() { printf '\n== %s (%d s so far)\n' "$*" "$SECONDS"; }
 fail() { printf '%s\n' "$@"; exit 1; }
 # left_out TEXT notes something that this run does not check. The run ends with a list of these.
 left_out() { echo "left out: $*"; }
-# report FLAG... reads the output of `go test -json`. It also notes what the tests have left out.
-report() { go run ./.ci "$@"; }
+# list_tests gate|PART prints a folder, a tab and a name for each test that the source puts into the gate or a part of the soak.
+list_tests() { go run ./.ci list "$1"; }
+# report FILE reads the output of `go test -json`, and fails unless each test of such a list has passed.
+report() { go run ./.ci report "$1"; }
+# compile COMMAND... lets the compiler collect its garbage less often, which saves much time. Tests keep the default.
+compile() { GOGC=400 "$@"; }
+
+# go_with_race is the start of a command that runs tests with the race detector. The tag avoids zstd's C code.
+go_with_race=(env CGO_ENABLED=1 go test -race -tags=pebblegozstd -vet=off)
+# concurrent_packages PATTERN... lists packages, except those that are pure functions and whose tests start no goroutine.
+concurrent_packages() {
+  go list "$@" | grep -Ev '/(planner|plan|goals|configs|access|properties|health|risks|agreement|election|keystore)$'
+}
 
 seed=${YAKT_SEED:-$default_seed}
-[[ $seed =~ ^[1-9][0-9]{0,17}$ ]] || fail "YAKT_SEED=$seed: use a number from 1 on, with at most 18 digits and no leading zero"
+[ "$seed" != checked-in ] || seed=$(<integration/harness/testenv/seed.txt)
+[[ $seed =~ ^[1-9][0-9]{0,17}$ ]] || fail "YAKT_SEED=$seed: use checked-in, or a number from 1 on with at most 18 digits and no leading zero"
 export YAKT_SEED=$seed
 
 # in_process FUNCTION [ARGUMENT...] calls a function in a new process of the script, which ends at its first failed command.
@@ -35,8 +47,7 @@ start() {
     return
   fi
   work=$(mktemp -d)
-  beside= # the process group of the work that runs beside the steps
-  trap '[ -z "$beside" ] || kill -- "-$beside" 2>/dev/null || true; rm -rf "$work"' EXIT
+  trap 'rm -rf "$work"' EXIT
   trap 'exit 130' INT # an interrupt ends the run, not only its step
   echo "YAKT_SEED=$seed repeats the choices of this run"
   main "$@"
@@ -69,25 +80,16 @@ attempt() {
   sed -n 's/^left out: //p' "$output" >>"$work/left-out"
 }
 
-run_step() { attempt "$1" "$script $1" "step_$1"; }
-
-# begin COMMAND... runs a command beside the next steps. finish waits for it, and has its output and its status.
-begin() {
-  set -m
-  "$@" </dev/null >"$work/beside" 2>&1 &
-  beside=$!
-  set +m
-}
-finish() {
-  local status=0
-  wait "$beside" || status=$?
-  beside=
-  cat "$work/beside"
-  return "$status"
+run_step() {
+  local began=$SECONDS
+  attempt "$1" "$script $1" "step_$1"
+  printf '%6d s  %s\n' $((SECONDS - began)) "$1" >>"$work/times"
 }
 
 # summarize ends the run, with an error if anything has failed.
 summarize() {
+  say "the time of each step"
+  cat "$work/times"
   if [ -s "$work/left-out" ]; then
     say "what this run has left out"
     sort -u "$work/left-out"

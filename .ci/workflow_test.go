@@ -1,6 +1,7 @@
 package main
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,6 +27,39 @@ func TestWorkflowRunsEachStepOnce(t *testing.T) {
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
 		t.Errorf("the workflow runs the steps %q, but .ci/run has %q", got, want)
+	}
+}
+
+func TestReleaseWaitsForTheGateAndPartsOfTheSoak(t *testing.T) {
+	var workflow struct {
+		Jobs map[string]struct {
+			Uses  string
+			Needs []string
+			With  struct{ Parts string }
+		}
+	}
+	if err := yaml.Unmarshal([]byte(read(t, "../.github/workflows/release.yml")), &workflow); err != nil {
+		t.Fatal(err)
+	}
+	var awaited, parts []string
+	for _, job := range workflow.Jobs["publish"].Needs {
+		awaited = append(awaited, path.Base(workflow.Jobs[job].Uses))
+		parts = append(parts, strings.Fields(workflow.Jobs[job].With.Parts)...)
+	}
+	if !slices.Contains(awaited, "ci.yml") || !slices.Contains(awaited, "soak.yml") {
+		t.Errorf("publishing waits only for %q", awaited)
+	}
+
+	for _, required := range []string{"migrations", "releases", "packages"} {
+		if !slices.Contains(parts, required) {
+			t.Errorf("a release does not need the part %s", required)
+		}
+	}
+	existing, _ := shell(t, "", ".ci/soak --list")
+	for _, part := range parts {
+		if !slices.Contains(strings.Fields(existing), part) {
+			t.Errorf("a release needs the part %s, which does not exist", part)
+		}
 	}
 }
 

@@ -1,4 +1,4 @@
-# Runs the steps of .ci/run as parallel jobs. actionlint checks this file, but it has not yet run on GitHub.
+# Runs the gate, which is .ci/run, as parallel jobs. actionlint checks this file, but it has not yet run on GitHub.
 name: CI
 
 on:
@@ -18,23 +18,19 @@ jobs:
   check:
     name: ${{ matrix.steps }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 45
     strategy:
       fail-fast: false
       matrix:
         steps:
-          - lint golden platforms
-          - tests
-          - long
-          - upstream
-          - simulations fuzz
+          - lint
+          - quick golden
+          - gate
           - race
-          - hunt
-          - deploy
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # The compatibility tests build earlier releases.
+          fetch-depth: 0 # The compatibility tests build the previous release.
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
@@ -46,8 +42,8 @@ jobs:
           distribution: temurin
           java-version: "17"
       - uses: mamba-org/setup-micromamba@v2
-        if: matrix.steps == 'deploy' || startsWith(matrix.steps, 'lint')
-      # Network namespaces, small disks and containers need root. Git must then trust a clone that another user owns.
+        if: matrix.steps == 'lint'
+      # Network namespaces and slow disks need root. Git must then trust a clone that another user owns.
       - name: Run the checks
         env:
           STEPS: ${{ matrix.steps }}

@@ -1,4 +1,5 @@
-# Builds and publishes the release of a version tag that passes CI. actionlint checks this file, but it has not yet run on GitHub.
+# Builds and publishes the release of a version tag that passes the gate and some parts of the soak.
+# actionlint checks this file, but it has not yet run on GitHub.
 name: Release
 
 on:
@@ -11,6 +12,14 @@ permissions:
 jobs:
   check:
     uses: ./.github/workflows/ci.yml
+
+  # These parts cover migrations, earlier releases of YAKt and Kafka, and the packages. With the checked-in seed, a rare failure that has
+  # always been there cannot stop the release.
+  soak:
+    uses: ./.github/workflows/soak.yml
+    with:
+      parts: migrations migration_orders offline_migrations combined releases versions platforms packages containers kubernetes
+      seed: checked-in
 
   build:
     runs-on: ubuntu-24.04
@@ -46,7 +55,7 @@ jobs:
 
   # Only this job may write, and it runs no code of the project or its dependencies.
   publish:
-    needs: [check, build]
+    needs: [check, soak, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

@@ -5,6 +5,19 @@ on:
   schedule:
     - cron: "17 1 * * 6"
   workflow_dispatch:
+    inputs:
+      parts:
+        description: The parts, separated by spaces; empty runs all
+        type: string
+      seed:
+        description: A number, or checked-in; empty draws a fresh seed
+        type: string
+  workflow_call: # before a release
+    inputs:
+      parts:
+        type: string
+      seed:
+        type: string
 
 permissions:
   contents: read
@@ -14,12 +27,19 @@ jobs:
     runs-on: ubuntu-24.04
     outputs:
       parts: ${{ steps.list.outputs.parts }}
+      seed: ${{ steps.list.outputs.seed }}
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      # All parts get the same seed, because the shards of the hunt divide one schedule.
       - id: list
-        run: echo "parts=$(.ci/soak --list | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
+        env:
+          PARTS: ${{ inputs.parts }}
+          SEED: ${{ inputs.seed }}
+        run: |
+          echo "parts=$(jq -nc --arg parts "${PARTS:-$(.ci/soak --list)}" '[$parts | scan("\\S+")]')" >>"$GITHUB_OUTPUT"
+          echo "seed=${SEED:-$((RANDOM * 32768 + RANDOM + 1))}" >>"$GITHUB_OUTPUT"
 
   soak:
     name: ${{ matrix.part }}
@@ -43,17 +63,14 @@ jobs:
           distribution: temurin
           java-version: "17"
       - uses: mamba-org/setup-micromamba@v2
-        if: matrix.part == 'deploy'
-      - name: Install Prometheus
-        run: sudo apt-get update -qq && sudo apt-get install -qq --no-install-recommends prometheus
       - name: Run the part as root
-        timeout-minutes: 330 # This leaves time to keep the logs before GitHub ends the job.
+        timeout-minutes: 150
         env:
           PART: ${{ matrix.part }}
+          YAKT_SEED: ${{ needs.list.outputs.seed }}
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run install
-          sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" make soak "PARTS=$PART"
+          sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/soak "$PART"
       - name: Make the logs readable
         if: always()
         run: sudo chown -R "$USER" .

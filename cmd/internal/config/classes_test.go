@@ -25,7 +25,7 @@ var secured = []string{
 }
 
 // TestEachKeyOfKafkaHasADecidedClass gives each key a value that asks for something, and checks that
-// a new node does what the table of Kafka's keys says. A long test compares that table with the jars.
+// a new node does what the table of Kafka's keys says. A test of the soak compares that table with the jars.
 func TestEachKeyOfKafkaHasADecidedClass(t *testing.T) {
 	tier.Gate(t)
 	table, err := os.ReadFile("../../../controller/configs/brokers.txt")

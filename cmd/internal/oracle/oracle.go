@@ -13,7 +13,7 @@
 //	expected.go         the result that those rules expect where Apache's cannot show it
 //	elections.go        rules for elections that no single request shows
 //
-// The long test of this package gets its decisions by sending random requests to a real controller. `yakt shadow`
+// TestPlansAgreeWithApache gets its decisions by sending random requests to a real controller. `yakt shadow`
 // finds them in a metadata log.
 package oracle
 
