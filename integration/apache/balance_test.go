@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const (
@@ -27,19 +28,16 @@ const (
 )
 
 // TestBalancerLosesNothing reaches a goal while a producer sends with acks=all, and kills the active
-// controller on the way. The number in YAKT_BALANCE selects the goal, and CI takes it from its seed.
+// controller on the way.
 func TestBalancerLosesNothing(t *testing.T) {
+	tier.Soak(t, "policies")
 	t.Parallel()
 	needJava(t)
-	for _, goal := range selection(t, "YAKT_BALANCE", []struct {
-		name string
-		run  func(*testing.T)
-	}{
-		{"drain", drainLive}, {"grow", growToFour}, {"replace", replaceDead}, {"factor", raiseFactor},
-		{"secured", drainSecured},
-	}) {
-		t.Run(goal.name, goal.run)
-	}
+	t.Run("drain", drainLive)
+	t.Run("grow", growToFour)
+	t.Run("replace", replaceDead)
+	t.Run("factor", raiseFactor)
+	t.Run("secured", drainSecured)
 }
 
 func drainLive(t *testing.T) {
@@ -372,10 +370,8 @@ func (c *balanced) finish(t *testing.T) {
 // TestBalancerLeavesNothingToApache migrates to Apache's controllers in the middle of a move, runs the
 // commands that YAKt has printed, and takes over again.
 func TestBalancerLeavesNothingToApache(t *testing.T) {
+	tier.Soak(t, "policies")
 	needJava(t)
-	if os.Getenv("YAKT_BALANCE") != "all" {
-		t.Skip("runs on demand; set YAKT_BALANCE=all")
-	}
 	m := migration{version: Current, brokers: 2, checkpoints: true, patient: true}.start(t)
 	m.rollIn(t, 0)
 	c := &balanced{q: &harness.Quorum{Nodes: m.nodes}, brokers: m.brokers, admin: kadm.NewClient(m.brokers[0].Client(t))}

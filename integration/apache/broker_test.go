@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // manyRecords is too large for one batch, one segment or one fetch.
@@ -24,6 +25,7 @@ const manyRecords = 100_000
 // TestBrokerServesToolsAndClients uses one broker for all subtests, because the start of a broker
 // takes most of the time.
 func TestBrokerServesToolsAndClients(t *testing.T) {
+	tier.Soak(t, "brokers")
 	needJava(t)
 	y := harness.StartYakt(t, "--metadata-version", latestLevel) // older clusters lack some topic configs
 	b := StartBroker(t, Current, 101, y, ByBootstrapServers(y))
@@ -55,6 +57,7 @@ func TestBrokerServesToolsAndClients(t *testing.T) {
 // other must serve all records. One broker has a list of voters, the other a list of bootstrap
 // servers.
 func TestReplicaSurvivesALostBroker(t *testing.T) {
+	tier.Gate(t)
 	needJava(t)
 	y := harness.StartYakt(t, "--list-controller=false")
 	const heartbeats = "broker.heartbeat.interval.ms=500"
@@ -135,15 +138,10 @@ func propertiesFile(t *testing.T, lines ...string) string {
 
 // TestOlderBrokersOutliveTheLeader kills the active controller while a broker of an earlier version
 // runs. The cluster has the highest metadata.version that the broker supports.
-//
-// It tests Kafka 4.0. YAKT_BROKERS=all tests each, and YAKT_BROKERS=VERSION a single one.
 func TestOlderBrokersOutliveTheLeader(t *testing.T) {
-	chosen := selection(t, "YAKT_BROKERS", olderVersions())
+	tier.Soak(t, "versions")
 	for _, old := range olderBrokers {
-		if !slices.Contains(chosen, old.version) {
-			continue
-		}
-		t.Run(old.version, func(t *testing.T) {
+		t.Run("Kafka-"+old.version, func(t *testing.T) {
 			needJava(t)
 			q := harness.StartQuorum(t, "--metadata-version", old.level)
 			b := StartBroker(t, old.version, 101, q.Nodes[0], ByBootstrapServers(q.Nodes...))

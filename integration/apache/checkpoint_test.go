@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestKafkaReadsACheckpoint reads one of YAKt's checkpoints with a broker, DumpLogSegments and
@@ -21,6 +22,7 @@ import (
 // records errors. So both tools also read one of Apache's, and our file must cause no additional
 // messages.
 func TestKafkaReadsACheckpoint(t *testing.T) {
+	tier.Soak(t, "tools")
 	classpath(t, Current) // may skip the test, so call it before starting any process
 	y := harness.StartYakt(t, "--config", propertiesFile(t, "metadata.log.max.record.bytes.between.snapshots=1000"))
 	harness.StartFakeBroker(t, y, 101)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // clients tests Go clients and librdkafka. The tools test calls it with its cluster.
@@ -129,7 +130,7 @@ func pythonWith(t *testing.T, module string, requirements ...string) string {
 			"--only-binary", ":all:"}, requirements...),
 	} {
 		if output, err := exec.CommandContext(ctx, args[0], args[1:]...).CombinedOutput(); err != nil {
-			unavailable(t, "%s needs python3 with venv and pip: %s: %v\n%s",
+			tier.Lacks(t, tier.Program, "%s needs python3 with venv and pip: %s: %v\n%s",
 				module, strings.Join(args, " "), err, output)
 		}
 	}

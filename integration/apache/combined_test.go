@@ -9,12 +9,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 var combinedClusters = []combined{
@@ -30,19 +30,15 @@ var combinedClusters = []combined{
 }
 
 // TestCombinedNodesMoveInAndOut follows docs/migration-combined.md under load: in, a failover, a restart of
-// an old node, and back. YAKT_COMBINED selects other clusters, and YAKT_ROUNDS=5 repeats the move.
+// an old node, and back. It then repeats the move.
 func TestCombinedNodesMoveInAndOut(t *testing.T) {
+	tier.Soak(t, "combined")
 	t.Parallel()
-	var names []string
-	for _, m := range combinedClusters {
-		names = append(names, m.name)
-	}
-	for _, name := range selection(t, "YAKT_COMBINED", names) {
-		t.Run(name, func(t *testing.T) {
-			c := combinedClusters[slices.Index(names, name)].start(t, nil, 200*time.Millisecond)
-			rounds, _ := strconv.Atoi(os.Getenv("YAKT_ROUNDS"))
+	for _, cluster := range combinedClusters {
+		t.Run(cluster.name, func(t *testing.T) {
+			c := cluster.start(t, nil, 200*time.Millisecond)
 			var in, out []time.Duration
-			for round := range max(rounds, 1) {
+			for round := range size(5, 1) {
 				in = append(in, c.moveIn(t, round == 0))
 				if round == 0 {
 					c.disturb(t)
@@ -170,26 +166,20 @@ var mishaps = func() (all []mishap) {
 	return append(all, mishap{"ConfirmLoseDisk", "confirming the removal", "LoseDisk"})
 }()
 
-// TestElectionSurvivesAFault moves in and out with a fault at one step, and does what the status says.
-// YAKT_MISHAP selects other steps and faults.
+// TestElectionSurvivesAFault moves one cluster in and out with each fault at each step, and does what the status says.
 func TestElectionSurvivesAFault(t *testing.T) {
+	tier.Soak(t, "combined")
 	t.Parallel()
-	var names []string
-	for _, m := range mishaps {
-		names = append(names, m.name)
-	}
-	chosen := selection(t, "YAKT_MISHAP", names)
-	var network *harness.Network
-	if slices.ContainsFunc(chosen, func(name string) bool { return strings.HasSuffix(name, "CutOld") }) {
-		var err error
-		if network, err = harness.StartNetwork(t, 6); err != nil {
-			t.Skipf("this test needs network namespaces: %v", err)
-		}
-	}
+	network, networkErr := harness.StartNetwork(t, 6)
 	c := combinedClusters[0].start(t, network, time.Second)
-	for i, name := range chosen {
-		m := mishaps[slices.Index(names, name)]
-		if !t.Run(name, func(t *testing.T) { c.survive(t, m, i%len(c.old)) }) {
+	for i, m := range mishaps {
+		survived := t.Run(m.name, func(t *testing.T) {
+			if m.fault == "CutOld" && networkErr != nil {
+				tier.Lacks(t, tier.Namespaces, "cannot cut off a node: %v", networkErr)
+			}
+			c.survive(t, m, i%len(c.old))
+		})
+		if !survived {
 			return
 		}
 	}

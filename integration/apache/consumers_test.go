@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestNoLibrdkafkaConsumerHangs starts 500 consumers, which all have the same host and client id. They bootstrap
@@ -23,8 +24,9 @@ import (
 // If YAKt lists a node that the broker does not, librdkafka drops that node at the broker's first response.
 // A request for the subscribed topic that is under way there is lost, and is repeated only after five minutes.
 func TestNoLibrdkafkaConsumerHangs(t *testing.T) {
+	tier.Soak(t, "clients")
 	const topic = "subscribed-topic"
-	needClients(t)
+	needJava(t)
 	python := pythonWithLibrdkafka(t)
 
 	// YAKt advertises the proxy, so that it is also slow as a node of its own response.
@@ -57,8 +59,9 @@ func TestNoLibrdkafkaConsumerHangs(t *testing.T) {
 // TestLibrdkafkaConsumerOutlivesATimeWithoutBrokers starts a consumer before any broker, so that the controller is the only
 // node that it knows. It refreshes its metadata while the only broker is still fenced, and must find a later one.
 func TestLibrdkafkaConsumerOutlivesATimeWithoutBrokers(t *testing.T) {
+	tier.Soak(t, "clients")
 	const topic = "awaited-topic"
-	needClients(t)
+	needJava(t)
 	y := harness.StartYakt(t)
 	program := exec.Command(pythonWithLibrdkafka(t), filepath.Join(applicationDir, "early_consumer.py"))
 	consumer := startApplication(t, topic, program, y.Addr)

@@ -12,12 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestOnlyBothSignsOfACrashFenceABroker runs two brokers whose sessions outlast the test, so each
 // fencing is an early one. Both reach the controller through a proxy. The listener of one is behind
 // a second proxy, and the other one also has a listener that refuses from the start.
 func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
+	tier.Soak(t, "crashes")
 	needJava(t)
 	controllerAddr, brokerAddr, otherAddr := harness.FreeAddr(t), harness.FreeAddr(t), harness.FreeAddr(t)
 	toController, toBroker := startRelay(t, controllerAddr), startRelay(t, brokerAddr)

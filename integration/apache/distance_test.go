@@ -7,10 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestBrokerOutlivesAFailoverAcrossRegions runs three controllers and a broker, each in a region of its own.
 func TestBrokerOutlivesAFailoverAcrossRegions(t *testing.T) {
+	tier.Soak(t, "failovers")
 	needJava(t)
 	const controllers, brokerSite = 3, 3
 	sites := harness.Regions.Start(t, controllers+1)

@@ -8,75 +8,45 @@
 //	controller.go  starts Apache's own controller, for comparisons
 //	controllers.go starts three controllers of YAKt or Apache, for benchmarks
 //
-// Every test that starts a JVM belongs to the long suites (YAKT_LONG=1).
-//
 // The tests need Java 17, and mvn for the download. Those of librdkafka and /openapi.json need
-// python3 with venv and pip. A test that lacks something is skipped with a message. With
-// YAKT_REQUIRE_APACHE=1 it fails instead.
+// python3 with venv and pip. A test that lacks a program is skipped with a message. With
+// YAKT_REQUIRE_APACHE=1 it fails instead. Network faults and small or hung disks need root.
 //
 // Kafka and librdkafka stay in the directory YAKT_KAFKA_CACHE, by default in the user's cache
 // directory. pip installs librdkafka and schemathesis there, into virtual environments.
 //
-// # Tests that run on demand
+// # The gate
 //
-// Set the variable, and run the test in parentheses:
+// Four tests belong to the gate: serving with TLS and SASL, a broker's crash, a controller's failover, and a take-over with its
+// rollback. They need only the current release of Kafka, and no root.
 //
-//	go test -timeout 3h ./integration/apache -run TEST
+//	YAKT_TIER=gate go test ./integration/apache
 //
-// Migrations:
+// # The soak
 //
-//   - YAKT_ROLLING=all (RollingRestart): a rolling migration of every kind of cluster. A name selects one.
-//   - YAKT_ORDER=all (WrongOrders): a migration in each of five wrong orders. A number selects one, which CI takes from its seed.
-//   - YAKT_MIGRATE=all (ClusterMoves): an offline migration of every kind of cluster.
-//   - YAKT_OLDER=all (OlderRelease): a short offline migration of each older release. A number selects one, which CI takes from
-//     its seed.
-//   - YAKT_NAMESPACES=1 (PlainWithoutTLS): a migration with PLAIN between network namespaces. It needs root.
-//   - YAKT_COMBINED=all YAKT_ROUNDS=5 (CombinedNodes): each kind of cluster of combined nodes, with that many take-overs and
-//     rollbacks.
-//   - YAKT_MISHAP=all (ElectionSurvives): the migration of combined nodes with each fault at each step. A name selects one.
-//     Network cuts need root.
-//   - YAKT_KAFKA39=all (Kafka39MovesToYakt): a cluster of Kafka 3.9 that gets a shadow, moves to YAKt and is upgraded, with and
-//     without TLS and SASL. A name selects one.
+// Each other test names its part of the soak in its first statement. Its variants are subtests, and -run chooses among them.
+// With -short, the tests that repeat a fault for many minutes do so only a few times.
 //
-// Failures:
+//	YAKT_TIER=soak go test -v -timeout 1h ./integration/apache -run RollingRestartMoves/Static5
+//	YAKT_TIER=soak go test -v -short ./integration/apache -run KilledController
 //
-//   - YAKT_KILLS=50 (KilledController|TheirControllers): that many kills of controllers.
-//   - YAKT_SILENCES=30 (SilentControllers): that many freezes and network partitions.
-//   - YAKT_LIVES=10m (RestartedBrokers): kills of brokers for that long.
-//   - YAKT_DISKS=all (ReimagedBroker): a broker on a new disk, with and without ELR. A number selects one.
-//   - YAKT_RETURNS=all (BestLogLeads): three crashed brokers that return in each order, and the loss without unclean recovery
-//     and with Apache's controller. A number selects one order.
-//   - YAKT_HUNG_DISK=25m (WatchingSpares): one of a broker's two disks hangs for that long, with open pages and five failovers.
-//     It needs root.
-//   - YAKT_LOG_RECOVERY=150s (SlowLogRecovery): three crashed brokers, of which the one with all records needs that long to
-//     recover its logs. It needs Linux.
+// These are the parts:
 //
-// The balancer and the policies:
-//
-//   - YAKT_OUTAGES=1 (WriteOutages): how long a hung disk, an unreachable leader and a careless rolling restart stop clients,
-//     under Apache's controller, with the policies, and with an operator whom the alerts page. It prints a table after an hour.
-//     A subtest such as WriteOutages/policies/hung-disk runs one row. It needs root, and prometheus on the PATH or in
-//     YAKT_PROMETHEUS.
-//   - YAKT_LEADERS=1 (LeadersReturn): how soon and how gently the leaders of 1,000 partitions return after a rolling restart,
-//     under both controllers. It needs root.
-//   - YAKT_BALANCE=all (Balancer): each of five goals with a killed controller. A number selects one, which CI takes from its
-//     seed.
-//   - YAKT_NAMESPACES=1 (NoRepairBegins): outages in which no policy may act. It needs root.
-//   - YAKT_UNATTENDED=1 (Unattended): half an hour of policies on small disks that fill, and then a broker in a crash loop.
-//     A duration such as 5m replaces the half hour. It needs root on Linux, and 1 GiB for the disks.
-//
-// Brokers and clients:
-//
-//   - YAKT_BROKERS=all (OlderBrokers): a broker of each older version.
-//   - YAKT_CLIENTS=all (ClientLibraries): seven client libraries that bootstrap at a standby, across a failover and a stop of all
-//     brokers. A name selects one, and KafkaJS needs npm. With YAKT_ROUTE=all, they also connect from another network
-//     namespace (direct) and through a forwarded port (forwarded); both need root.
-//   - YAKT_CLIENTS=all (NoLibrdkafkaConsumer): 500 starts of a librdkafka consumer.
-//
-// The shadow:
-//
-//   - YAKT_SHADOW=20m (Shadow): a shadow beside three of Apache's controllers, through kills and reassignments for that long,
-//     and a migration beside a shadow.
-//   - YAKT_LONG=1 YAKT_INCIDENTS=1 (ReportPredicts): a clean restart, an unclean election, an empty disk and a crash, first with
-//     a shadow and then under YAKt. The shadow's report must predict what YAKt does.
+//	brokers             brokers with clients, listeners, security, changes of the quorum and a restore
+//	tools               Kafka's tools against both controllers, Kafka's readers of a log, and /openapi.json
+//	clients             seven client libraries that bootstrap at a standby, on three routes; needs npm
+//	versions            each older release of Kafka, each metadata.version, and the upgrade from Kafka 3.9
+//	migrations          a rolling migration of each kind of cluster, the manual's steps, and Kafka's scripts
+//	migration_orders    migrations in wrong orders, and old controllers that return
+//	offline_migrations  a migration of each kind of cluster with stopped controllers
+//	combined            migrations of combined nodes, also with each fault at each step
+//	shadow              a shadow through failures, and whether its report predicts what YAKt does
+//	failovers           killed, frozen and isolated controllers
+//	crashes             killed brokers, lost disks and cut logs
+//	policies            the balancer's goals, the policies, and outages in which no policy may act
+//	unattended          half an hour of policies on disks that fill; needs 1 GiB of memory for them
+//	outages             how long broken links and a careless rolling restart stop clients; needs prometheus
+//	disk_outages        the same for hung disks
+//	hung_disk           what YAKt's queries cost a broker whose disk hangs for 25 minutes
+//	leaders             how the leaders of 1,000 partitions return after a rolling restart
 package apache

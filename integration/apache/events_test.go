@@ -12,10 +12,12 @@ import (
 	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestEventsNameWhoDeletedATopic asks three nodes that have never had the log of the deletion.
 func TestEventsNameWhoDeletedATopic(t *testing.T) {
+	tier.Soak(t, "brokers")
 	t.Parallel()
 	needJava(t)
 	q := harness.StartQuorum(t, "--override", "metadata.log.max.record.bytes.between.snapshots=1")

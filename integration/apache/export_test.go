@@ -16,11 +16,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestKafkaReadsAnExport exports the directory of a stopped node and reads it with Kafka's tools.
 // They must print the same records as YAKt, and build the same image that the node served last.
 func TestKafkaReadsAnExport(t *testing.T) {
+	tier.Soak(t, "tools")
 	classpath(t, Current) // may skip the test, so call it before starting any process
 	t.Run("FromTheBeginning", func(t *testing.T) {
 		y := harness.StartYakt(t)

@@ -5,13 +5,15 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestThreeBrokersOutliveTheirControllers repeatedly kills the active one of three controllers.
 // Meanwhile three brokers serve a producer, and another client creates topics. No broker may end or
 // log a fault. No acknowledged record or topic may be lost, and each topic must keep its id.
 func TestThreeBrokersOutliveTheirControllers(t *testing.T) {
-	kills := max(1, kills(t)*3/5)
+	tier.Soak(t, "failovers")
+	kills := size(30, 3)
 	needJava(t)
 	q := harness.StartQuorum(t)
 	d := startDeployment(t, q, func(i int) string {

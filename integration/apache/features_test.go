@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // lowestDowngrade has the levels before those that add metadata, and the lowest level to which
@@ -21,6 +22,7 @@ var lowestDowngrade = map[int16]int16{22: 17, 29: 23, 31: 30}
 // level, one at a time. Before each level that adds metadata, it also goes down as far as Apache's
 // controller allows, and back. At each level the broker must serve a new topic.
 func TestBrokerFollowsEachMetadataVersion(t *testing.T) {
+	tier.Soak(t, "versions")
 	needJava(t)
 	y := harness.StartYakt(t, "--metadata-version", "3.9-IV0")
 	b := StartBroker(t, Current, 101, y, ByBootstrapServers(y))

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestPrintedSettingsStartABroker follows the instructions of a first start, with another port and another directory. The
 // name of the controller's listener is the one that needs the most settings.
 func TestPrintedSettingsStartABroker(t *testing.T) {
+	tier.Soak(t, "brokers")
 	needJava(t)
 	y := harness.StartYakt(t, "--listener-name", "PLAINTEXT")
 	instructions := regexp.MustCompile(`(?s)\nTo connect a broker[^\n]*\n(.*)Then run.*format -t (\S+) -c`)

@@ -11,11 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestRepairKeepsRecordsAboveTheHighWatermark writes with acks=1 while the ISR is too small. The new
 // replica joins the ISR long before it has those records.
 func TestRepairKeepsRecordsAboveTheHighWatermark(t *testing.T) {
+	tier.Soak(t, "policies")
 	needJava(t)
 	c := startBalanced(t, harness.StartQuorum(t), 3)
 	c.assign(t, balancedTopic, 102, 101)
@@ -29,6 +31,7 @@ func TestRepairKeepsRecordsAboveTheHighWatermark(t *testing.T) {
 }
 
 func TestUncleanElectionTakesTheLongestLog(t *testing.T) {
+	tier.Soak(t, "crashes")
 	t.Parallel()
 	needJava(t)
 	c := startBalanced(t, harness.StartQuorum(t, "--override", noRebalance), 3)

@@ -14,12 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestBrokerFollowsChangesOverHTTP changes metadata over HTTP while a real broker runs. The broker
 // must follow these changes, and HTTP responses must show the changes of Kafka's tools. One of the
 // registered brokers has no process.
 func TestBrokerFollowsChangesOverHTTP(t *testing.T) {
+	tier.Soak(t, "brokers")
 	needJava(t)
 	y := harness.StartYakt(t, "--config", propertiesFile(t, authorized...))
 	callHTTP(t, y, "POST", "/register_broker",

@@ -5,7 +5,6 @@ package apache
 import (
 	"context"
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"sync"
@@ -14,18 +13,14 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestWatchingSparesABrokerWithAHungDisk hangs one of a broker's two disks, with pages open at all controllers, through five
 // failovers. The partitions that the broker leads on its other disk must go on working.
 func TestWatchingSparesABrokerWithAHungDisk(t *testing.T) {
-	if os.Getenv("YAKT_HUNG_DISK") == "" {
-		t.Skip("runs on demand; set YAKT_HUNG_DISK=25m")
-	}
-	length, err := time.ParseDuration(os.Getenv("YAKT_HUNG_DISK"))
-	if err != nil {
-		t.Fatalf("YAKT_HUNG_DISK: %v", err)
-	}
+	tier.Soak(t, "hung_disk")
+	const length = 25 * time.Minute
 	c := startSickCluster(t, sickOptions{twoDisks: true, controller: []string{harness.SteadyLeader}})
 	t.Log("connections of each idle controller to one broker in a minute:", c.countConnections(t, time.Minute))
 

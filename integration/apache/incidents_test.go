@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // stagePatience limits each wait of a staged incident.
@@ -31,9 +32,7 @@ type reportedIncident struct {
 // TestReportPredictsWhatYAKtDoes stages the same incidents beside a shadow and under YAKt. The second run takes the leaders that
 // it expects from the report of the first.
 func TestReportPredictsWhatYAKtDoes(t *testing.T) {
-	if os.Getenv("YAKT_INCIDENTS") == "" {
-		t.Skip("runs on demand; set YAKT_INCIDENTS=1")
-	}
+	tier.Soak(t, "shadow")
 	needJava(t)
 	incidents := stageUnderApache(t)
 

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // scripts stands for Kafka's folder bin. It has the path of the java that JAVA_HOME leads to.
@@ -42,6 +43,7 @@ func (s scripts) start(t *testing.T, file, dir string) *harness.Process {
 }
 
 func TestKafkasScriptsRunYaktAndApacheWaitsForTheHandBack(t *testing.T) {
+	tier.Soak(t, "migrations")
 	needJava(t)
 	root := harness.TempDir(t)
 	const apache scripts = "java"
@@ -139,6 +141,7 @@ func checkApacheLeadsAfterItsFirstEpoch(t *testing.T, handedBack *harness.Proces
 }
 
 func TestImageAndToolsOfApacheUnderstandASealedDirectory(t *testing.T) {
+	tier.Soak(t, "migrations")
 	needJava(t)
 	root, final := harness.TempDir(t), harness.TempDir(t)
 	yakt := scripts(filepath.Join(root, "java"))

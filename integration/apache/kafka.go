@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -42,14 +41,6 @@ var olderBrokers = []struct{ version, level string }{
 	{kafka39, "3.9-IV0"},
 }
 
-// selectors are the variables that select larger runs. Each of them implies YAKT_LONG=1 here, so
-// that a command with a selector never passes by skipping its test.
-var selectors = []string{
-	"YAKT_ROLLING", "YAKT_ORDER", "YAKT_MIGRATE", "YAKT_BROKERS", "YAKT_KILLS", "YAKT_SILENCES",
-	"YAKT_LIVES", "YAKT_UPSTREAM", "YAKT_BALANCE", "YAKT_HUNT", "YAKT_COMBINED", "YAKT_MISHAP", "YAKT_DISKS",
-	"YAKT_UNATTENDED", "YAKT_CLIENTS", "YAKT_KAFKA39", "YAKT_LOG_RECOVERY", "YAKT_OUTAGES", "YAKT_OLDER", "YAKT_HUNG_DISK",
-}
-
 // minJava is the oldest version of Java that runs Kafka's brokers.
 const minJava = 17
 
@@ -60,17 +51,13 @@ const fetchTimeout = 5 * time.Minute
 // installs remembers the result of fetch for each version, so that a process calls it only once.
 var installs sync.Map // version → func() (string, error)
 
-// needJava skips a test that must not or cannot start a JVM. Each start of a JVM calls it. A test
-// calls it earlier if much happens before that.
+// needJava fails a quick test, and skips one that cannot start a JVM. Each start of a JVM calls it.
+// A test calls it earlier if much happens before that.
 func needJava(t testing.TB) {
 	t.Helper()
-	_, benchmark := t.(*testing.B)
-	selected := slices.ContainsFunc(selectors, func(name string) bool { return os.Getenv(name) != "" })
-	if !benchmark && !selected {
-		tier.NotQuick(t)
-	}
+	tier.NotQuick(t)
 	if err := checkJava(); err != nil {
-		unavailable(t, "install Java %d or later to test with Apache Kafka: %v", minJava, err)
+		tier.Lacks(t, tier.Program, "install Java %d or later to test with Apache Kafka: %v", minJava, err)
 	}
 }
 
@@ -88,16 +75,6 @@ var checkJava = sync.OnceValue(func() error {
 	return nil
 })
 
-// unavailable skips a test for which this machine lacks something, or fails it if
-// YAKT_REQUIRE_APACHE is 1.
-func unavailable(t testing.TB, format string, args ...any) {
-	t.Helper()
-	if os.Getenv("YAKT_REQUIRE_APACHE") == "1" {
-		t.Fatalf("YAKT_REQUIRE_APACHE=1: "+format, args...)
-	}
-	t.Skipf(format, args...)
-}
-
 // Classpath returns the classpath of the version Current.
 func Classpath(t testing.TB) string { return classpath(t, Current) }
 
@@ -108,7 +85,7 @@ func classpath(t testing.TB, version string) string {
 	install, _ := installs.LoadOrStore(version, sync.OnceValues(func() (string, error) { return fetch(version) }))
 	libs, err := install.(func() (string, error))()
 	if err != nil {
-		unavailable(t, "the download of Apache Kafka %s needs Maven and its repository: %v", version, err)
+		tier.Lacks(t, tier.Program, "the download of Apache Kafka %s needs Maven and its repository: %v", version, err)
 	}
 	return filepath.Join(libs, "*")
 }
@@ -120,7 +97,7 @@ func Download(t testing.TB, name string, pom []byte) string {
 	needJava(t)
 	libs, err := download(fmt.Sprintf("%s-%08x", name, crc32.ChecksumIEEE(pom)), pom)
 	if err != nil {
-		unavailable(t, "the download of Apache Kafka %s needs Maven and its repository: %v", name, err)
+		tier.Lacks(t, tier.Program, "the download of Apache Kafka %s needs Maven and its repository: %v", name, err)
 	}
 	return libs
 }

@@ -3,7 +3,6 @@ package apache
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -14,11 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestKafka39AnswersAlikeAfterATakeOver sends a broker of Kafka 3.9 the requests and configs that Kafka 4 has dropped.
 // Apache's own controller of that release says what the right answers are. The cluster uses TLS, SASL and ACLs.
 func TestKafka39AnswersAlikeAfterATakeOver(t *testing.T) {
+	tier.Soak(t, "versions")
 	t.Parallel()
 	needJava(t)
 	c := migration{version: kafka39, voters: 1, brokers: 1, secured: true}.start(t)
@@ -126,18 +127,10 @@ var upgrades = []migration{
 
 // TestKafka39MovesToYaktAndIsUpgraded follows docs/kafka-3.9.md while clients create topics, produce and consume: a shadow,
 // the take-over, the upgrade of the brokers, and ELR. TestRollingRestartMovesInAndOut has the rollback to Kafka 3.9.
-//
-// YAKT_KAFKA39=all moves all clusters of the table, and YAKT_KAFKA39=NAME a single one.
 func TestKafka39MovesToYaktAndIsUpgraded(t *testing.T) {
-	if os.Getenv("YAKT_KAFKA39") == "" {
-		t.Skip("runs on demand; set YAKT_KAFKA39=all")
-	}
-	var names []string
+	tier.Soak(t, "versions")
 	for _, m := range upgrades {
-		names = append(names, m.name)
-	}
-	for _, name := range selection(t, "YAKT_KAFKA39", names) {
-		t.Run(name, upgrades[slices.Index(names, name)].moveAndUpgrade)
+		t.Run(m.name, m.moveAndUpgrade)
 	}
 }
 

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,11 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const (
-	// defaultKills has each kind of round once. Before a release, use YAKT_KILLS=50.
-	defaultKills = 5
 	// creators is the number of clients that create topics at the same time.
 	creators = 24
 	// minInFlight is the lowest number of unanswered creates at the time of a kill.
@@ -38,23 +35,6 @@ const (
 	keepOneIn = 8
 )
 
-// kills returns the number of times a test kills a controller.
-func kills(t testing.TB) int { return repetitions(t, "YAKT_KILLS", defaultKills) }
-
-// repetitions returns the positive number in an environment variable, or usual if it is not set.
-func repetitions(t testing.TB, variable string, usual int) int {
-	t.Helper()
-	text := os.Getenv(variable)
-	if text == "" {
-		return usual
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 {
-		t.Fatalf("%s=%s: use a number of at least 1", variable, text)
-	}
-	return n
-}
-
 // TestKilledControllerLosesNothing repeatedly kills YAKt while creates are in flight and a broker
 // serves a producer. It checks three things:
 //
@@ -65,7 +45,8 @@ func repetitions(t testing.TB, variable string, usual int) int {
 // In one round of five, YAKt writes snapshots all the time. In another, it must read ten thousand
 // entries after the last snapshot when it restarts.
 func TestKilledControllerLosesNothing(t *testing.T) {
-	kills := kills(t)
+	tier.Soak(t, "failovers")
+	kills := size(50, 5) // five have each kind of round once
 	needJava(t)
 	y := harness.StartYakt(t)
 	snapshots := propertiesFile(t, frequentSnapshots)

@@ -4,20 +4,18 @@ package apache
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestLeadersReturnAfterRollingRestart restarts three brokers, each as soon as the previous one is in sync. Both controllers
 // have their default settings. It prints the figures.
 func TestLeadersReturnAfterRollingRestart(t *testing.T) {
-	if os.Getenv("YAKT_LEADERS") == "" {
-		t.Skip("runs on demand; set YAKT_LEADERS=1")
-	}
+	tier.Soak(t, "leaders")
 	t.Run("apache", func(t *testing.T) { measureLeaderReturn(t, sickOptions{apache: true}) })
 	t.Run("yakt", func(t *testing.T) { measureLeaderReturn(t, sickOptions{}) })
 }

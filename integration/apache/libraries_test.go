@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // testdata/clients/go/go.mod has the versions of the libraries for Go.
@@ -75,15 +76,11 @@ const (
 // TestClientLibrariesBootstrapAtAStandby gives an application of each library only the address of a standby.
 // Each lists the brokers, creates and describes a topic, produces and consumes. The same processes, with the same
 // client objects, do so again after a failover, and after all brokers have stopped and returned.
-//
-// YAKT_CLIENTS=all runs all libraries, and YAKT_CLIENTS=NAME a single one. YAKT_ROUTE selects the route in the same way.
-// The default is loopback; the others need root.
 func TestClientLibrariesBootstrapAtAStandby(t *testing.T) {
-	needClients(t)
-	names := selection(t, "YAKT_CLIENTS", slices.Sorted(maps.Keys(libraries)))
-	routes := []string{string(onLoopback), string(fromAnotherHost), string(throughForwardedPort)}
-	for _, name := range selection(t, "YAKT_ROUTE", routes) {
-		t.Run(name, func(t *testing.T) { testLibraries(t, names, clientRoute(name)) })
+	tier.Soak(t, "clients")
+	needJava(t)
+	for _, route := range []clientRoute{onLoopback, fromAnotherHost, throughForwardedPort} {
+		t.Run(string(route), func(t *testing.T) { testLibraries(t, route) })
 	}
 }
 
@@ -106,7 +103,7 @@ func startClientsCluster(t *testing.T, via clientRoute) *clientsCluster {
 	} else {
 		var err error
 		if c.network, err = harness.StartNetwork(t, applicationsNamespace+1); err != nil {
-			t.Fatalf("the route %s needs network namespaces: %v", via, err)
+			tier.Lacks(t, tier.Namespaces, "cannot set up the route %s: %v", via, err)
 		}
 		c.quorum = c.network.StartQuorum(t)
 	}
@@ -145,7 +142,8 @@ func startClientsCluster(t *testing.T, via clientRoute) *clientsCluster {
 }
 
 // testLibraries is TestClientLibrariesBootstrapAtAStandby for one route.
-func testLibraries(t *testing.T, names []string, via clientRoute) {
+func testLibraries(t *testing.T, via clientRoute) {
+	names := slices.Sorted(maps.Keys(libraries))
 	commands := map[string]*exec.Cmd{}
 	for _, name := range names {
 		commands[name] = libraries[name](t)
@@ -193,15 +191,6 @@ func testLibraries(t *testing.T, names []string, via clientRoute) {
 		b.WaitRunning(t)
 	}
 	stage("AfterAllBrokersStopped", (*application).carryOn)
-}
-
-// needClients skips a test unless YAKT_CLIENTS is set, which implies YAKT_LONG=1.
-func needClients(t *testing.T) {
-	t.Helper()
-	if os.Getenv("YAKT_CLIENTS") == "" {
-		t.Skip("runs on demand; set YAKT_CLIENTS=all")
-	}
-	needJava(t)
 }
 
 // application is a running program of applicationDir.
@@ -371,7 +360,7 @@ func installKafkaJS(t *testing.T) string {
 	npm := exec.CommandContext(ctx, "npm", "install", "--prefix", home, "--ignore-scripts", "--no-audit",
 		"kafkajs@"+kafkaJSVersion)
 	if output, err := npm.CombinedOutput(); err != nil {
-		unavailable(t, "KafkaJS needs node and npm: %v\n%s", err, output)
+		tier.Lacks(t, tier.Program, "KafkaJS needs node and npm: %v\n%s", err, output)
 	}
 	return modules
 }

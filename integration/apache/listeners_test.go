@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestBrokerUsesASecondListener has controllers with client certificates among each other, and a
 // broker with a password. It only knows one node, and finds the leader through that node.
 func TestBrokerUsesASecondListener(t *testing.T) {
+	tier.Soak(t, "brokers")
 	needJava(t)
 	const login = "org.apache.kafka.common.security.plain.PlainLoginModule required "
 	ca := harness.NewCA(t)

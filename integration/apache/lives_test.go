@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const (
@@ -28,8 +29,6 @@ const (
 	// A record in flight when a follower loses its directory therefore waits for the client's own
 	// timeout.
 	replicaLag = 5 * time.Second
-	// defaultKillTime is how long KilledInTurn kills brokers. Use YAKT_LIVES=10m before a release.
-	defaultKillTime = 10 * time.Second
 	// lifecyclePartitions gives each broker four partitions to lead. Each broker has twelve
 	// replicas in two directories.
 	lifecyclePartitions = 12
@@ -54,6 +53,7 @@ type lifecycle struct {
 // idempotent producer runs. YAKt must report the right leaders after each step. At the end each
 // acknowledged record must exist once and in order.
 func TestRestartedBrokersLoseNoRecords(t *testing.T) {
+	tier.Soak(t, "crashes")
 	needJava(t)
 	l := startLifecycle(t)
 	for _, step := range []struct {
@@ -268,18 +268,12 @@ func (l *lifecycle) directoryLost(t *testing.T, _ *Broker) {
 	l.waitRecovered(t)
 }
 
-// killedInTurn kills and restarts one broker after another for the time in YAKT_LIVES. It waits for
+// killedInTurn kills and restarts one broker after another for ten minutes. It waits for
 // full ISRs before each kill.
 func (l *lifecycle) killedInTurn(t *testing.T, _ *Broker) {
-	d := defaultKillTime
-	if text := os.Getenv("YAKT_LIVES"); text != "" {
-		var err error
-		if d, err = time.ParseDuration(text); err != nil || d <= 0 {
-			t.Fatalf("YAKT_LIVES=%s: use a duration such as 10m", text)
-		}
-	}
+	length := size(10*time.Minute, 10*time.Second)
 	kills := 0
-	for end := time.Now().Add(d); kills == 0 || time.Now().Before(end); kills++ {
+	for end := time.Now().Add(length); kills == 0 || time.Now().Before(end); kills++ {
 		b := l.brokers[kills%len(l.brokers)]
 		b.Kill()
 		l.start(t, b)

@@ -11,19 +11,14 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestSlowLogRecoveryLosesNoRecord kills three brokers under controllers with their default settings. The last leader loses
-// the end of its log, and the only broker with all records needs the time in YAKT_LOG_RECOVERY to recover its logs.
+// the end of its log, and the only broker with all records needs minutes to recover its logs.
 func TestSlowLogRecoveryLosesNoRecord(t *testing.T) {
-	setting := os.Getenv("YAKT_LOG_RECOVERY")
-	if setting == "" {
-		t.Skip("runs on demand; set YAKT_LOG_RECOVERY=150s")
-	}
-	delay, err := time.ParseDuration(setting)
-	if err != nil {
-		t.Fatalf("YAKT_LOG_RECOVERY must be a duration such as 150s: %v", err)
-	}
+	tier.Soak(t, "crashes")
+	const delay = 150 * time.Second
 	needJava(t)
 
 	c := StartYaktControllers(t)

@@ -17,11 +17,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestBrokerTellsTheLastEpochOfALog compares what the controller learns about logs without a leader with the broker's
 // files. The other broker leads last and stays down, so nobody is elected.
 func TestBrokerTellsTheLastEpochOfALog(t *testing.T) {
+	tier.Soak(t, "crashes")
 	needJava(t)
 	t.Parallel()
 	authorizer := []string{

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestThreeBrokersOutliveChangesOfTheQuorum changes the quorum while three brokers run:
@@ -17,6 +18,7 @@ import (
 // After each step every broker must learn of the newest topic. At the end nothing may be lost, as
 // in TestThreeBrokersOutliveTheirControllers.
 func TestThreeBrokersOutliveChangesOfTheQuorum(t *testing.T) {
+	tier.Soak(t, "brokers")
 	t.Parallel()
 	needJava(t)
 	q := &harness.Quorum{Nodes: []*harness.Yakt{harness.StartYakt(t, "-i", "1")}}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const (
@@ -21,6 +22,7 @@ const (
 // gets the addresses of all three controllers, including those outside the quorum. It picks the
 // first address at random, so it often asks a controller outside the quorum.
 func TestKafkaToolAddsAndRemovesControllers(t *testing.T) {
+	tier.Soak(t, "tools")
 	needJava(t)
 	one := harness.StartYakt(t, "-i", "1", "--metadata-version", latestLevel)
 	q := &harness.Quorum{Nodes: []*harness.Yakt{one}}

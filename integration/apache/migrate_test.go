@@ -2,11 +2,11 @@ package apache
 
 import (
 	"fmt"
-	"os"
 	"testing"
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // migrations are the clusters that move with the commands for stopped controllers.
@@ -26,38 +26,19 @@ var migrations = []migration{
 // TestClusterMovesToYaktAndBack moves a cluster from three of Apache's controllers to YAKt, back,
 // and to YAKt again. Meanwhile clients create topics, produce and consume, and the brokers keep
 // running.
-//
-// YAKT_MIGRATE=all moves all clusters of the table, and YAKT_MIGRATE=NAME a single one.
 func TestClusterMovesToYaktAndBack(t *testing.T) {
-	if os.Getenv("YAKT_MIGRATE") == "" {
-		t.Skip("runs on demand; set YAKT_MIGRATE=all")
-	}
-	var names []string
-	tests := map[string]func(*testing.T){}
+	tier.Soak(t, "offline_migrations")
 	for _, m := range migrations {
-		names = append(names, m.name)
-		tests[m.name] = m.run
-	}
-	for _, name := range selection(t, "YAKT_MIGRATE", names) {
-		t.Run(name, tests[name])
+		t.Run(m.name, m.run)
 	}
 }
 
 // TestOlderReleaseMovesToYaktAndBack is the short form of that test for each older release of Kafka, with one broker.
-//
-// YAKT_OLDER=all tests each release. A version or a number selects one, and CI takes the number from its seed.
 func TestOlderReleaseMovesToYaktAndBack(t *testing.T) {
-	for _, version := range selection(t, "YAKT_OLDER", olderVersions()) {
-		t.Run(version, migration{version: version, brokers: 1, killed: true, patient: true}.run)
-	}
-}
-
-func olderVersions() []string {
-	var versions []string
+	tier.Soak(t, "versions")
 	for _, old := range olderBrokers {
-		versions = append(versions, old.version)
+		t.Run("Kafka-"+old.version, migration{version: old.version, brokers: 1, killed: true, patient: true}.run)
 	}
-	return versions
 }
 
 // migration describes a cluster.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // recordedApache has the log directories of three controllers of Kafka 4.4.0. The third one lacks
@@ -41,6 +42,7 @@ type network struct {
 // TestMigrationPageWorks runs docs/migration.md line by line, with Apache's controllers. After the
 // way back it repeats the step.
 func TestMigrationPageWorks(t *testing.T) {
+	tier.Soak(t, "migrations")
 	t.Parallel()
 	needJava(t)
 	blocks := readPage(t, "../../docs/migration.md")
@@ -59,6 +61,7 @@ func TestMigrationPageWorks(t *testing.T) {
 
 // TestMigrationByHandWorks does the same for docs/migration-by-hand.md.
 func TestMigrationByHandWorks(t *testing.T) {
+	tier.Soak(t, "offline_migrations")
 	t.Parallel()
 	needJava(t)
 	blocks := readPage(t, "../../docs/migration-by-hand.md")

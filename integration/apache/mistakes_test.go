@@ -14,12 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestMistakesOfAMigrationHaltNoBroker migrates from a lagging follower, and then again from the
 // right directory. The old leader is forgotten and keeps running. Later a second old controller
 // joins it, and brokers meet both while YAKt restarts.
 func TestMistakesOfAMigrationHaltNoBroker(t *testing.T) {
+	tier.Soak(t, "migrations")
 	t.Parallel()
 	needJava(t)
 	harness.Binary(t)
@@ -138,6 +140,7 @@ func storedEpoch(t *testing.T, dir string) int32 {
 // TestRunningBrokerReplacesALostController starts the only controller on an empty disk. It stops.
 // The log then continues from a copy of the broker's, and the broker never restarts.
 func TestRunningBrokerReplacesALostController(t *testing.T) {
+	tier.Soak(t, "brokers")
 	needJava(t)
 	y := harness.StartYakt(t)
 	b := StartBroker(t, Current, 101, y, ByBootstrapServers(y))

@@ -13,14 +13,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestReimagedBrokerWipesNoReplica stops two brokers, and starts the last leader on a new disk. The
-// active controller fails before the operator elects. The number in YAKT_DISKS turns ELR on or off.
+// active controller fails before the operator elects.
 func TestReimagedBrokerWipesNoReplica(t *testing.T) {
+	tier.Soak(t, "crashes")
 	needJava(t)
-	for _, level := range selection(t, "YAKT_DISKS", []int{1, 0}) {
-		t.Run(fmt.Sprint("ELR", level), func(t *testing.T) {
+	for name, level := range map[string]int{"WithELR": 1, "WithoutELR": 0} {
+		t.Run(name, func(t *testing.T) {
 			feature := fmt.Sprint("eligible.leader.replicas.version=", level)
 			reimageLastLeader(t, harness.StartQuorum(t, "--feature", feature, "--override", noRebalance))
 		})

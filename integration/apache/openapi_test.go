@@ -16,8 +16,8 @@ import (
 // TestRoutesAgreeWithOpenAPI lets schemathesis generate valid and invalid requests from
 // /openapi.json, and compare each response with it. The seed and the versions are fixed.
 func TestRoutesAgreeWithOpenAPI(t *testing.T) {
+	tier.Soak(t, "tools")
 	t.Parallel()
-	tier.Soak(t, "long")
 	python := pythonWith(t, "schemathesis", "schemathesis==4.32.5", "hypothesis==6.178.0", "jsonschema_rs==0.60.3")
 	y := harness.StartYakt(t, "--config", propertiesFile(t, authorized...))
 	// With brokers and topics, lists have entries, and the simplest generated names exist.

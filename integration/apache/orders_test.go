@@ -10,31 +10,39 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
-// wrongOrders are the orders that people get wrong. The indexes are those of the leader and of its
-// two followers.
-var wrongOrders = []struct {
+// A wrongOrder is an order of steps that people get wrong. The indexes are those of the leader and of its two followers.
+type wrongOrder struct {
 	name    string
 	dynamic bool // it needs such a quorum
 	move    func(c *movingCluster, t *testing.T, leader, a, b int)
-}{
-	{"the first gives back while the second seals", false, (*movingCluster).giveBackLate},
-	{"a lagging follower first, a long wait, the third never", false, (*movingCluster).lagAndWait},
-	{"the leader first", false, func(c *movingCluster, t *testing.T, _, _, _ int) { c.rollIn(t, 0) }},
-	{"all at once, and a volume is not mounted", false, (*movingCluster).allAtOnce},
-	{"a voter is added in between", true, (*movingCluster).addVoter},
 }
 
-// TestWrongOrdersLoseNothing migrates a cluster in the wrong order that the number in YAKT_ORDER
-// selects. CI takes that number from its seed. YAKT_ORDER=all migrates one cluster in each order,
-// and hands it back in between.
+var wrongOrders = []wrongOrder{
+	{"FirstGivesBackWhileSecondSeals", false, (*movingCluster).giveBackLate},
+	{"LaggingFollowerFirstAndALongWait", false, (*movingCluster).lagAndWait},
+	{"LeaderFirst", false, func(c *movingCluster, t *testing.T, _, _, _ int) { c.rollIn(t, 0) }},
+	{"AllAtOnceWithAnUnmountedVolume", false, (*movingCluster).allAtOnce},
+	{"VoterAddedInBetween", true, (*movingCluster).addVoter},
+}
+
+// TestWrongOrdersLoseNothing migrates a new cluster in each wrong order, and then one cluster in all of them.
 func TestWrongOrdersLoseNothing(t *testing.T) {
+	tier.Soak(t, "migration_orders")
 	t.Parallel()
 	needJava(t)
-	orders := selection(t, "YAKT_ORDER", wrongOrders)
-	// A hand-back makes any quorum dynamic.
+	for _, order := range wrongOrders {
+		t.Run(order.name, func(t *testing.T) { migrateInOrders(t, order) })
+	}
+	t.Run("AllWithRollbacksInBetween", func(t *testing.T) { migrateInOrders(t, wrongOrders...) })
+}
+
+// migrateInOrders migrates one cluster in each of the orders, and rolls it back in between.
+func migrateInOrders(t *testing.T, orders ...wrongOrder) {
+	// A rollback makes any quorum dynamic.
 	c := migration{version: Current, brokers: 1, checkpoints: true, dynamic: orders[0].dynamic}.start(t)
 	for i, order := range orders {
 		if i > 0 {

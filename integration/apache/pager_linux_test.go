@@ -1,24 +1,23 @@
 package apache
 
 import (
-	"cmp"
 	"fmt"
-	"os"
 	"os/exec"
 	"testing"
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // pager tells whether a quorum's alert rules wake someone.
 type pager struct{ prometheus harness.Prometheus }
 
-// findPrometheus returns the program that YAKT_PROMETHEUS names, or else the one on the PATH.
+// findPrometheus returns the path of the program.
 func findPrometheus(t *testing.T) string {
-	program, err := exec.LookPath(cmp.Or(os.Getenv("YAKT_PROMETHEUS"), "prometheus"))
+	program, err := exec.LookPath("prometheus")
 	if err != nil {
-		unavailable(t, "set YAKT_PROMETHEUS to the path of prometheus: %v", err)
+		tier.Lacks(t, tier.Program, "put prometheus on the PATH: %v", err)
 	}
 	return program
 }

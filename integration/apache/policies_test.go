@@ -3,7 +3,6 @@ package apache
 import (
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -14,11 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestClusterLooksAfterItself lets a small disk fill up, and then kills a broker for good. Nobody runs a command,
 // and the active controller is killed during the relief and during the repair.
 func TestClusterLooksAfterItself(t *testing.T) {
+	tier.Soak(t, "policies")
 	t.Parallel()
 	needJava(t)
 	c := &balanced{q: harness.StartQuorum(t)}
@@ -60,16 +61,14 @@ func TestClusterLooksAfterItself(t *testing.T) {
 }
 
 // TestNoRepairBeginsInAnOutage lets three outages last longer than repair.after, after a rolling restart. Only the
-// death of a single broker then moves anything. It takes minutes, so it runs with YAKT_NAMESPACES=1.
+// death of a single broker then moves anything.
 func TestNoRepairBeginsInAnOutage(t *testing.T) {
-	if os.Getenv("YAKT_NAMESPACES") == "" {
-		t.Skip("set YAKT_NAMESPACES=1")
-	}
+	tier.Soak(t, "policies")
 	needJava(t)
 	const ofBrokers, repairAfter = 3, 40 * time.Second
 	network, err := harness.StartNetwork(t, ofBrokers+1)
 	if err != nil {
-		t.Skip(err)
+		tier.Lacks(t, tier.Namespaces, "cannot cut off the brokers: %v", err)
 	}
 	c := &balanced{q: network.StartQuorum(t)}
 	host, prefix := network.Node(ofBrokers)
@@ -150,7 +149,7 @@ func TestNoRepairBeginsInAnOutage(t *testing.T) {
 func onSmallDisk(t *testing.T, size int) []string {
 	dir := harness.TempDir(t)
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", fmt.Sprintf("size=%dm", size), "tmpfs", dir).CombinedOutput(); err != nil {
-		t.Skipf("small disks need root with mount namespaces: %v: %s", err, out)
+		tier.Lacks(t, tier.Namespaces, "cannot mount a small disk: %v: %s", err, out)
 	}
 	t.Cleanup(func() { exec.Command("umount", "-l", dir).Run() })
 	return []string{"log.dirs=" + dir, "metadata.log.dir=" + harness.TempDir(t), "log.segment.delete.delay.ms=5000"}

@@ -12,11 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestBrokerOutlivesTheLeader kills the active controller twice while a broker runs. The broker
 // knows the addresses of all three controllers.
 func TestBrokerOutlivesTheLeader(t *testing.T) {
+	tier.Gate(t)
 	needJava(t)
 	q := harness.StartQuorum(t)
 	addrs := []string{q.Nodes[0].Addr, q.Nodes[1].Addr, q.Nodes[2].Addr}
@@ -70,6 +72,7 @@ func TestBrokerOutlivesTheLeader(t *testing.T) {
 // addresses. The third controller must not move: an Apache broker without a leader asks only its
 // configured addresses.
 func TestBrokersFollowMovedControllers(t *testing.T) {
+	tier.Soak(t, "brokers")
 	needJava(t)
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)

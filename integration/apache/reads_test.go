@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // unusualDefaults are in the broker's file. They have each kind of synonym, and values that Kafka prints in another way.
@@ -56,6 +57,7 @@ var knownDifferences = []knownDifference{
 
 // TestReadsAreAnsweredAsByABroker sends each read that both serve, in each version, to a broker and to YAKt.
 func TestReadsAreAnsweredAsByABroker(t *testing.T) {
+	tier.Soak(t, "tools")
 	t.Parallel()
 	needJava(t)
 	// The controller's own defaults must not show.

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const (
@@ -25,6 +26,7 @@ const (
 // brokers have two log directories, and must report the one that they choose. A move that is rolled back or changed keeps
 // the records too.
 func TestPartitionMovesToAnotherBroker(t *testing.T) {
+	tier.Soak(t, "brokers")
 	needJava(t)
 	y := harness.StartYakt(t)
 	dir := harness.TempDir(t)
@@ -107,7 +109,7 @@ func TestPartitionMovesToAnotherBroker(t *testing.T) {
 	}
 	thaw, err := from.Process().Freeze()
 	if errors.Is(err, errors.ErrUnsupported) {
-		t.Skip("changed moves need a system that can freeze a process")
+		tier.Lacks(t, tier.Feature, "changed moves need a system that can freeze a process")
 	}
 	if err != nil {
 		t.Fatal(err)

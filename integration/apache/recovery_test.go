@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -12,28 +11,40 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
-// TestBestLogLeadsAfterAllBrokersCrash kills three brokers, and cuts the log of the last leader. The number in
-// YAKT_RETURNS chooses the order in which they return. With "all", it also shows the loss without unclean recovery.
+// TestBestLogLeadsAfterAllBrokersCrash kills three brokers, cuts the log of the last leader, and starts them in each order.
+// It also shows the loss without unclean recovery, and with Apache's controller.
 func TestBestLogLeadsAfterAllBrokersCrash(t *testing.T) {
+	tier.Soak(t, "crashes")
 	needJava(t)
 	t.Parallel()
-	orders := [][]int32{{101, 102, 103}, {101, 103, 102}, {102, 101, 103}, {102, 103, 101}, {103, 101, 102}, {103, 102, 101}}
-	for _, order := range selection(t, "YAKT_RETURNS", orders) {
-		t.Run(fmt.Sprint(order), func(t *testing.T) {
+	// These are the last leader, the broker in the ELR, and the one that has crashed first.
+	const leader, eligible, ineligible = 101, 102, 103
+	for _, order := range []struct {
+		name    string
+		brokers []int32
+	}{
+		{"Leader-Eligible-Ineligible", []int32{leader, eligible, ineligible}},
+		{"Leader-Ineligible-Eligible", []int32{leader, ineligible, eligible}},
+		{"Eligible-Leader-Ineligible", []int32{eligible, leader, ineligible}},
+		{"Eligible-Ineligible-Leader", []int32{eligible, ineligible, leader}},
+		{"Ineligible-Leader-Eligible", []int32{ineligible, leader, eligible}},
+		{"Ineligible-Eligible-Leader", []int32{ineligible, eligible, leader}},
+	} {
+		t.Run(order.name, func(t *testing.T) {
 			// Broker 103 is not in the ELR, so it only gets the timeout. A busy machine may need more than the default to start it.
-			crashAllBrokers(t, StartYaktWith(t, "yakt.unclean.recovery.timeout.ms=300000"), order, 300)
+			crashAllBrokers(t, StartYaktWith(t, "yakt.unclean.recovery.timeout.ms=300000"), order.brokers, 300)
 		})
 	}
-	if os.Getenv("YAKT_RETURNS") != "all" {
-		return
-	}
-	t.Run("off", func(t *testing.T) {
-		crashAllBrokers(t, StartYaktWith(t, "yakt.unclean.recovery.enable=false"), orders[5], 100)
+
+	leaderLast := []int32{ineligible, eligible, leader}
+	t.Run("WithoutUncleanRecovery", func(t *testing.T) {
+		crashAllBrokers(t, StartYaktWith(t, "yakt.unclean.recovery.enable=false"), leaderLast, 100)
 	})
 	t.Run("Apache", func(t *testing.T) {
-		crashAllBrokers(t, Apache{Version: Current, JVM: []string{shortLivedFlags}}.Start(t), orders[5], 100)
+		crashAllBrokers(t, Apache{Version: Current, JVM: []string{shortLivedFlags}}.Start(t), leaderLast, 100)
 	})
 }
 

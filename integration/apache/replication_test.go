@@ -14,10 +14,12 @@ import (
 
 	"yakt/integration/harness"
 	"yakt/integration/harness/replication"
+	"yakt/integration/harness/tier"
 )
 
 // TestBrokersReplicateAsTheStandInsDo plays the scenarios that the stand-ins for brokers play too.
 func TestBrokersReplicateAsTheStandInsDo(t *testing.T) {
+	tier.Soak(t, "brokers")
 	t.Parallel()
 	needJava(t)
 	c := startBalanced(t, harness.StartSteadyQuorum(t), 3, "replica.fetch.max.bytes=4096", "replica.fetch.wait.max.ms=100",

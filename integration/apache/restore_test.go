@@ -11,12 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestRestoreLeavesTopicDataOnBrokers restores a backup while a broker runs that knows later
 // records. The broker keeps serving clients until it is restarted with an empty copy of the log.
 // Then it serves the topics of the backup, and keeps the data of the others.
 func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
+	tier.Soak(t, "brokers")
 	needJava(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // rollingMigrations are the clusters of TestRollingRestartMovesInAndOut.
@@ -35,25 +36,29 @@ var rollingMigrations = []migration{
 // TestRollingRestartMovesInAndOut replaces one of Apache's controllers after the other, hands back,
 // and replaces them again. The first time the leader remains until the end, and the second time it
 // is the one whose stop ends Apache's majority. Clients keep working, and no broker restarts.
-//
-// YAKT_ROLLING=all also moves the other clusters of the table, and YAKT_ROLLING=NAME a single one.
 func TestRollingRestartMovesInAndOut(t *testing.T) {
+	tier.Soak(t, "migrations")
 	t.Parallel()
-	var names []string
 	for _, m := range rollingMigrations {
-		names = append(names, m.name)
+		t.Run(m.name, m.rollInOutAndIn)
 	}
-	for _, name := range selection(t, "YAKT_ROLLING", names) {
-		t.Run(name, func(t *testing.T) {
-			needJava(t)
-			c := rollingMigrations[slices.Index(names, name)].start(t)
-			last := len(c.Addrs) - 1
-			c.measure(t, "in, the leader last", func() { c.rollIn(t, last) })
-			c.measure(t, "out", func() { c.rollOut(t) })
-			c.measure(t, "in, the leader ends the majority", func() { c.rollIn(t, last/2) })
-			c.finish(t)
-		})
-	}
+}
+
+// TestSecuredClusterIsTakenOverAndRolledBack is the one such migration that each change must pass. The cluster has TLS, SASL
+// and ACLs, and Apache's controllers keep their leader while a busy machine stalls.
+func TestSecuredClusterIsTakenOverAndRolledBack(t *testing.T) {
+	tier.Gate(t)
+	migration{version: Current, brokers: 1, patient: true, secured: true}.rollInOutAndIn(t)
+}
+
+func (m migration) rollInOutAndIn(t *testing.T) {
+	needJava(t)
+	c := m.start(t)
+	last := len(c.Addrs) - 1
+	c.measure(t, "in, the leader last", func() { c.rollIn(t, last) })
+	c.measure(t, "out", func() { c.rollOut(t) })
+	c.measure(t, "in, the leader ends the majority", func() { c.rollIn(t, last/2) })
+	c.finish(t)
 }
 
 // measure runs one move while a client creates topics through a broker, and logs the pauses.

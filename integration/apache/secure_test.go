@@ -1,7 +1,9 @@
 package apache
 
 import (
+	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"math/big"
 	"os"
@@ -9,13 +11,43 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
+
+// TestBrokerServesWithTLSAndSASL starts a new cluster with SASL_SSL and an authorizer. The broker logs in at the controllers and
+// serves records. It forwards each user's changes under that user's name, so one without an ACL is refused.
+func TestBrokerServesWithTLSAndSASL(t *testing.T) {
+	tier.Gate(t)
+	needJava(t)
+	s := harness.NewSecured(t, "scram")
+	q := s.StartQuorum(t)
+	b := StartBroker(t, Current, 101, q.Nodes[0], ByBootstrapServers(q.Nodes...), lines(t, s.File("broker"))...)
+	b.WaitRunning(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+
+	admin := b.Client(t, kgo.ConsumeTopics("orders"))
+	createEventually(t, ctx, kadm.NewClient(admin), "orders", 3, 1)
+	produce(t, ctx, admin, "orders", 100)
+	consume(t, ctx, admin, 100)
+
+	b.login = s.Login(t, "alice")
+	_, err := kadm.NewClient(b.Client(t)).CreateTopic(ctx, 1, 1, nil, "forbidden")
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Errorf("a user without an ACL creates a topic: got %v, want %v", err, kerr.TopicAuthorizationFailed)
+	}
+}
 
 // TestSecureClusterKeepsItsFiles starts three controllers and three brokers with the files that
 // secure Apache's own. Tools and clients use their files too. With client certificates, the
 // controllers then get others twice. All of this happens under load.
 func TestSecureClusterKeepsItsFiles(t *testing.T) {
+	tier.Soak(t, "brokers")
 	t.Parallel()
 	for method, login := range map[string][]string{
 		"mtls": {"security.protocol=ssl",

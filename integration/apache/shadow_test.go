@@ -14,6 +14,7 @@ import (
 
 	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
+	"yakt/integration/harness/tier"
 )
 
 const plantedPassword = "planted-hunter2"
@@ -28,16 +29,10 @@ type shadowedCluster struct {
 	random  *rand.Rand
 }
 
-// TestShadowAgreesWithApacheThroughFailures runs for the duration in YAKT_SHADOW, and at least until each kind of trouble has
-// happened once.
+// TestShadowAgreesWithApacheThroughFailures runs for twenty minutes, and at least until each kind of trouble has happened once.
 func TestShadowAgreesWithApacheThroughFailures(t *testing.T) {
-	if os.Getenv("YAKT_SHADOW") == "" {
-		t.Skip("runs on demand; set YAKT_SHADOW=20m")
-	}
-	length, err := time.ParseDuration(os.Getenv("YAKT_SHADOW"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	tier.Soak(t, "shadow")
+	length := size(20*time.Minute, 0)
 	c := startShadowedCluster(t)
 
 	dir := harness.TempDir(t)
@@ -222,9 +217,7 @@ func (c *shadowedCluster) checkHasNoPassword(t *testing.T, dir string) {
 }
 
 func TestMigrationSucceedsBesideAShadow(t *testing.T) {
-	if os.Getenv("YAKT_SHADOW") == "" {
-		t.Skip("runs on demand; set YAKT_SHADOW=20m")
-	}
+	tier.Soak(t, "shadow")
 	needJava(t)
 	c := migration{version: "4.0.2", brokers: 1, patient: true}.start(t)
 	shadow := harness.StartShadow(t, harness.TempDir(t), "--server", c.Addrs[0])

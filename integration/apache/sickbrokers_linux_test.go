@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,10 +16,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestPoliciesKeepWritesGoing takes one cluster with short timeouts through a broken link, a hung disk and a rolling restart.
 func TestPoliciesKeepWritesGoing(t *testing.T) {
+	tier.Soak(t, "policies")
 	c := startSickCluster(t, sickOptions{
 		controller: []string{harness.SteadyLeader},
 		// The controller needs several seconds for its evidence before a leader drops its followers.
@@ -55,19 +56,12 @@ func TestPoliciesKeepWritesGoing(t *testing.T) {
 	c.checkNothingLost(t)
 }
 
-// measuredFault is a fault of a sick broker in TestWriteOutages.
+// measuredFault is a fault of a sick broker, whose outage of writes a test measures.
 type measuredFault struct {
 	name  string
 	cause sickFault
 	// twoDisks is as in sickOptions.
 	twoDisks bool
-}
-
-var sickFaults = []measuredFault{
-	{name: "hung-disk", cause: (*sickCluster).hangDisk},
-	{name: "hung-follower", cause: (*sickCluster).hangDiskUnderFollower, twoDisks: true},
-	{name: "dropping-link", cause: (*sickCluster).dropFollowers},
-	{name: "refusing-link", cause: (*sickCluster).refuseFollowers},
 }
 
 const (
@@ -77,41 +71,67 @@ const (
 	catchUpLength = 20 * time.Second
 )
 
-// TestWriteOutages measures each fault on a new cluster with the default timeouts: under Apache's controller, under YAKt
-// with the policies, and under YAKt with an operator whom the alerts page. It prints a table.
+func TestWriteOutagesOfHungDisks(t *testing.T) {
+	tier.Soak(t, "disk_outages")
+	table := newOutageTable(t)
+	table.compare(measuredFault{name: "hung-disk", cause: (*sickCluster).hangDisk})
+	table.compare(measuredFault{name: "hung-follower", cause: (*sickCluster).hangDiskUnderFollower, twoDisks: true})
+}
+
+func TestWriteOutagesOfBrokenLinks(t *testing.T) {
+	tier.Soak(t, "outages")
+	table := newOutageTable(t)
+	table.compare(measuredFault{name: "dropping-link", cause: (*sickCluster).dropFollowers})
+	table.compare(measuredFault{name: "refusing-link", cause: (*sickCluster).refuseFollowers})
+}
+
+// During the rolling restart, writes wait for a follower whose link stays slow for 20 seconds.
+func TestWriteOutagesOfARollingRestart(t *testing.T) {
+	tier.Soak(t, "outages")
+	table := newOutageTable(t)
+	table.measure("apache/rolling-restart", restartUnderApache)
+	table.measure("policies/rolling-restart", restartUnderPolicies)
+}
+
+// outageTable has a row for each trial. A trial is a subtest with a new cluster that has the default timeouts.
 //
 // Three brokers hold six partitions with three replicas and min.insync.replicas=2. Each partition has a Java consumer and
-// two producers, which send ten messages a second with acks=all and acks=1. A fault lasts 150 s, and under YAKt at least
-// until writes resume. During the rolling restart, writes wait for a follower whose link stays slow for 20 seconds.
-func TestWriteOutages(t *testing.T) {
-	if os.Getenv("YAKT_OUTAGES") == "" {
-		t.Skip("runs on demand; set YAKT_OUTAGES=1")
-	}
-	table := []string{
+// two producers, which send ten messages a second with acks=all and acks=1.
+type outageTable struct {
+	t    *testing.T
+	rows []string
+}
+
+// newOutageTable returns a table that is printed at the end of the test.
+func newOutageTable(t *testing.T) *outageTable {
+	table := &outageTable{t: t, rows: []string{
 		"| trial | longest stall of acks=all | of consumers | lost acks=1 | refused batches | acks=all, read back | notes |",
 		"| --- | --- | --- | --- | --- | --- | --- |",
-	}
-	run := func(name string, trial func(*testing.T) (c *sickCluster, notes string)) {
-		t.Run(name, func(t *testing.T) {
-			c, notes := trial(t)
-			figures := c.writers.takeFigures(t)
-			t.Log(figures)
-			c.awaitInSync(t)
-			lost := c.checkNothingLost(t)
-			table = append(table, fmt.Sprintf("| %s | %.1f s | %.1f s | %d | %d | %d | %s |",
-				name, slices.Max(figures.stalls).Seconds(), slices.Max(figures.readStalls).Seconds(),
-				lost, figures.refusals(), len(c.writers.acknowledged), notes))
-		})
-	}
+	}}
+	t.Cleanup(func() { t.Log("\n" + strings.Join(table.rows, "\n")) })
+	return table
+}
 
-	for _, fault := range sickFaults {
-		run("apache/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderApache(t, fault) })
-		run("policies/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderPolicies(t, fault) })
-		run("operator/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderOperator(t, fault) })
-	}
-	run("apache/rolling-restart", restartUnderApache)
-	run("policies/rolling-restart", restartUnderPolicies)
-	t.Log("\n" + strings.Join(table, "\n"))
+// compare measures a fault under Apache's controller, under YAKt with the policies, and under YAKt with an operator whom the
+// alerts page. The fault lasts 150 s, and under YAKt at least until writes resume.
+func (o *outageTable) compare(fault measuredFault) {
+	o.measure("apache/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderApache(t, fault) })
+	o.measure("policies/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderPolicies(t, fault) })
+	o.measure("operator/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderOperator(t, fault) })
+}
+
+// measure runs a trial, checks that it has lost nothing, and adds its row.
+func (o *outageTable) measure(name string, trial func(*testing.T) (c *sickCluster, notes string)) {
+	o.t.Run(name, func(t *testing.T) {
+		c, notes := trial(t)
+		figures := c.writers.takeFigures(t)
+		t.Log(figures)
+		c.awaitInSync(t)
+		lost := c.checkNothingLost(t)
+		o.rows = append(o.rows, fmt.Sprintf("| %s | %.1f s | %.1f s | %d | %d | %d | %s |",
+			name, slices.Max(figures.stalls).Seconds(), slices.Max(figures.readStalls).Seconds(),
+			lost, figures.refusals(), len(c.writers.acknowledged), notes))
+	})
 }
 
 func faultUnderApache(t *testing.T, fault measuredFault) (_ *sickCluster, notes string) {

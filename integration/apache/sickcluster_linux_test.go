@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const (
@@ -79,7 +80,7 @@ func startSickCluster(t *testing.T, o sickOptions) *sickCluster {
 	needJava(t)
 	network, err := harness.StartNetwork(t, sickNodes)
 	if err != nil {
-		t.Skipf("sick brokers need root with network namespaces: %v", err)
+		tier.Lacks(t, tier.Namespaces, "cannot give each broker its own link: %v", err)
 	}
 	c := &sickCluster{network: network, disk: mountOwnDisk(t), replicas: o.replicas()}
 	controllers := c.startControllers(t, o)
@@ -279,7 +280,7 @@ func mountOwnDisk(t *testing.T) string {
 
 	if _, err := fmt.Fscanf(output, "mounted\n"); err != nil {
 		unmount()
-		t.Skipf("hung disks need root, a loop device and mkfs.ext4: %s", &problems)
+		tier.Lacks(t, tier.Feature, "hung disks need a loop device and mkfs.ext4: %s", &problems)
 	}
 	return dir
 }
@@ -350,7 +351,7 @@ func (c *sickCluster) restartInTurn(t *testing.T, catchUp time.Duration) (stops 
 		stops = append(stops, time.Since(began).Round(time.Second))
 
 		if err := c.network.LimitReceiving(firstBrokerNode+i, slowKilobits); err != nil {
-			t.Skipf("slow links need tc with tbf: %v", err)
+			tier.Lacks(t, tier.Feature, "slow links need tc with tbf: %v", err)
 		}
 		b.Start(t)
 		awaitPort(t, b.Addr)

@@ -3,24 +3,28 @@ package apache
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestBrokersStayWithTheNewQuorum moves a cluster to a new id and address. One broker knows all old
 // addresses, and the other one only that of the signpost. Then the old controllers start again: one
 // on its sealed directory, and two without a seal.
-//
-// With YAKT_MIGRATE=all, the cluster has SASL_SSL.
 func TestBrokersStayWithTheNewQuorum(t *testing.T) {
+	tier.Soak(t, "migration_orders")
 	t.Parallel()
 	needJava(t)
-	c := migration{version: Current, brokers: 1, dynamic: true, secured: os.Getenv("YAKT_MIGRATE") == "all"}.start(t)
+	t.Run("Plain", migration{version: Current, brokers: 1, dynamic: true}.moveToNewAddress)
+	t.Run("Secured", migration{version: Current, brokers: 1, dynamic: true, secured: true}.moveToNewAddress)
+}
+
+func (m migration) moveToNewAddress(t *testing.T) {
+	c := m.start(t)
 	c.quorum = "controller.quorum.bootstrap.servers=" + c.Addrs[0]
 	c.brokers = append(c.brokers, c.StartBroker(t, 102, c.properties...))
 	c.brokers[1].WaitServing(t)

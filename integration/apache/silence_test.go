@@ -6,14 +6,11 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
-const (
-	// defaultSilences is the number of faults of each kind. Use YAKT_SILENCES=30 before a release.
-	defaultSilences = 1
-	// silencePatience is the timeout of a CreateTopics request. A frozen controller never responds.
-	silencePatience = time.Second
-)
+// silencePatience is the timeout of a CreateTopics request. A frozen controller never responds.
+const silencePatience = time.Second
 
 // TestThreeBrokersOutliveSilentControllers disturbs the active one of three controllers in four
 // ways:
@@ -28,7 +25,8 @@ const (
 // No broker may exit or log a fault. Each acknowledged record must exist, and each acknowledged
 // topic with its acknowledged ID. No epoch may have two leaders.
 func TestThreeBrokersOutliveSilentControllers(t *testing.T) {
-	silences := repetitions(t, "YAKT_SILENCES", defaultSilences)
+	tier.Soak(t, "failovers")
+	silences := size(30, 1) // of each kind
 	needJava(t)
 	var q *harness.Quorum
 	network, failed := harness.StartNetwork(t, 3)
@@ -63,7 +61,7 @@ func TestThreeBrokersOutliveSilentControllers(t *testing.T) {
 	} {
 		t.Run(kind.name, func(t *testing.T) {
 			if kind.network && failed != nil {
-				t.Skipf("cannot isolate a controller: this system has no network namespaces: %v", failed)
+				tier.Lacks(t, tier.Namespaces, "cannot isolate a controller: %v", failed)
 			}
 			for range silences {
 				g.disruptLeader(t, func(leader int) (func(), error) {

@@ -16,7 +16,7 @@ import (
 // TestStatusExplainsFaults causes one fault after another. Before each, `yakt can-stop` predicts it.
 // Afterwards, `yakt status` names the cause, and `yakt why` the broker that has to return.
 func TestStatusExplainsFaults(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "brokers")
 	needJava(t)
 	q := harness.StartQuorum(t)
 	first := StartBroker(t, Current, 101, q.Nodes[0], ByBootstrapServers(q.Nodes...))

@@ -12,12 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestRunningClusterChangesToSASL turns on SASL_SSL between three controllers and two brokers, one
 // process at a time. Then it replaces the CA. Meanwhile a client creates topics through the
 // brokers, and another one produces.
 func TestRunningClusterChangesToSASL(t *testing.T) {
+	tier.Soak(t, "brokers")
 	t.Parallel()
 	needJava(t)
 	ca, next := harness.NewCA(t), harness.NewCA(t)

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const tenantTopic = "shop.orders"
@@ -36,6 +37,7 @@ type tenantCluster struct {
 
 // TestTenantIsOnboardedWithoutKafkasTools follows "Onboard a tenant" in docs/administration.md.
 func TestTenantIsOnboardedWithoutKafkasTools(t *testing.T) {
+	tier.Soak(t, "tools")
 	t.Parallel()
 	needJava(t)
 	c := startTenantCluster(t)

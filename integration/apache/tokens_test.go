@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // tokenKey is the key of delegation tokens, for controllers and brokers.
@@ -17,6 +18,7 @@ const tokenKey = "delegation.token.secret.key=a shared secret"
 // TestDelegationTokensWorkAsWithApache creates, renews and expires a token with Kafka's tool, and
 // logs in to a broker with it. The outputs with YAKt and with Apache's controller must be the same.
 func TestDelegationTokensWorkAsWithApache(t *testing.T) {
+	tier.Soak(t, "tools")
 	tools := OpenToolbox(t)
 	var outputs [2]string
 	t.Run("Apache", func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // propagationTimeout limits the time until a tool shows the change that the previous tool made.
@@ -25,6 +26,7 @@ const propagationTimeout = time.Minute
 // outputs must be the same. The test ignores IDs, ports, times and the known differences in the
 // script.
 func TestToolsPrintTheSameAsWithApache(t *testing.T) {
+	tier.Soak(t, "tools")
 	t.Parallel()
 	tools := OpenToolbox(t)
 	var expected [2][]string // outputs of bothBrokersUp and oneBrokerDown

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestBrokerShowsATransactionAtOnce creates topics whose metadata needs about thirty batches
@@ -13,6 +14,7 @@ import (
 // creation before the last batch is stored, the broker must never show the topic. This still holds
 // after a restart, when the broker reads its own log from the start.
 func TestBrokerShowsATransactionAtOnce(t *testing.T) {
+	tier.Soak(t, "brokers")
 	needJava(t)
 	y := harness.StartYakt(t)
 	b := StartBroker(t, Current, 101, y, ByBootstrapServers(y))

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,10 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const (
-	// usualUnattended is how long the disks fill by default. A longer run writes more slowly, so that the data still fits.
+	// usualUnattended is how long the disks fill in a run of full size.
 	usualUnattended = 30 * time.Minute
 
 	// paddedRecordSize is the size of each record. The producer writes initialRecords at once, which takes the smallest disk
@@ -45,13 +45,13 @@ const (
 var unattendedDisks = []int{100, 160, 600, 700, 800}
 
 // TestUnattendedClusterKeepsItsDisksAndReplicas sets the policies, and then gives no command. A producer fills the disks
-// unevenly, topics come and go, and one follower lags. At last a broker enters a crash loop. YAKT_UNATTENDED is 1, or
-// the time until that loop instead of half an hour.
+// unevenly, topics come and go, and one follower lags. At last a broker enters a crash loop.
 func TestUnattendedClusterKeepsItsDisksAndReplicas(t *testing.T) {
-	length := unattendedLength(t)
+	tier.Soak(t, "unattended")
+	length := size(usualUnattended, 5*time.Minute)
 	needJava(t)
 	c := startUnattended(t)
-	c.startProducer(t, max(length, usualUnattended)/laterRecords)
+	c.startProducer(t, usualUnattended/laterRecords)
 	c.makeFollowerLag(t)
 	c.yakt(t, "policy", "set", "relieve.above=75%", "repair.after=1m", "move.rate=2MiB")
 
@@ -77,22 +77,6 @@ func TestUnattendedClusterKeepsItsDisksAndReplicas(t *testing.T) {
 
 // reliefBegins matches the event with which a relief begins.
 var reliefBegins = regexp.MustCompile(`relieve broker \d+ was set`)
-
-func unattendedLength(t *testing.T) time.Duration {
-	text := os.Getenv("YAKT_UNATTENDED")
-	switch text {
-	case "":
-		t.Skip("runs on demand; set YAKT_UNATTENDED=1")
-	case "1":
-		return usualUnattended
-	}
-
-	length, err := time.ParseDuration(text)
-	if err != nil {
-		t.Fatalf("YAKT_UNATTENDED must be 1 or a duration such as 5m: %v", err)
-	}
-	return length
-}
 
 // unattended is a cluster on small disks, with what the test has seen of it.
 type unattended struct {

@@ -13,19 +13,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestPlainWithoutTLSMigratesUnchanged has each controller in a network namespace of its own, so no
-// password stays on one machine. It needs root, and only runs with YAKT_MIGRATE=all or
-// YAKT_NAMESPACES=1.
+// password stays on one machine.
 func TestPlainWithoutTLSMigratesUnchanged(t *testing.T) {
-	if os.Getenv("YAKT_MIGRATE") != "all" && os.Getenv("YAKT_NAMESPACES") == "" {
-		t.Skip("set YAKT_NAMESPACES=1")
-	}
+	tier.Soak(t, "migrations")
 	needJava(t)
 	network, err := harness.StartNetwork(t, 3)
 	if err != nil {
-		t.Skip(err)
+		tier.Lacks(t, tier.Namespaces, "cannot separate the controllers: %v", err)
 	}
 	const module = "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required "
 	properties := func(user string) []string {
