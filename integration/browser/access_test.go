@@ -28,8 +28,8 @@ func createACL(t testing.TB, y *harness.Yakt, fields ...any) {
 }
 
 func TestPageShowsACLsQuotasAndUsers(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	const markup = `<img src=x><b>&amp;</b>`
 	c := startChromium(t, profile{})
 	y := startWithAuthorizer(t)
@@ -100,8 +100,8 @@ func TestPageShowsACLsQuotasAndUsers(t *testing.T) {
 }
 
 func TestPagePagesThroughManyACLs(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := startWithAuthorizer(t)
 	for i := range 20 {
@@ -130,8 +130,8 @@ func TestPagePagesThroughManyACLs(t *testing.T) {
 }
 
 func TestPageSaysThatThereIsNoAuthorizer(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	c.open(t, "http://"+y.Addr+"/?access=constructor")
@@ -140,8 +140,8 @@ func TestPageSaysThatThereIsNoAuthorizer(t *testing.T) {
 }
 
 func TestPageShowsWhatEachPermissionAllows(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	files := harness.NewSecured(t, "scram")
 	c := startChromium(t, profile{ca: files.CA, user: files.Login(t, "alice").User})
 	y := harness.LaunchYakt(t, harness.FreeAddr(t), filepath.Join(harness.TempDir(t), "yakt"),

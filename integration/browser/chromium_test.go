@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // patience limits each wait. It only guards against hangs.
@@ -69,7 +70,7 @@ func program(t testing.TB, debianPackage string, names ...string) string {
 			return path
 		}
 	}
-	t.Skipf("%s is not on the PATH; install Debian's package %s", names[0], debianPackage)
+	tier.Lacks(t, tier.Program, "%s is not on the PATH; install Debian's package %s", names[0], debianPackage)
 	return ""
 }
 

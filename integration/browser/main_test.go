@@ -3,7 +3,7 @@
 //	chromium_test.go  starts and drives the browser
 //	page_test.go      failures, strangers' text, credentials and size
 //
-// All tests belong to the long suites. They are skipped without Debian's packages chromium and
+// All tests belong to the part browser of the soak. They need Debian's packages chromium and
 // libnss3-tools, or their equivalents.
 package browser
 

@@ -15,8 +15,8 @@ var screenshot = flag.String("screenshot", "", "write a PNG of the page during t
 
 // TestOutageOfARackIsNamedFirst has 30 brokers in three racks. The rack east and broker 103 are down.
 func TestOutageOfARackIsNamedFirst(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	racks := []string{"north", "east", "west"}
@@ -71,8 +71,8 @@ func TestOutageOfARackIsNamedFirst(t *testing.T) {
 }
 
 func TestPossibleLossIsNamedFirst(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	register(t, y, 101, "north")

@@ -107,8 +107,8 @@ func behindProxy(t testing.TB, y *harness.Yakt) string {
 }
 
 func TestPageShowsAKilledBrokerAndKeepsItsUsersPlace(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	file := filepath.Join(harness.TempDir(t), "controller.properties")
 	check(t, os.WriteFile(file, []byte("broker.session.timeout.ms=4000"), 0o644))
@@ -152,8 +152,8 @@ func TestPageShowsAKilledBrokerAndKeepsItsUsersPlace(t *testing.T) {
 }
 
 func TestPageFiltersByStateAndShowsOneBroker(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t, "--override", "broker.session.timeout.ms=3600000")
 	register(t, y, 101, "left")
@@ -204,8 +204,8 @@ func TestPageFiltersByStateAndShowsOneBroker(t *testing.T) {
 
 // TestPageFollowsADrain uses brokers without a process, so the moves never end.
 func TestPageFollowsADrain(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	yakt := func(args ...string) {
@@ -244,8 +244,8 @@ func TestPageFollowsADrain(t *testing.T) {
 }
 
 func TestPageFormatsTheCommandInASummary(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	register(t, y, 101, "left")
@@ -269,8 +269,8 @@ func TestPageFormatsTheCommandInASummary(t *testing.T) {
 }
 
 func TestPageShowsStrangersTextAsText(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	const markup = `<img src=x onerror="document.title='broken'"><b>&amp;</b>`
 	y := harness.StartYakt(t)
 	page := behindProxy(t, y)
@@ -303,8 +303,8 @@ func TestPageShowsStrangersTextAsText(t *testing.T) {
 }
 
 func TestPageSaysWhatItsNodeCannotKnowAndRecovers(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	q := harness.StartQuorum(t)
 	own := q.Nodes[0]
@@ -340,8 +340,8 @@ func TestPageSaysWhatItsNodeCannotKnowAndRecovers(t *testing.T) {
 }
 
 func TestPageWorksWithPasswordsAndCertificates(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	for _, method := range harness.SecureMethods {
 		t.Run(method, func(t *testing.T) {
 			files := harness.NewSecured(t, method)
@@ -399,8 +399,8 @@ func TestPageWorksWithPasswordsAndCertificates(t *testing.T) {
 }
 
 func TestPageStaysSmallWithManyTopicsAndEvents(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	register(t, y, 101, "left")

@@ -14,8 +14,8 @@ import (
 )
 
 func TestShadowShowsKafkasQuickStartAsHealthy(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 
 	dir, broker, controller := harness.TempDir(t), harness.FreeAddr(t), harness.FreeAddr(t)

@@ -22,8 +22,8 @@ func (c *chromium) takeRequests() []string {
 }
 
 func TestPageShowsSizesAndEffectiveConfigsOfRealBrokers(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t, "--override", "broker.session.timeout.ms=3600000")
 	first := apache.StartBroker(t, apache.Current, 101, y, apache.ByBootstrapServers(y),
@@ -74,8 +74,8 @@ func TestPageShowsSizesAndEffectiveConfigsOfRealBrokers(t *testing.T) {
 
 // TestPageAsksTheBrokersOnlyForAnOpenView uses brokers without a process, so all that they could tell is unknown.
 func TestPageAsksTheBrokersOnlyForAnOpenView(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	const markup = `<img src=x><b>&amp;</b>`
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
@@ -138,8 +138,8 @@ func TestPageAsksTheBrokersOnlyForAnOpenView(t *testing.T) {
 }
 
 func TestPageReturnsToTheFirstPageWhenItsSizesAreGone(t *testing.T) {
+	tier.Soak(t, "browser")
 	t.Parallel()
-	tier.Soak(t, "long")
 	c := startChromium(t, profile{})
 	y := harness.StartYakt(t)
 	register(t, y, 101, "left")

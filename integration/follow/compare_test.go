@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -67,10 +66,10 @@ func TestOnlyWhatYaktLacksIsListed(t *testing.T) {
 // TestYaktLacksNothingOfTheReleaseThatItFollows fails when an entry drops out of one of YAKt's tables,
 // or when apache.Current is raised before the work is done.
 func TestYaktLacksNothingOfTheReleaseThatItFollows(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "versions")
 	for _, tool := range []string{"java", "mvn"} {
-		if _, err := exec.LookPath(tool); err != nil && os.Getenv("YAKT_REQUIRE_APACHE") != "1" {
-			t.Skip(err)
+		if _, err := exec.LookPath(tool); err != nil {
+			tier.Lacks(t, tier.Program, "%v", err)
 		}
 	}
 	facts, err := readFacts(apache.Current)

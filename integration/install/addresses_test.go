@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // brokerPod runs the broker 101 with the settings that the chart's notes give. It stays down once it is killed.
@@ -74,7 +75,7 @@ func (c *cluster) waitForHeartbeat() {
 }
 
 func TestNewAddressesFenceOnlyADeadBroker(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "kubernetes")
 	const (
 		tries      = 10
 		deletePods = "kubectl delete pod yakt-1 yakt-2 yakt-3 --wait=false" // see Kubernetes issue 135562

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const chart = "../../docs/deploy/chart"
@@ -20,7 +21,7 @@ func firstChart(t *testing.T) string {
 }
 
 func TestChartPassesLintAndRefusesMistakes(t *testing.T) {
-	inCI(t)
+	tier.Soak(t, "packages")
 	run(t, "", "helm", "lint", "--strict", chart)
 	for values, advice := range map[string]string{
 		"tls.secret=x":               "secret",
@@ -36,7 +37,7 @@ func TestChartPassesLintAndRefusesMistakes(t *testing.T) {
 }
 
 func TestRenderedChartStartsNoRolloutAndTakesANumericTag(t *testing.T) {
-	inCI(t)
+	tier.Soak(t, "packages")
 	file := filepath.Join(harness.TempDir(t), "values.yaml")
 	write(t, file, "image: {tag: 20261226}")
 	for _, values := range []string{"--values=" + file, "--set=image.tag=20261226"} {
@@ -45,7 +46,7 @@ func TestRenderedChartStartsNoRolloutAndTakesANumericTag(t *testing.T) {
 }
 
 func TestMoreReplicasRestartNoPod(t *testing.T) {
-	inCI(t)
+	tier.Soak(t, "packages")
 	podTemplate := func(values string) string {
 		text := run(t, "", "helm", "template", chart, "--show-only", "templates/statefulset.yaml", "--set", values)
 		_, template, _ := strings.Cut(text, "\n  template:\n")
@@ -59,7 +60,7 @@ func TestMoreReplicasRestartNoPod(t *testing.T) {
 }
 
 func TestEachContainerObeysThePullPolicy(t *testing.T) {
-	inCI(t)
+	tier.Soak(t, "packages")
 	const values = "image.pullPolicy=Never,backup.schedule=@daily,backup.readerImage=busybox"
 	text := run(t, "", "helm", "template", chart, "--set", values)
 
@@ -72,13 +73,13 @@ func TestEachContainerObeysThePullPolicy(t *testing.T) {
 // startAPIServer starts Kubernetes without nodes, so that no pod runs.
 func startAPIServer(t *testing.T) *operator {
 	t.Helper()
-	onDemand(t)
 	o := newOperator(t)
 	o.rig.StartKubernetes(t, 0)
 	return o
 }
 
 func TestKubernetesAcceptsTheChart(t *testing.T) {
+	tier.Soak(t, "containers")
 	o := startAPIServer(t)
 	o.sh("kubectl label namespace default pod-security.kubernetes.io/warn=restricted")
 	for _, values := range []string{
@@ -101,6 +102,7 @@ func TestKubernetesAcceptsTheChart(t *testing.T) {
 
 // The first chart has left its update strategy to Kubernetes, whose defaults contradict OnDelete.
 func TestEachToolTurnsOffTheRolloutsOfTheFirstChart(t *testing.T) {
+	tier.Soak(t, "containers")
 	o := startAPIServer(t)
 	const (
 		maintenance = "helm upgrade NAME docs/deploy/chart --reuse-values --set maintenance=true"

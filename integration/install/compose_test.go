@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v2"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // copyComposeFile puts compose.yaml into the operator's directory. It also gives the image the names that Compose would
@@ -104,6 +105,7 @@ func (o *operator) checkTopics(port int, topics ...string) {
 }
 
 func TestComposeRunsAClusterThatSurvivesALostVolume(t *testing.T) {
+	tier.Soak(t, "containers")
 	o := startDocker(t)
 	o.buildKafka()
 	o.copyComposeFile()
@@ -142,7 +144,7 @@ func TestComposeRunsAClusterThatSurvivesALostVolume(t *testing.T) {
 }
 
 func TestImageTakesOverTheVolumesOfApachesControllers(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "containers")
 	o := startDocker(t)
 	o.buildKafka()
 	o.copyComposeFile()
@@ -175,7 +177,7 @@ func TestImageTakesOverTheVolumesOfApachesControllers(t *testing.T) {
 }
 
 func TestCombinedNodesOfComposeMoveToYAKtAndBack(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "containers")
 	const page, broker = "migration-combined.md", 29092
 	o := startDocker(t)
 	o.buildKafka()

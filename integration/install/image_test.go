@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
+
+	"yakt/integration/harness/tier"
 )
 
 const dataDir = "/var/lib/kafka/data"
@@ -15,7 +17,6 @@ const dataDir = "/var/lib/kafka/data"
 // startDocker returns an operator who has built the image.
 func startDocker(t *testing.T) *operator {
 	t.Helper()
-	inCI(t)
 	o := newOperator(t)
 	o.showOnFailure("docker ps --all; for c in $(docker ps -aq); do echo == $c; docker logs --tail 30 $c 2>&1; done")
 	o.buildImage()
@@ -29,6 +30,7 @@ func (o *operator) waitHealthy(container string) {
 }
 
 func TestImageIsSmallAndLikeApaches(t *testing.T) {
+	tier.Soak(t, "containers")
 	o := startDocker(t)
 	checkVersion(t, o.sh("docker run --name version --entrypoint /etc/kafka/docker/run yakt --version"))
 
@@ -50,6 +52,7 @@ func TestImageIsSmallAndLikeApaches(t *testing.T) {
 }
 
 func TestContainerWithoutSettingsRunsWithinItsMemoryLimit(t *testing.T) {
+	tier.Soak(t, "containers")
 	o := startDocker(t)
 	// A service may repeat the command of apache/kafka.
 	o.sh("docker run --detach --name alone --memory 500m --publish 127.0.0.1:9093:9093 yakt /etc/kafka/docker/run")
@@ -61,6 +64,7 @@ func TestContainerWithoutSettingsRunsWithinItsMemoryLimit(t *testing.T) {
 }
 
 func TestContainerRefusesBrokersAndUnusableVolumes(t *testing.T) {
+	tier.Soak(t, "containers")
 	o := startDocker(t)
 	o.copyComposeFile()
 	controller := func(flags string) string { return "docker compose run --rm -T " + flags + " controller-1" }

@@ -12,10 +12,11 @@ import (
 	"go.yaml.in/yaml/v2"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestChartFormsAQuorumThatSurvivesALostVolume(t *testing.T) {
-	inCI(t)
+	tier.Soak(t, "kubernetes")
 	cases := []struct{ name, values string }{
 		{"PlainText", "logFormat=json,metadataVersion=4.0-IV3"},
 		{"TLS", "tls.secretName=tls"},
@@ -87,7 +88,7 @@ func (c *cluster) drain(pod, timeout string) string {
 const uncordon = "kubectl uncordon --selector kubernetes.io/hostname"
 
 func TestRolloutsKeepTheMajority(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "kubernetes")
 	c := startCluster(t, 1)
 	first := filepath.Join(c.dir, "yakt-first")
 	if out, err := harness.GoIn(t, firstRelease, "build", "-o", first, "./cmd/yakt").CombinedOutput(); err != nil {
@@ -138,7 +139,7 @@ func TestRolloutsKeepTheMajority(t *testing.T) {
 }
 
 func TestDrainsPowerLossAndScalingKeepTheMajority(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "kubernetes")
 	c := startCluster(t, 3)
 	c.install("")
 	forward := inlineCommand(t, "kubernetes.md", "kubectl port-forward")
@@ -181,7 +182,7 @@ func TestDrainsPowerLossAndScalingKeepTheMajority(t *testing.T) {
 }
 
 func TestQuorumSurvivesTheLossOfItsVolumes(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "kubernetes")
 	c := startCluster(t, 1)
 	c.useTLS()
 	c.install("tls.secretName=tls")
@@ -238,7 +239,7 @@ func (c *cluster) checkApache() {
 }
 
 func TestChartHandsBackAndUndoesASeal(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "kubernetes")
 	c := startCluster(t, 1)
 	c.buildKafka()
 	c.rig.Load(t, kafkaImage)

@@ -14,13 +14,18 @@
 //	kubernetes_test.go  the sections of docs/kubernetes.md
 //	addresses_test.go   brokers whose controllers all get new addresses
 //
-// The tests need Linux, root and the tools that `.ci/run deploy` installs. YAKT_INSTALL=1 runs those
-// for linux/amd64 that CI runs. YAKT_INSTALL=all adds the others. To save the build, YAKT_RELEASE may
-// name a clone that has a release in dist/.
+// The tests need Linux, root and the tools that .ci/soak installs for their parts:
+//
+//	packages    the release for all platforms, its archives and packages, and the chart without Kubernetes
+//	containers  the image and Compose under Docker, and the chart at an API server
+//	kubernetes  the chart in pods
+//
+// To save the build, YAKT_RELEASE may name a clone that has a release in dist/.
 package install
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"os"
 	"os/exec"
@@ -33,6 +38,7 @@ import (
 
 	"yakt/integration/apache"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // patience guards against hangs.
@@ -51,32 +57,10 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// inCI skips a test unless YAKT_INSTALL is set.
-func inCI(t *testing.T) {
-	t.Helper()
-	switch value := os.Getenv("YAKT_INSTALL"); value {
-	case "":
-		t.Skip("run it with `.ci/run deploy`")
-	case "1", "all":
-		t.Setenv("YAKT_LONG", "1") // for brokers
-	default:
-		t.Fatalf("YAKT_INSTALL=%s: use 1 or all", value)
-	}
-}
-
-// onDemand skips a test unless YAKT_INSTALL is all.
-func onDemand(t *testing.T) {
-	t.Helper()
-	if os.Getenv("YAKT_INSTALL") != "all" {
-		t.Skip("run it with `YAKT_INSTALL=all .ci/run deploy`")
-	}
-	inCI(t)
-}
-
 func needRoot(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 || exec.Command("unshare", "--mount", "--net", "true").Run() != nil {
-		t.Skip("only root with namespaces can install packages")
+		tier.Lacks(t, tier.Namespaces, "packages are only installed in an overlay")
 	}
 }
 
@@ -160,31 +144,44 @@ func clone(t *testing.T, dir string) string {
 	return dir
 }
 
-// buildRelease builds a release in a new clone. Without YAKT_INSTALL=all it has only the platform
-// of this machine.
+// buildRelease builds the release for all platforms in a new clone.
 func buildRelease(t *testing.T, dir string) string {
 	t.Helper()
-	config := filepath.Join(clone(t, dir), ".goreleaser.yaml")
-	if os.Getenv("YAKT_INSTALL") != "all" {
-		text := regexp.MustCompile(`targets: .*`).ReplaceAllString(read(t, config), "targets: ["+platform+"]")
-		config = dir + ".yaml"
-		write(t, config, text)
-	}
-	run(t, dir, "goreleaser", "release", "--snapshot", "--clean", "--config", config)
+	run(t, clone(t, dir), "goreleaser", "release", "--snapshot", "--clean")
 	return dir
 }
 
 const platform = "linux_" + runtime.GOARCH
 
-var releaseDir = os.Getenv("YAKT_RELEASE")
+// These are the clones with the releases that all tests share.
+var (
+	releaseDir      = os.Getenv("YAKT_RELEASE")
+	localReleaseDir string
+)
 
-// release returns the clone with the release that all tests share.
+// release returns the clone with the release for all platforms.
 func release(t *testing.T) string {
 	t.Helper()
 	if releaseDir == "" {
 		releaseDir = buildRelease(t, filepath.Join(shared, t.Name()))
 	}
 	return releaseDir
+}
+
+// localRelease returns a clone whose release has at least this machine's platform. The image needs no other, and each takes
+// minutes to compile.
+func localRelease(t *testing.T) string {
+	t.Helper()
+	if built := cmp.Or(releaseDir, localReleaseDir); built != "" {
+		return built
+	}
+	dir := clone(t, filepath.Join(shared, t.Name()))
+	allTargets := read(t, filepath.Join(dir, ".goreleaser.yaml"))
+	config := dir + ".yaml"
+	write(t, config, regexp.MustCompile(`targets: .*`).ReplaceAllString(allTargets, "targets: ["+platform+"]"))
+	run(t, dir, "goreleaser", "release", "--snapshot", "--clean", "--config", config)
+	localReleaseDir = dir
+	return dir
 }
 
 // artifact returns the one file of the release whose name has this end.
@@ -200,7 +197,7 @@ func artifact(t *testing.T, end string) string {
 // checkVersion checks the output of --version.
 func checkVersion(t *testing.T, output string) {
 	t.Helper()
-	want := `^yakt \d+\.\d+\.\d+[-.\w]*, commit ` + run(t, release(t), "git", "rev-parse", "HEAD") + ` of [^,]+, go1`
+	want := `^yakt \d+\.\d+\.\d+[-.\w]*, commit ` + run(t, localRelease(t), "git", "rev-parse", "HEAD") + ` of [^,]+, go1`
 	if !regexp.MustCompile(want).MatchString(output) {
 		t.Errorf("--version prints %q, want %s", output, want)
 	}

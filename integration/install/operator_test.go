@@ -141,7 +141,7 @@ func (o *operator) page(url string) string {
 func (o *operator) buildImage() {
 	o.t.Helper()
 	fromRelease, _, _ := strings.Cut(manual(o.t, "install.md", "Image", 0), "\n")
-	o.sh("cd " + release(o.t) + "\n" + fromRelease)
+	o.sh("cd " + localRelease(o.t) + "\n" + fromRelease)
 }
 
 // buildKafka builds the rig's stand-in for Apache's image.

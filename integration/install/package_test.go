@@ -13,6 +13,7 @@ import (
 
 	"yakt/integration/apache"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const (
@@ -185,13 +186,13 @@ func checkPackage(t *testing.T, install, upgrade, remove string) {
 }
 
 func TestDebServesABrokerAndKeepsItsData(t *testing.T) {
-	inCI(t)
+	tier.Soak(t, "packages")
 	install := dpkgInstall + artifact(t, platform+".deb")
 	checkPackage(t, install, install, "dpkg --no-triggers --purge yakt")
 }
 
 func TestRPMServesABrokerAndKeepsItsData(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "packages")
 	// Debian's rpm knows none of the installed packages, and keeps its database in the home directory.
 	const rpm = "rpm --dbpath /var/lib/rpm --nodeps "
 	file := artifact(t, platform+".rpm")
@@ -199,7 +200,7 @@ func TestRPMServesABrokerAndKeepsItsData(t *testing.T) {
 }
 
 func TestDropInTakesOverAsKafkasUser(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "packages")
 	m := newMachine(t)
 	m.sh(t, dpkgInstall+artifact(t, platform+".deb"))
 	old := apache.Apache{Version: apache.Current, Voters: 1}.Start(t)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // unpack unpacks the archive for this machine and returns its folder.
@@ -31,7 +32,7 @@ func checkProgram(t *testing.T, program string) {
 }
 
 func TestArchiveHasAStaticProgramAndItsLicenses(t *testing.T) {
-	inCI(t)
+	tier.Soak(t, "packages")
 	run(t, filepath.Join(release(t), "dist"), "sha256sum", "--check", "--strict", "checksums.txt")
 	dir := unpack(t)
 	program := filepath.Join(dir, "yakt")
@@ -64,12 +65,12 @@ func TestArchiveHasAStaticProgramAndItsLicenses(t *testing.T) {
 }
 
 func TestLinksResolveInTheArchive(t *testing.T) {
-	inCI(t)
+	tier.Soak(t, "packages")
 	checkLinks(t, unpack(t))
 }
 
 func TestArchiveInstallsAsTheManualSays(t *testing.T) {
-	inCI(t)
+	tier.Soak(t, "packages")
 	m := newMachine(t)
 	dir := harness.TempDir(t)
 	run(t, dir, "cp", artifact(t, platform+".tar.gz"), ".")
@@ -79,7 +80,7 @@ func TestArchiveInstallsAsTheManualSays(t *testing.T) {
 }
 
 func TestZshAndFishComplete(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "packages")
 	dir := unpack(t)
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	// zsh only completes on a terminal. After the tab, the script turns the line into a print command.
@@ -93,12 +94,12 @@ func TestZshAndFishComplete(t *testing.T) {
 }
 
 func TestUnpackedArchiveServesABroker(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "packages")
 	checkProgram(t, filepath.Join(unpack(t), "yakt"))
 }
 
 func TestGoInstallServesABroker(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "packages")
 	bin := harness.TempDir(t)
 	t.Setenv("GOBIN", bin)
 	dir := clone(t, harness.TempDir(t))
@@ -107,7 +108,7 @@ func TestGoInstallServesABroker(t *testing.T) {
 }
 
 func TestSourceArchiveKnowsItsCommit(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "packages")
 	dir := harness.SourceOf(t, "HEAD")
 	t.Setenv("CGO_ENABLED", "0") // with -trimpath, the packages of the release are in Go's cache
 	checkVersion(t, run(t, dir, "go", "run", "-trimpath", "./cmd/yakt", "--version"))
@@ -128,7 +129,7 @@ func imageLayers(t *testing.T, dir string) string {
 }
 
 func TestTwoReleasesOfOneCommitAreIdentical(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "packages")
 	first := read(t, filepath.Join(release(t), "dist", "checksums.txt"))
 	mustContain(t, first, "linux_amd64.tar.gz", "linux_arm64.tar.gz", "darwin_amd64.tar.gz", "darwin_arm64.tar.gz",
 		"windows_amd64.zip", "amd64.deb", "arm64.deb", "amd64.rpm", "arm64.rpm", "THIRD-PARTY.txt")

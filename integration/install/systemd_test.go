@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // previousRelease is the commit from which the package is upgraded.
@@ -42,7 +43,7 @@ func (d debian) servicePID() string {
 }
 
 func TestDebLivesUnderSystemd(t *testing.T) {
-	inCI(t)
+	tier.Soak(t, "packages")
 	d := bootDebian(t)
 	d.sh("docker cp " + artifact(t, platform+".deb") + " debian:/tmp/yakt.deb")
 

@@ -2,6 +2,7 @@ package linear
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -24,11 +25,13 @@ import (
 )
 
 var (
-	durationFlag = flag.Duration("duration", 10*time.Second, "length of the run")
+	durationFlag = flag.Duration("duration", 0, "length of each run, instead of the test's own")
 	faultsFlag   = flag.String("faults", "", "use only the faults whose names contain this text")
 	keepFlag     = flag.String("keep", "", "write the history into this directory, even after a success")
-	seedFlag     = flag.Uint64("seed", 0, "selects the faults and the clients' requests; 0: YAKT_SEED or the checked-in one")
 )
+
+// soakLength is how long each test of the soak causes faults.
+const soakLength = 20 * time.Minute
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
@@ -42,15 +45,21 @@ metadata.log.max.record.bytes.between.snapshots=100000
 // faults must be able to give the same responses.
 func TestHistoriesAreLinearizable(t *testing.T) {
 	tier.Gate(t)
-	checkHistory(t, startLocalQuorum)
+	checkHistory(t, 10*time.Second, startLocalQuorum)
+}
+
+// TestLongHistoriesAreLinearizable does the same for long enough to reach rare orders of faults.
+func TestLongHistoriesAreLinearizable(t *testing.T) {
+	tier.Soak(t, "linearizability")
+	checkHistory(t, soakLength, startLocalQuorum)
 }
 
 // TestHistoriesAreLinearizableOverDistance does the same in each profile of slow links and disks.
 func TestHistoriesAreLinearizableOverDistance(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "distance")
 	for _, profile := range harness.Profiles {
 		t.Run(profile.Name, func(t *testing.T) {
-			checkHistory(t, func(t *testing.T) (*harness.Quorum, *harness.Network) {
+			checkHistory(t, soakLength, func(t *testing.T) (*harness.Quorum, *harness.Network) {
 				sites := profile.Start(t, 3)
 				return sites.StartQuorum(t, 3, properties), sites.Network
 			})
@@ -61,19 +70,16 @@ func TestHistoriesAreLinearizableOverDistance(t *testing.T) {
 // quorumStarter starts three nodes. Their network is nil if they have no namespaces.
 type quorumStarter func(t *testing.T) (*harness.Quorum, *harness.Network)
 
-func checkHistory(t *testing.T, start quorumStarter) {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = testenv.Seed()
-	}
-	t.Logf("to repeat the faults: YAKT_LONG=1 go test ./integration/linear -timeout 0 -run '%s$' -seed %d -duration %v",
-		t.Name(), seed, *durationFlag)
-	if end, ok := t.Deadline(); ok && time.Until(end) < *durationFlag+2*time.Minute {
-		t.Fatalf("go test ends in %v, too early for a run of %v; add -timeout 0",
-			time.Until(end).Round(time.Second), *durationFlag)
+func checkHistory(t *testing.T, length time.Duration, start quorumStarter) {
+	length = cmp.Or(*durationFlag, length)
+	seed := testenv.Seed()
+	t.Logf("to repeat the faults: YAKT_TIER=soak YAKT_SEED=%d go test ./integration/linear -timeout 0 -run '%s$' -duration %v",
+		seed, t.Name(), length)
+	if end, ok := t.Deadline(); ok && time.Until(end) < length+2*time.Minute {
+		t.Fatalf("go test ends in %v, too early for a run of %v; add -timeout 0", time.Until(end).Round(time.Second), length)
 	}
 	n := startNemesis(t, seed, start)
-	n.runClients(seed)
+	n.runClients(seed, length)
 	n.waitApplied(t.Context())
 	for i := range n.addrs {
 		c := n.client(0, i)
@@ -95,7 +101,7 @@ func startLocalQuorum(t *testing.T) (*harness.Quorum, *harness.Network) {
 	network, err := harness.StartNetwork(t, 3)
 	if err != nil {
 		t.Run("partitions", func(t *testing.T) {
-			t.Skipf("no network faults, because there are no network namespaces: %v", err)
+			tier.Lacks(t, tier.Namespaces, "the run has no network faults: %v", err)
 		})
 		return harness.StartQuorum(t, "--config", file), nil
 	}
@@ -148,7 +154,7 @@ func registerBrokers(t *testing.T, q *harness.Quorum) {
 }
 
 // runClients runs all clients until the nemesis has finished.
-func (n *nemesis) runClients(seed uint64) {
+func (n *nemesis) runClients(seed uint64, length time.Duration) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -172,7 +178,7 @@ func (n *nemesis) runClients(seed uint64) {
 	start(12, func(c *client) { c.probe(ctx, 3*time.Second) })
 	start(3, func(c *client) { c.probe(ctx, 200*time.Millisecond) })
 	start(3, func(c *client) { c.read(ctx, &all) })
-	n.run(*durationFlag)
+	n.run(length)
 }
 
 // check checks the history and reports the result.
@@ -268,9 +274,9 @@ func list(counts map[string]int) string {
 // leader. Readers of that leader see changes that never happen. That is not certain to happen in
 // each run, so there are several attempts.
 func TestDefectIsCaught(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "defects")
 	if _, err := harness.StartNetwork(t, 1); err != nil {
-		t.Skipf("cannot isolate a leader, because there are no network namespaces: %v", err)
+		tier.Lacks(t, tier.Namespaces, "cannot isolate a leader: %v", err)
 	}
 	overlay, err := harness.PublishBeforeCommit.Overlay(t.TempDir())
 	if err != nil {
@@ -280,8 +286,8 @@ func TestDefectIsCaught(t *testing.T) {
 	for seed := range attempts {
 		var out bytes.Buffer
 		cmd := exec.Command(os.Args[0], "-test.v", "-test.run=^TestHistoriesAreLinearizable$",
-			"-duration=6s", "-faults="+isolateLeader, fmt.Sprintf("-seed=%d", seed+1))
-		cmd.Env = append(os.Environ(), "YAKT_TEST_OVERLAY="+overlay)
+			"-duration=6s", "-faults="+isolateLeader)
+		cmd.Env = append(os.Environ(), "YAKT_TEST_OVERLAY="+overlay, fmt.Sprint("YAKT_SEED=", seed+1))
 		cmd.Stdout, cmd.Stderr = &out, &out
 		err := harness.RunProcess(t.Context(), cmd)
 		if message := impossible.Find(out.Bytes()); message != nil {

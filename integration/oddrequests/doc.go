@@ -17,11 +17,11 @@
 // A round sends 2,000 cases to a new controller, restarts it, and repeats a quarter of them. Every second round has an
 // authorizer.
 //
-//	YAKT_LONG=1 go test -v -timeout 0 ./integration/oddrequests -run TestOddRequests -seed 7 -duration 20m
-//	go test ./integration/oddrequests -run TestOddRequests -seed 7 -round 3               # repeat a finding
+//	YAKT_TIER=soak YAKT_SEED=7 go test -v -timeout 0 ./integration/oddrequests -run KafkaReplays
+//	YAKT_SEED=7 go test ./integration/oddrequests -run TestOddRequests -round 3           # repeat a finding
 //	go test ./integration/oddrequests -run TestOddRequests -duration 1m -commit COMMIT    # or -program FILE
 //
-// Without flags, the test sends a few hundred cases. CI runs rounds for 30 seconds, and checks that they still crash an
+// The gate sends a few hundred cases. The soak runs rounds for twenty minutes, and checks that they still crash an
 // earlier release with a known bug.
 //
 // A round fails, and prints the command that repeats it, if:
@@ -29,7 +29,7 @@
 //   - the process ends, catches a panic or logs an ERROR;
 //   - a response is malformed, or a request that the protocol allows gets none;
 //   - the controller no longer commits a change, serves its HTTP pages or starts again;
-//   - with YAKT_LONG=1, Kafka's own code cannot replay and apply the log of the round.
+//   - in the soak, Kafka's own code cannot replay and apply the log of the round.
 //
 // # Limits
 //

@@ -1,6 +1,7 @@
 package oddrequests
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -18,12 +19,12 @@ import (
 
 	"yakt/integration/harness"
 	"yakt/integration/harness/replay"
+	"yakt/integration/harness/testenv"
 	"yakt/integration/harness/tier"
 )
 
 var (
-	seed         = flag.Uint64("seed", 1, "chooses the order of the cases, and all else that is random")
-	duration     = flag.Duration("duration", 0, "begin rounds for this long; 0: only the beginnings of two")
+	duration     = flag.Duration("duration", 0, "begin whole rounds for this long, instead of the test's own choice")
 	onlyRound    = flag.Int("round", -1, "run only this round, to repeat a finding")
 	commit       = flag.String("commit", "", "test the program of this commit, instead of the working tree")
 	builtProgram = flag.String("program", "", "test this binary, and build nothing")
@@ -42,18 +43,25 @@ func program(t *testing.T) string {
 	return harness.Binary(t)
 }
 
+// TestOddRequests sends the beginnings of two rounds, one with and one without an authorizer.
 func TestOddRequests(t *testing.T) {
 	tier.Gate(t)
-	path := program(t)
-	var kafka *replay.JVM
-	if os.Getenv("YAKT_LONG") == "1" {
-		kafka = replay.Start(t)
-	}
+	sendRounds(t, nil, *duration)
+}
 
+// TestKafkaReplaysWhatOddRequestsWrite sends whole rounds, and lets Kafka's own code replay the log of each.
+func TestKafkaReplaysWhatOddRequestsWrite(t *testing.T) {
+	tier.Soak(t, "odd_requests")
+	sendRounds(t, replay.Start(t), cmp.Or(*duration, 20*time.Minute))
+}
+
+// sendRounds begins whole rounds for a length of time. Without one, it sends the beginnings of two. kafka may be nil.
+func sendRounds(t *testing.T, kafka *replay.JVM, length time.Duration) {
+	path, seed := program(t), testenv.Seed()
 	sent := 0
 	run := func(number uint64, size int) {
 		t.Run(fmt.Sprint("round ", number), func(t *testing.T) {
-			r := &round{program: path, seed: *seed, number: number, size: size, kafka: kafka}
+			r := &round{program: path, seed: seed, number: number, size: size, kafka: kafka}
 			defer r.report(t)
 			r.run(t)
 			sent += r.sent
@@ -63,8 +71,8 @@ func TestOddRequests(t *testing.T) {
 	switch {
 	case *onlyRound >= 0:
 		run(uint64(*onlyRound), casesPerRound)
-	case *duration > 0:
-		end := time.Now().Add(*duration)
+	case length > 0:
+		end := time.Now().Add(length)
 		for number := uint64(0); time.Now().Before(end); number++ {
 			run(number, casesPerRound)
 		}
@@ -73,7 +81,7 @@ func TestOddRequests(t *testing.T) {
 		run(0, quickRound)
 		run(1, quickRound)
 	}
-	t.Logf("%d odd requests with seed %d", sent, *seed)
+	t.Logf("%d odd requests with seed %d", sent, seed)
 }
 
 // report fails the test for each finding, and says how to repeat the round.
@@ -86,10 +94,8 @@ func (r *round) report(t *testing.T) {
 		return
 	}
 
-	command := fmt.Sprintf("go test ./integration/oddrequests -run TestOddRequests -seed %d -round %d", r.seed, r.number)
-	if r.kafka != nil {
-		command = "YAKT_LONG=1 " + command
-	}
+	test, _, _ := strings.Cut(t.Name(), "/")
+	command := fmt.Sprintf("YAKT_TIER=soak YAKT_SEED=%d go test ./integration/oddrequests -run %s -round %d", r.seed, test, r.number)
 	if *commit != "" {
 		command += " -commit " + *commit
 	}
@@ -101,14 +107,14 @@ func (r *round) report(t *testing.T) {
 
 // In this release, a long topic name in a Metadata request ends the process.
 func TestGeneratorEndsTheProcessOfAnEarlierRelease(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "defects")
 	path := harness.BinaryOf(t, "4171c717")
 
-	const maxRounds = 20
+	const seed, maxRounds = 1, 20
 	found := false
 	for number := uint64(0); number < maxRounds && !found; number++ {
 		t.Run(fmt.Sprint("round ", number), func(t *testing.T) {
-			r := &round{program: path, seed: *seed, number: number, size: casesPerRound}
+			r := &round{program: path, seed: seed, number: number, size: casesPerRound}
 			r.run(t)
 			found = slices.ContainsFunc(r.findings, func(f finding) bool {
 				return f.kind == processEnded && strings.Contains(f.detail, "controller/query")

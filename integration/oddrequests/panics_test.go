@@ -69,7 +69,7 @@ func buildWith(t *testing.T, defect harness.Defect) string {
 }
 
 func TestPanicFailsOnlyItsRequestAndIsReported(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "odd_requests")
 	c := startCluster(t, buildWith(t, deliberatePanics), withoutAuthorizer)
 	c.yakt.Process().ExpectPanics()
 

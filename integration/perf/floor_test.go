@@ -29,9 +29,6 @@ import (
 	"yakt/wire"
 )
 
-// floorVariable is the environment variable with the JSON of a floorNode. This program then runs as that node.
-const floorVariable = "YAKT_FLOOR_NODE"
-
 const (
 	floorCluster = "MkU3OEVBNTcwNTJENDM2Qk"
 	// floorHeap makes the garbage collector wait for as much growth as it does in YAKt.
@@ -54,7 +51,7 @@ func startFloor(t testing.TB) *apache.Controllers {
 			t.Fatal(err)
 		}
 		cmd := exec.Command(os.Args[0])
-		cmd.Env = append(cmd.Environ(), floorVariable+"="+string(settings))
+		cmd.Env = childEnviron(floorRole, string(settings))
 		processes = append(processes, harness.StartProcess(t, "floor", cmd))
 	}
 	return apache.AdoptControllers(floorCluster, addrs, processes)

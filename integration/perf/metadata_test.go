@@ -65,15 +65,12 @@ func withACLs(b *testing.B, s system) *cluster {
 	return c
 }
 
-// echoVariable is the environment variable with an address. This program then runs an echo server there.
-const echoVariable = "YAKT_ECHO_SERVER"
-
 // echoServer returns a process that costs only what the kernel and Go's runtime do for a request. It is the same for
 // each system, so the ratios of its row show the machine's noise.
 func echoServer(b *testing.B, _ system) *cluster {
 	addr := harness.FreeAddr(b)
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(cmd.Environ(), echoVariable+"="+addr)
+	cmd.Env = childEnviron(echoRole, addr)
 	process := harness.StartProcess(b, "echo", cmd)
 	controllers := apache.AdoptControllers(floorCluster, []string{addr}, []*harness.Process{process})
 	return &cluster{Controllers: controllers, leader: addr, filled: true, warmUp: time.Second}

@@ -34,6 +34,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,18 +46,34 @@ import (
 	"yakt/integration/harness"
 )
 
+// childVariable makes this program play a role beside a benchmark. Its value is the role, a space, and the role's argument.
+const childVariable = "YAKT_TEST_CHILD"
+
+const (
+	// strangersRole visits an address as strangers. It has the lowest priority, because strangers have their own machines.
+	strangersRole = "strangers"
+	// floorRole runs as the floorNode whose JSON is the argument.
+	floorRole = "floor"
+	// echoRole runs an echo server at an address.
+	echoRole = "echo"
+)
+
+// childEnviron returns the environment in which this program plays a role.
+func childEnviron(role, argument string) []string {
+	return append(os.Environ(), childVariable+"="+role+" "+argument)
+}
+
 func TestMain(m *testing.M) {
-	if addr := os.Getenv(strangersAt); addr != "" {
-		visitAsStrangers(addr)
-		return
+	switch role, argument, _ := strings.Cut(os.Getenv(childVariable), " "); role {
+	case strangersRole:
+		visitAsStrangers(argument)
+	case floorRole:
+		log.Fatal(serveFloor(argument))
+	case echoRole:
+		log.Fatal(serveEcho(argument))
+	default:
+		os.Exit(harness.Main(m))
 	}
-	if settings := os.Getenv(floorVariable); settings != "" {
-		log.Fatal(serveFloor(settings))
-	}
-	if addr := os.Getenv(echoVariable); addr != "" {
-		log.Fatal(serveEcho(addr))
-	}
-	os.Exit(harness.Main(m))
 }
 
 // BenchmarkFirstResponse measures the time from exec, on an empty directory, to the first response

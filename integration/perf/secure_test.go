@@ -31,10 +31,6 @@ const (
 
 var restFlag = flag.Duration("rest", 0, "in BenchmarkStrangers, the client's time between two changes")
 
-// strangersAt is the environment variable with the address that this program visits as strangers.
-// It is another process with the lowest priority then, because strangers have their own machines.
-const strangersAt = "YAKT_STRANGERS_AT"
-
 // strangers are clients without a password. hello is the first message of a TLS handshake, which
 // costs them nothing to repeat.
 type strangers struct {
@@ -177,7 +173,7 @@ func measureStrangers(b *testing.B, ca *harness.CA, y *harness.Yakt) {
 func besideStrangers(b *testing.B, addr string, changes func(<-chan struct{}) times) (times, float64) {
 	b.Helper()
 	visitors := withLeftovers(os.Args[0])
-	visitors.Env = append(os.Environ(), strangersAt+"="+addr)
+	visitors.Env = childEnviron(strangersRole, addr)
 	output := new(bytes.Buffer)
 	visitors.Stdout = output
 	var failure error

@@ -12,7 +12,7 @@
 // by side. Inside, the machine's files have their usual paths, except for those in /etc, /opt, /run, /usr/libexec,
 // /var/lib and /var/log. No process, mount or cgroup outlives the test, even if that is killed.
 //
-// It needs root, cgroups v1, micromamba, and Debian 12 with the packages that `.ci/run deploy` installs. The first start
+// It needs root, cgroups v1, micromamba, and Debian 12 with the packages that .ci/soak installs. The first start
 // fetches Kubernetes, Helm and Compose from conda-forge, and Docker and containerd from Debian, into the user's cache
 // directory.
 //
@@ -34,6 +34,7 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 //go:embed scripts
@@ -57,7 +58,7 @@ type Rig struct {
 func Need(t testing.TB) {
 	t.Helper()
 	if err := checkMachine(); err != nil {
-		t.Skipf("real containers need root, namespaces, cgroups v1 and micromamba: %v", err)
+		tier.Lacks(t, tier.Feature, "real containers need root, namespaces, cgroups v1 and micromamba: %v", err)
 	}
 }
 

@@ -1,6 +1,6 @@
 package rig
 
-// These tests check the rig's own promises. Like those of integration/install, they run only if YAKT_INSTALL is set.
+// These tests check the rig's own promises.
 
 import (
 	"context"
@@ -16,30 +16,15 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const timeout = 5 * time.Minute
 
 // victimVariable makes TestKilledTestLeavesNothingBehind play the test that gets killed.
-const victimVariable = "YAKT_RIG_VICTIM"
+const victimVariable = "YAKT_TEST_CHILD"
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
-
-func inCI(t *testing.T) {
-	t.Helper()
-	if os.Getenv("YAKT_INSTALL") == "" {
-		t.Skip("run it with `.ci/run deploy`")
-	}
-	Need(t)
-}
-
-func onDemand(t *testing.T) {
-	t.Helper()
-	if os.Getenv("YAKT_INSTALL") != "all" {
-		t.Skip("run it with `YAKT_INSTALL=all .ci/run deploy`")
-	}
-	Need(t)
-}
 
 // serve returns a command for busybox that serves a text on port 80.
 func serve(text string) string {
@@ -65,7 +50,8 @@ func waitForPage(t *testing.T, r *Rig, url, want string) {
 }
 
 func TestRigsAreCutOffFromEachOtherAndFromTheMachine(t *testing.T) {
-	inCI(t)
+	tier.Soak(t, "containers")
+	Need(t)
 	rigs := map[string]*Rig{"first": Start(t), "second": Start(t)}
 	for name, r := range rigs {
 		r.Run(t, "docker", "run", "--detach", "--publish", "127.0.0.1:80:80", "busybox", "sh", "-c", serve(name))
@@ -126,7 +112,8 @@ func waitUntilGone(t *testing.T, paths []string) {
 }
 
 func TestKilledTestLeavesNothingBehind(t *testing.T) {
-	inCI(t)
+	tier.Soak(t, "containers")
+	Need(t)
 	if os.Getenv(victimVariable) != "" {
 		r := Start(t)
 		container := r.Run(t, "docker", "run", "--detach", "busybox", "sleep", "1d")
@@ -146,7 +133,8 @@ func TestKilledTestLeavesNothingBehind(t *testing.T) {
 }
 
 func TestNextRigRemovesWhatAKilledKeeperHasLeft(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "containers")
+	Need(t)
 	victim, state := startVictim(t)
 	traces := tracesOf(t, state)
 
@@ -170,7 +158,8 @@ func TestNextRigRemovesWhatAKilledKeeperHasLeft(t *testing.T) {
 }
 
 func TestPodsHaveNamesAndReturnAfterAPowerLoss(t *testing.T) {
-	onDemand(t)
+	tier.Soak(t, "containers")
+	Need(t)
 	r := Start(t)
 	r.BuildYakt(t, "yakt:1", harness.Binary(t))
 	r.StartKubernetes(t, 1)

@@ -12,9 +12,11 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestRunningClusterMovesInAndBack(t *testing.T) {
+	tier.Soak(t, "strimzi_migration")
 	c := newCluster(t)
 	linesForYakt := regexp.MustCompile(`(?m)^.* # .*YAKt\n`)
 	c.write(t, "cluster.yaml", linesForYakt.ReplaceAllString(example(t, "kind: KafkaNodePool"), ""))

@@ -12,12 +12,15 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/integration/harness/tier"
 )
 
 // allPods are the pods of the manual's cluster, in the order of their names.
 var allPods = append([]string{"my-cluster-broker-101"}, controllers...)
 
 func TestNewClusterLivesThroughStrimzisChanges(t *testing.T) {
+	tier.Soak(t, "strimzi")
 	c := newCluster(t)
 	c.write(t, "cluster.yaml", example(t, "kind: KafkaNodePool"))
 	c.follow(t, "kubectl apply")

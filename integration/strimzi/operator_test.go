@@ -7,9 +7,9 @@
 //	storage_test.go   controllers on ephemeral storage
 //	move_test.go      a cluster of Apache's controllers moves to YAKt and back
 //
-// The tests run on demand, since each takes many minutes:
+// Each test takes many minutes. They are the parts strimzi and strimzi_migration of the soak:
 //
-//	YAKT_STRIMZI=CHECKOUT YAKT_STRIMZI_JDK=JDK go test -timeout 2h -v ./integration/strimzi
+//	YAKT_TIER=soak YAKT_STRIMZI=CHECKOUT YAKT_STRIMZI_JDK=JDK go test -timeout 2h -v ./integration/strimzi
 //
 // CHECKOUT has the source of strimzi-kafka-operator 1.2.0, and JDK is the home of a JDK 21, for the operator. They also
 // need Maven, python3, curl, and all that package rig needs.
@@ -27,6 +27,7 @@ import (
 
 	"yakt/integration/apache"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/integration/rig"
 )
 
@@ -58,7 +59,8 @@ func newCluster(t *testing.T) *cluster {
 	source := os.Getenv("YAKT_STRIMZI")
 	jdk := os.Getenv("YAKT_STRIMZI_JDK")
 	if source == "" || jdk == "" {
-		t.Skip("set YAKT_STRIMZI to a checkout of strimzi-kafka-operator 1.2.0, and YAKT_STRIMZI_JDK to the home of a JDK 21")
+		tier.Lacks(t, tier.Feature,
+			"set YAKT_STRIMZI to a checkout of strimzi-kafka-operator 1.2.0, and YAKT_STRIMZI_JDK to the home of a JDK 21")
 	}
 	rig.Need(t)
 

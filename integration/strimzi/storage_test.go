@@ -8,9 +8,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"yakt/integration/harness/tier"
 )
 
 func TestEphemeralControllersRollTwice(t *testing.T) {
+	tier.Soak(t, "strimzi")
 	c := newCluster(t)
 	const controllersVolume = "type: persistent-claim, size: 5Gi"
 	resources := example(t, "kind: KafkaNodePool")

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // defects has deliberate mistakes, each with a test of Apache's that must notice it.
@@ -36,8 +37,9 @@ var defects = map[string]harness.Defect{
 	},
 }
 
-// One build has all defects. Each test must pass without them, and reaches only its own.
-func TestDeliberateDefectsFailTheSuite(t *testing.T) {
+// overlayOfDefects returns the file with which `go build -overlay` plants all defects.
+func overlayOfDefects(t *testing.T) string {
+	t.Helper()
 	var overlay struct{ Replace map[string]string }
 	for _, defect := range defects {
 		file, err := defect.Overlay(t.TempDir())
@@ -48,17 +50,30 @@ func TestDeliberateDefectsFailTheSuite(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if os.Getenv("YAKT_UPSTREAM") != "defects" {
-		t.Skip("runs on demand; set YAKT_UPSTREAM=defects")
-	}
-	dir := harness.TempDir(t)
-	s, tests := newSuite(t, dir), slices.Sorted(maps.Keys(defects))
-	description, binary := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "defective")
+	file := filepath.Join(t.TempDir(), "overlay.json")
 	text, err := json.Marshal(overlay)
-	if err := errors.Join(err, os.WriteFile(description, text, 0o600)); err != nil {
+	if err := errors.Join(err, os.WriteFile(file, text, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	tool(t, "go", "build", "-overlay", description, "-o", binary, "yakt/cmd/yakt")
+	return file
+}
+
+// A change that rewrites the line of a defect fails here, long before the soak builds it.
+func TestDeliberateDefectsFitTheSource(t *testing.T) {
+	for _, defect := range defects {
+		if _, err := defect.Overlay(t.TempDir()); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// One build has all defects. Each test must pass without them, and reaches only its own.
+func TestDeliberateDefectsFailTheSuite(t *testing.T) {
+	tier.Soak(t, "defects")
+	dir := harness.TempDir(t)
+	s, tests := newSuite(t, dir, 1), slices.Sorted(maps.Keys(defects))
+	binary := filepath.Join(dir, "defective")
+	tool(t, "go", "build", "-overlay", overlayOfDefects(t), "-o", binary, "yakt/cmd/yakt")
 
 	fails := func(r result) bool { return s.known.judge(r) == unexpected }
 	results := s.run(t, "defects", binary, tests)

@@ -2,19 +2,18 @@
 // controller. The tests come from Maven's test jars, and a Java agent makes the exchange.
 // docs/internals/tested.md summarizes the results.
 //
-//	YAKT_UPSTREAM=all go test -v -timeout 0 ./integration/upstream -run Suite -out /tmp/upstream
+//	YAKT_TIER=soak go test -v -timeout 0 ./integration/upstream -run '^TestSuite$' -out /tmp/upstream
 //
-// YAKT_UPSTREAM selects the tests:
+// The flag -tests selects Apache's tests:
 //
-//	all          the classes of classes.txt
-//	slice        some tests of quick.txt, which -seed chooses; CI runs this
+//	controller   the classes of classes.txt; this is the default, and the part upstream of the soak
+//	quick        the tests of quick.txt, which are among those
 //	others       the classes that start a cluster and that classes.txt lacks
 //	NAME,...     classes, or tests as CLASS#METHOD
-//	defects      for TestDeliberateDefectsFailTheSuite
 //
 // The same command with the same -out continues a run. In that folder, yakt.jsonl has a line for
 // each test, and the folder yakt has the stack and YAKt's log of each failure. A failure that
-// known.txt does not explain is repeated once (again.jsonl). Except in a slice, each test that still
+// known.txt does not explain is repeated once (again.jsonl). Each test that still
 // fails also runs with Apache's controller (apache.jsonl).
 //
 // The tests need what package apache needs, and javac. They listen on all interfaces and name hosts
@@ -28,22 +27,22 @@
 //
 // # Results with Kafka 4.4.0
 //
-// The classes of "all" have 1,078 tests. Of these, 61 never use the controller, and 159 only repeat a test with combined
+// The classes of "controller" have 1,078 tests. Of these, 61 never use the controller, and 159 only repeat a test with combined
 // nodes. The classes of "others" have 1,137 tests, and take about an hour. Tests that Apache marks as flaky are left out.
 //
-//	all  others
-//	858     992  tests with YAKt as their controller
-//	777     974  passed
-//	 33       1  failed: the error code is right, but the test compares the message
-//	 13          failed: the test loads a Java plug-in into the controller
-//	 10          failed: the test inspects objects, metrics or files inside Apache's controller
-//	         13  failed: the test needs a JVM in the controller
-//	 12          failed: kraft.version is always 1
-//	  6          failed: the test expects a refusal of a client or tool that YAKt serves
-//	  2          failed: YAKt refuses configs for its id that it would not apply
-//	  3          failed: the test needs the unreleased metadata.version 4.5-IV0
-//	          4  failed: the test needs a combined node
-//	  2          failed with Apache's controller too
+//	controller  others
+//	       858     992  tests with YAKt as their controller
+//	       777     974  passed
+//	        33       1  failed: the error code is right, but the test compares the message
+//	        13          failed: the test loads a Java plug-in into the controller
+//	        10          failed: the test inspects objects, metrics or files inside Apache's controller
+//	                13  failed: the test needs a JVM in the controller
+//	        12          failed: kraft.version is always 1
+//	         6          failed: the test expects a refusal of a client or tool that YAKt serves
+//	         2          failed: YAKt refuses configs for its id that it would not apply
+//	         3          failed: the test needs the unreleased metadata.version 4.5-IV0
+//	                 4  failed: the test needs a combined node
+//	         2          failed with Apache's controller too
 //
 // # What the agent replaces
 //

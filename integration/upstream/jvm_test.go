@@ -14,6 +14,7 @@ import (
 
 	"yakt/integration/apache"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // complete is the exit status of a JVM that has run all its tests.
@@ -27,6 +28,7 @@ type suite struct {
 	libs  string // Kafka's jars
 	agent string // the jar of the folder agent
 	out   string
+	jvms  int // that run at once
 	known knownFailures
 }
 
@@ -38,9 +40,9 @@ func isolated(log string, command ...string) *exec.Cmd {
 }
 
 // newSuite downloads the tests and builds the agent, or skips the test.
-func newSuite(t *testing.T, out string) *suite {
+func newSuite(t *testing.T, out string, jvms int) *suite {
 	if output, err := isolated(os.DevNull, "true").CombinedOutput(); err != nil {
-		t.Skipf("Apache's tests need unshare, ip and network namespaces: %v\n%s", err, output)
+		tier.Lacks(t, tier.Feature, "Apache's tests need unshare, ip, and user and network namespaces: %v\n%s", err, output)
 	}
 	pom := strings.ReplaceAll(read(t, "pom.xml"), "${kafka.version}", apache.Current)
 	libs := apache.Download(t, apache.Current+"-tests", []byte(pom))
@@ -49,7 +51,7 @@ func newSuite(t *testing.T, out string) *suite {
 		t.Fatal(err)
 	}
 	dir := harness.TempDir(t)
-	s := &suite{libs: libs, agent: filepath.Join(dir, "agent.jar"), out: out, known: known}
+	s := &suite{libs: libs, agent: filepath.Join(dir, "agent.jar"), out: out, jvms: jvms, known: known}
 	classes, manifest := filepath.Join(dir, "classes"), filepath.Join(dir, "manifest")
 	sources, err := filepath.Glob("agent/*.java")
 	err = errors.Join(err, os.MkdirAll(out, 0o755), os.WriteFile(manifest, []byte("Premain-Class: upstream.Agent\n"), 0o600))
@@ -84,9 +86,9 @@ func (s *suite) run(t *testing.T, name, controller string, wanted []string) []re
 	}
 	file, classes := filepath.Join(s.out, name), classesOf(wanted)
 	var group sync.WaitGroup
-	failures := make([]error, *jvms)
+	failures := make([]error, s.jvms)
 	logged := len(readResults(t, file))
-	for jvm := range *jvms {
+	for jvm := range s.jvms {
 		work := harness.TempDir(t)
 		group.Go(func() { failures[jvm] = s.runShare(t, jvm, work, file, controller, wanted) })
 	}
@@ -128,7 +130,7 @@ func (s *suite) runShare(t *testing.T, jvm int, work, file, controller string, w
 		"java", "-Xmx2g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:ReservedCodeCacheSize=200m",
 		"-javaagent:" + s.agent, "-cp", s.classpath(), "-Djava.io.tmpdir=" + data,
 		"-Dupstream.controller=" + controller, "-Dupstream.results=" + file, "-Dupstream.work=" + work,
-		fmt.Sprint("-Dupstream.jvm=", jvm), fmt.Sprint("-Dupstream.jvms=", *jvms), fmt.Sprint("-Dupstream.dry=", *dry),
+		fmt.Sprint("-Dupstream.jvm=", jvm), fmt.Sprint("-Dupstream.jvms=", s.jvms), fmt.Sprint("-Dupstream.dry=", *dry),
 		"--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED",
 	}
 	for _, pkg := range []string{"io", "lang", "nio", "time", "util", "util.concurrent"} {

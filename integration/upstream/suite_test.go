@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,26 +11,21 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 var (
 	out        = flag.String("out", "", "keep the results in this `folder`, and continue the run that it has")
-	jvms       = flag.Int("jvms", 1, "run the tests in this many JVMs at once")
-	seed       = flag.Uint64("seed", 1, "chooses the tests of a slice")
+	jvms       = flag.Int("jvms", 4, "run the tests in this many JVMs at once")
+	selection  = flag.String("tests", "controller", "the tests of Apache's to run: controller, quick, others, or a list of names")
 	withApache = flag.Bool("apache", false, "run all selected tests with Apache's controller instead")
 	dry        = flag.Bool("dry", false, "only count the tests")
 )
 
-// sliceSize is the number of methods in a slice. Some have several variants.
-const sliceSize = 40
-
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
 func TestSuite(t *testing.T) {
-	selection := os.Getenv("YAKT_UPSTREAM")
-	if selection == "" || selection == "defects" {
-		t.Skip("runs on demand; set YAKT_UPSTREAM to all or slice")
-	}
+	tier.Soak(t, "upstream")
 	if *jvms < 1 || *out != "" && !filepath.IsAbs(*out) {
 		t.Fatal("-jvms must be 1 or more, and -out an absolute path")
 	}
@@ -39,8 +33,8 @@ func TestSuite(t *testing.T) {
 	if folder == "" {
 		folder = harness.TempDir(t)
 	}
-	s := newSuite(t, folder)
-	wanted := s.selected(t, selection)
+	s := newSuite(t, folder, *jvms)
+	wanted := s.selected(t, *selection)
 	if *dry {
 		t.Logf("%d classes have %d tests", len(classesOf(wanted)), len(s.run(t, "dry", apachesController, wanted)))
 		return
@@ -52,16 +46,16 @@ func TestSuite(t *testing.T) {
 	}
 
 	results := s.runYAKt(t, harness.Binary(t), wanted)
-	if selection != "slice" {
-		s.compareWithApache(t, results)
-	}
+	s.compareWithApache(t, results)
 	s.summarize(t, results)
+	quick := entries(read(t, "quick.txt"))
 	for _, r := range results {
 		outcome := s.known.judge(r)
+		isQuick := slices.ContainsFunc(quick, func(name string) bool { return related(r.Name, name) })
 		switch {
 		case outcome == unexpected:
 			s.report(t, r)
-		case selection == "slice" && !strings.HasPrefix(outcome, passed) && !r.Skipped:
+		case isQuick && !strings.HasPrefix(outcome, passed) && !r.Skipped:
 			t.Errorf("%s is in quick.txt, but is %s", r.Name, outcome)
 		case strings.HasPrefix(outcome, passed) && s.known[methodOf(r.Name)] != nil:
 			t.Logf("%s has passed, although known.txt lists it", r.Name)
@@ -69,31 +63,18 @@ func TestSuite(t *testing.T) {
 	}
 }
 
-// selected returns the names of classes and tests that a value of YAKT_UPSTREAM stands for.
+// selected returns the names of classes and tests that a value of -tests stands for.
 func (s *suite) selected(t *testing.T, selection string) []string {
 	listed := entries(read(t, "classes.txt"))
 	switch selection {
-	case "all":
+	case "controller":
 		return listed
-	case "slice":
-		return slice(entries(read(t, "quick.txt")), *seed)
+	case "quick":
+		return entries(read(t, "quick.txt"))
 	case "others":
 		return slices.DeleteFunc(s.clusterClasses(t), func(class string) bool { return slices.Contains(listed, class) })
 	}
 	return strings.Split(selection, ",")
-}
-
-// slice chooses sliceSize tests. The classes take turns, so that the largest ones do not fill it.
-func slice(tests []string, seed uint64) []string {
-	random := rand.New(rand.NewPCG(seed, 0))
-	random.Shuffle(len(tests), func(i, j int) { tests[i], tests[j] = tests[j], tests[i] })
-	turn, taken := map[string]int{}, map[string]int{}
-	for _, test := range tests {
-		turn[test] = taken[classOf(test)] / 3
-		taken[classOf(test)]++
-	}
-	slices.SortStableFunc(tests, func(a, b string) int { return turn[a] - turn[b] })
-	return slices.Sorted(slices.Values(tests[:min(sliceSize, len(tests))]))
 }
 
 // runYAKt repeats each unexpected failure once, because Apache's tests are flaky with any
@@ -176,9 +157,5 @@ func TestListsAgree(t *testing.T) {
 		if slices.Contains(quick, name) || len(k.problems) == 0 && k.cause != notAboutYAKt {
 			t.Errorf("%s is in known.txt, so it needs the places where it fails, and must not be in quick.txt", name)
 		}
-	}
-	one, other := slice(slices.Clone(quick), 1), slice(slices.Clone(quick), 2)
-	if len(one) != sliceSize || slices.Equal(one, other) || !slices.Equal(one, slice(quick, 1)) {
-		t.Errorf("the seeds 1 and 2 choose %q and %q", one, other)
 	}
 }

@@ -7,6 +7,7 @@
 //
 //	hunt_test.go     the hunt as a test, and its flags
 //	orders.go        what those flags ask for
+//	shard.go         a part of the rounds
 //	hunt.go          one cluster after another, and what is kept of a finding
 //	schedule.go      from a seed to the rounds
 //	plan.go          one such round, and which faults can meet in it
@@ -46,12 +47,16 @@
 //	journal.go       the logs of the servers and of the hunt
 //	watch.go         a clock that stands still while the machine stalls
 //
-// It needs Linux and root, and runs only with YAKT_HUNT=1.
+// It needs Linux and root. YAKT_SEED selects the schedule. A pass through all faults takes over two hours, so the soak plays
+// it in shards:
+//
+//	YAKT_TIER=soak YAKT_SEED=7 go test -v -timeout 1h ./integration/linear/hunt -run TestHunt -shard 1/4
 //
 // # Flags
 //
-//   - -seed N, -round N: the schedule, and only one of its rounds, with all its events
-//   - -duration D, -passes N, -first: when to end; by default after one pass, which takes about an hour and a half
+//   - -round N: only one round of the schedule, with all its events
+//   - -shard 2/4: only that part of the rounds
+//   - -duration D, -passes N, -first: when to end; by default after one pass
 //   - -faults disk,member, -except slow: only faults and operations whose names contain one of these texts, or all but those
 //   - -cluster tls,aliases: only clusters with these choices
 //   - -single: one fault or operation in a round
@@ -144,7 +149,7 @@
 //
 // Two tests verify the checks themselves. One expects known bugs in earlier releases, and the other breaks each check:
 //
-//	YAKT_HUNT=1 go test -timeout 0 -parallel 4 ./integration/linear/hunt -run 'KnownFaults|CanFire'
+//	YAKT_TIER=soak go test -timeout 0 -parallel 4 ./integration/linear/hunt -run 'KnownFaults|CanFire'
 //
 // # Limits
 //

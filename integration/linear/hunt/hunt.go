@@ -28,9 +28,9 @@ type hunt struct {
 	disks []*harness.Disk
 
 	start time.Time
-	// lastRound is the number of rounds to deal. It is 0 if only the duration ends the hunt.
+	// lastRound is the number of the last round to deal. It is 0 if only the duration ends the hunt.
 	lastRound int
-	// dealt counts the rounds that were played, and those whose cluster did not start.
+	// dealt counts the rounds that were played, those of earlier shards, and those whose cluster did not start.
 	dealt    int
 	played   int
 	findings []string
@@ -75,7 +75,7 @@ func newHunt(t *testing.T, o orders, catalog []*kind) (*hunt, error) {
 	}
 	h.lastRound = o.Passes
 	if o.Round == 0 {
-		h.lastRound = h.schedule.length(o.Passes)
+		h.dealt, h.lastRound = o.Shard.bounds(h.schedule.length(o.Passes))
 	}
 
 	h.resolvConf, err = furnishSandbox()

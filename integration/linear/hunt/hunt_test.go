@@ -3,7 +3,6 @@
 package hunt
 
 import (
-	"cmp"
 	"encoding/json"
 	"flag"
 	"os"
@@ -14,12 +13,12 @@ import (
 
 	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
+	"yakt/integration/harness/tier"
 )
 
 var flags orders
 
 func init() {
-	flag.Uint64Var(&flags.Seed, "seed", 0, "selects the schedule; 0: YAKT_SEED or the checked-in one")
 	flag.StringVar(&flags.Faults, "faults", "", "use only faults whose names contain one of these `texts`, such as disk,killed")
 	flag.StringVar(&flags.Except, "except", "", "leave out faults whose names contain one of these `texts`")
 	flag.StringVar(&flags.Cluster, "cluster", "", "use only clusters that are set up with these `words`, such as tls,aliases")
@@ -27,6 +26,7 @@ func init() {
 	flag.BoolVar(&flags.Single, "single", false, "cause one fault in a round, not two")
 	flag.IntVar(&flags.Round, "round", 0, "play only the round with this `number`, once in each pass")
 	flag.IntVar(&flags.Passes, "passes", 0, "end after this many passes through all faults; without -duration, 1")
+	flag.Func("shard", "play only this `part` of the rounds, such as 2/4", flags.Shard.parse)
 	flag.DurationVar(&flags.Duration, "duration", 0, "begin no round after this time")
 	flag.BoolVar(&flags.First, "first", false, "end at the first finding")
 	flag.StringVar(&flags.Commit, "commit", "", "run this commit of YAKt instead of the checkout")
@@ -38,6 +38,7 @@ func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
 // TestHunt hunts as the flags say. In the sandbox, it follows the orders of the process outside.
 func TestHunt(t *testing.T) {
+	tier.Soak(t, "hunt")
 	o := flags
 	if text := os.Getenv(ordersVariable); text != "" {
 		if err := json.Unmarshal([]byte(text), &o); err != nil {
@@ -49,16 +50,16 @@ func TestHunt(t *testing.T) {
 	}
 	needSandbox(t)
 	deadline, hasDeadline := t.Deadline()
-	isWholePass := o.Duration == 0 && o.Round == 0
+	isSharded := o.Shard != shard{}
+	isWholePass := o.Duration == 0 && o.Round == 0 && !isSharded
 	if hasDeadline && (isWholePass || time.Until(deadline) < o.Duration+5*time.Minute) {
-		t.Fatal("go test would end before the hunt; add -timeout 0")
+		t.Fatal("go test would end before the hunt; add -timeout 0, or choose a part with -shard")
 	}
 	t.Parallel() // a hunt mostly waits
-	o.Seed = cmp.Or(o.Seed, testenv.Seed())
 	if o.Apache && o.NoBrokers {
 		t.Fatal("Apache's controllers take no topics without brokers; leave out -no-brokers")
 	}
-	if o.Duration == 0 {
+	if o.Duration == 0 || isSharded {
 		o.Passes = max(o.Passes, 1)
 	}
 	if o.Commit != "" { // the sources are kept under this name, so it must not move
@@ -68,8 +69,47 @@ func TestHunt(t *testing.T) {
 		}
 		o.Commit = strings.TrimSpace(string(id))
 	}
+	mustFindNothing(t, o)
+}
+
+// TestShortHuntsFindNothing plays a few rounds of each of some selections, whose clusters a pass may not draw.
+func TestShortHuntsFindNothing(t *testing.T) {
+	tier.Soak(t, "short_hunts")
+	needSandbox(t)
+	for _, selection := range []struct {
+		name   string
+		orders orders
+	}{
+		{"BehindProxies", orders{
+			NoBrokers: true, Single: true, Cluster: "tls,names,voters,proxy,local", Faults: "in-turn,wipe,backup,power-cut",
+		}},
+		{"ChangesOfMembers", orders{
+			NoBrokers: true, Single: true, Cluster: "sasl,addresses,add,direct", Faults: "add-member,remove,move-member,recover",
+		}},
+		{"RestoresAndClones", orders{
+			NoBrokers: true, Single: true, Cluster: "plain,names,bootstrap,direct", Faults: "restore,hung-disk,staging",
+		}},
+		{"OutagesOfTheSite", orders{NoBrokers: true, Cluster: "plain,aliases,voters,direct", Faults: "dns-down,network-down,power-cut"}},
+		{"StallsWithBrokers", orders{Single: true, Cluster: "sasl,names,voters,direct", Faults: "frozen,hung-disk"}},
+		{"AcrossZones", orders{NoBrokers: true, Single: true, Cluster: "tls,names,voters,direct,zones", Faults: "frozen,power-cut"}},
+		{"AcrossRegions", orders{
+			NoBrokers: true, Single: true, Cluster: "tls,addresses,join,direct,regions", Faults: "add-member,wipe-member",
+		}},
+	} {
+		t.Run(selection.name, func(t *testing.T) {
+			o := selection.orders
+			o.Duration, o.First = 130*time.Second, true
+			mustFindNothing(t, o)
+		})
+	}
+}
+
+// mustFindNothing hunts with the tests' seed, and keeps the logs of any findings.
+func mustFindNothing(t *testing.T, o orders) {
+	t.Helper()
+	o.Seed = testenv.Seed()
 	var err error
-	if o.Keep, err = os.MkdirTemp(o.Keep, "yakt-hunt-"); err != nil {
+	if o.Keep, err = os.MkdirTemp(flags.Keep, "yakt-hunt-"); err != nil {
 		t.Fatal(err)
 	}
 	defer os.Remove(o.Keep) // if it is empty

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"yakt/integration/harness/tier"
 )
 
 // anyHarm is for a fault whose consequences depend on timing.
@@ -67,14 +69,12 @@ var knownFaults = []struct {
 	},
 }
 
-// TestKnownFaultsAreFound proves that the checks notice faults. With -seed it takes only one of them.
+// TestKnownFaultsAreFound proves that the checks notice faults.
 func TestKnownFaultsAreFound(t *testing.T) {
+	tier.Soak(t, "hunt_checks")
 	needSandbox(t)
 	t.Parallel()
-	for i, known := range knownFaults {
-		if flags.Seed != 0 && int(flags.Seed%uint64(len(knownFaults))) != i {
-			continue
-		}
+	for _, known := range knownFaults {
 		t.Run(known.name, func(t *testing.T) {
 			t.Parallel()
 			o := known.orders

@@ -17,6 +17,7 @@ type orders struct {
 	NoBrokers bool
 	Round     int
 	Passes    int
+	Shard     shard
 	Duration  time.Duration
 	First     bool
 	Commit    string
@@ -31,7 +32,7 @@ type orders struct {
 
 // command returns the command that repeats one round alone.
 func (o orders) command(round int) string {
-	command := fmt.Sprintf("YAKT_HUNT=1 go test -v -timeout 0 ./integration/linear/hunt -run TestHunt -seed %d -round %d",
+	command := fmt.Sprintf("YAKT_TIER=soak YAKT_SEED=%d go test -v -timeout 0 ./integration/linear/hunt -run TestHunt -round %d",
 		o.Seed, round)
 	add := func(wanted bool, flag string) {
 		if wanted {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // sabotage is a fault that does more harm than its traits admit. To the checks, a correct product
@@ -81,6 +82,7 @@ func TestEachCheckHasASabotage(t *testing.T) {
 }
 
 func TestEachCheckCanFire(t *testing.T) {
+	tier.Soak(t, "hunt_checks")
 	needSandbox(t)
 	t.Parallel()
 	for _, s := range sabotages {

@@ -17,6 +17,7 @@ import (
 
 	"yakt/integration/apache"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // A hunt runs in a second test process, with namespaces of its own for the network, the mounts and
@@ -25,23 +26,25 @@ import (
 var unshare = []string{"--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"}
 
 // ordersVariable has the orders of that process, as JSON.
-const ordersVariable = "YAKT_HUNT_ORDERS"
+const ordersVariable = "YAKT_TEST_CHILD"
 
-// needSandbox skips a test unless a hunt is wanted and possible.
+// needSandbox skips a test unless this machine can run a hunt.
 func needSandbox(t *testing.T) {
 	t.Helper()
-	if os.Getenv("YAKT_HUNT") != "1" {
-		t.Skip("runs on demand: set YAKT_HUNT=1")
-	}
 	if runtime.GOARCH != "amd64" {
-		t.Skip("a hunt needs amd64, for its hook into the wall clock")
+		tier.Lacks(t, tier.Feature, "a hunt needs amd64, for its hook into the wall clock")
 	}
-	out, err := tryInSandbox("ip link add probe type bridge && iptables -A INPUT -m length --length 1 -j DROP")
-	if err == nil {
-		_, err = harness.NewDisk()
+	if out, err := tryInSandbox("ip link add probe type bridge"); err != nil {
+		tier.Lacks(t, tier.Namespaces, "cannot create the sandbox: %v %s", err, out)
 	}
-	if err != nil {
-		t.Skipf("a hunt needs root, network namespaces, iptables and seccomp: %v %s", err, out)
+	if _, err := exec.LookPath("iptables"); err != nil {
+		tier.Lacks(t, tier.Program, "%v", err)
+	}
+	if out, err := tryInSandbox("iptables -A INPUT -m length --length 1 -j DROP"); err != nil {
+		tier.Lacks(t, tier.Feature, "a hunt needs a kernel that filters packets by length: %v %s", err, out)
+	}
+	if _, err := harness.NewDisk(); err != nil {
+		tier.Lacks(t, tier.Feature, "a hunt needs seccomp: %v", err)
 	}
 }
 
@@ -54,7 +57,8 @@ func needSlowLinks(t *testing.T, s schedule) {
 	out, err := tryInSandbox("ip tuntap add probe mode tap && tc qdisc add dev lo clsact && " +
 		"tc filter add dev lo ingress protocol ip u32 match u32 0 0 action mirred egress redirect dev probe")
 	if err != nil {
-		t.Skipf("slow links need TAP devices, and tc with clsact, u32 and mirred; -cluster local needs none: %v %s", err, out)
+		tier.Lacks(t, tier.Feature,
+			"slow links need TAP devices, and tc with clsact, u32 and mirred; -cluster local needs none: %v %s", err, out)
 	}
 }
 
