@@ -40,7 +40,7 @@ func shell(t *testing.T, overrides, command string) (output string, passed bool)
 	}
 	cmd := exec.Command("bash", "-c", "git init -q && "+command)
 	cmd.Dir = repository
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + repository}
 	text, err := cmd.CombinedOutput()
 	return string(text), err == nil
 }

@@ -50,8 +50,8 @@ type JVM struct {
 	stderr string // the path of the file with the JVM's standard error
 }
 
-// Start starts a JVM, which ends with the test. Like each test with Kafka's classes, the test belongs
-// to the long suites, and is skipped without Java.
+// Start starts a JVM, which ends with the test. Like each test with Kafka's classes, the test may not be
+// a quick one, and is skipped without Java.
 func Start(t testing.TB) *JVM {
 	t.Helper()
 	classpath := apache.Classpath(t)

@@ -15,7 +15,7 @@ import (
 // settings has patterns for the variables that change what the program does. The other YAKT_ variables are for tests.
 var settings = []string{
 	"YAKT_SERVER", "YAKT_COMMAND_CONFIG", "YAKT_ENVIRONMENT", "YAKT_IMAGE", "YAKT_TAKE_OVER", "YAKT_ACCEPT_LOSS", "YAKT_OPTS", "YAKT_JAVA_*",
-	"KAFKA_*", "CLUSTER_ID", "STRIMZI_*", "KUBERNETES_*", "NOTIFY_SOCKET",
+	"YAKT_BACKUPS", "KAFKA_*", "CLUSTER_ID", "STRIMZI_*", "KUBERNETES_*", "NOTIFY_SOCKET",
 	"CLASSPATH", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS",
 	"GOGC", "GOMEMLIMIT", "TERM", "COLUMNS", "COMP_YAKT_WORDS",
 }
