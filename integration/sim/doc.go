@@ -150,6 +150,8 @@
 //     if an epoch is hidden.
 //   - waits-for-logs-end: Once the default candidate and the marked brokers are back with their disks, a partition gets a
 //     leader within one timeout. A failover, a change of the partition, an unfencing and an answer may each restart it.
+//   - starting-brokers-are-awaited: For one timeout, unclean.leader.election.enable loses no record that a broker is
+//     recovering while it sends heartbeats. A failover starts that timeout again.
 //   - marks-are-cleared: The mark of a broker goes within seconds once none of its partitions is below min.insync.replicas.
 //   - fetching-brokers-are-not-down: The status never tells the operator to start a broker that recovers its logs without
 //     heartbeats, as long as its fetches arrive.

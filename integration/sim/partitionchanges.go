@@ -96,6 +96,9 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 		c.noteExposure(now, clean)
 		c.checkHeirsAreHeard()
 	}
+	if o.w.ledger != nil && !clean {
+		c.checkStartingBrokersAreAwaited(now)
+	}
 	if o.w.ledger != nil && !before.HasLeader() && r.Leader >= 0 {
 		c.checkNoWorseLog(now)
 		c.endWait()

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 //
 //   - A required replica is awaited until it can lead, unless the operator has set a startup timeout.
 //   - All others get one timeout, which starts when the default candidate and the required replicas are back.
+//   - An unclean election gives that timeout to each broker that sends heartbeats, and a failover starts it again.
 
 const (
 	// reactionTime is the most that a controller may need to notice a change and to hold an election.
@@ -132,6 +134,42 @@ func (b *broker) couldHaveAnswered(key partitionKey) bool {
 	}
 	askedSince := cmp.Or(w.pastOf(key).wait.dueSince, w.now)
 	return w.now-max(askedSince, b.lastUnavailable) >= retryTime+work
+}
+
+// checkStartingBrokersAreAwaited checks an election that unclean.leader.election.enable has caused. That setting gives up
+// the records on brokers that are down. Within the timeout, it must not give up those that a broker is still recovering.
+func (c *changeCheck) checkStartingBrokersAreAwaited(now *image.Image) {
+	w, key := c.o.w, c.key()
+	if !c.rules.unclean || c.uncleanRequested() || w.recoveryTimeout == 0 {
+		return
+	}
+
+	waited := time.Duration(0)
+	if !c.before.HasLeader() {
+		term := slices.IndexFunc(w.elections, func(e election) bool { return e.term == now.Epoch() })
+		waited = w.now - max(w.pastOf(key).wait.offlineSince, w.elections[term].at)
+	}
+	if waited >= w.recoveryTimeout {
+		return
+	}
+
+	lost := w.broker(c.record.Leader).unexplainedLosses(key, c.before.LeaderEpoch)
+	for _, id := range c.before.Replicas {
+		b := w.broker(id)
+		if !b.recoversWithHeartbeats(now) {
+			continue
+		}
+		if saved := without(lost, b.unexplainedLosses(key, c.before.LeaderEpoch)); len(saved) > 0 {
+			c.fail("starting-brokers-are-awaited", fmt.Sprintf("a wait of %v instead of %v, because broker %d is recovering %d "+
+				"acknowledged records that the winner lacks", w.recoveryTimeout, waited, id, len(saved)))
+		}
+	}
+}
+
+// recoversWithHeartbeats reports whether the broker is recovering its logs, and nothing has lately disturbed its heartbeats.
+func (b *broker) recoversWithHeartbeats(img *image.Image) bool {
+	isUndisturbed := b.w.now >= max(b.troubledUntil, b.silentUntil)
+	return b.runsAsRegistered(img) && b.recoversLogs() && !b.stopping && isUndisturbed
 }
 
 // countRestartDuringWait counts the stop of a broker that may have answered, while an election still waits for others.
