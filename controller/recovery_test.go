@@ -388,6 +388,31 @@ func TestUncleanElectionWaitsOnlyForRunningBrokers(t *testing.T) {
 	})
 }
 
+func TestFailoverDoesNotEndTheWaitOfAnUncleanElection(t *testing.T) {
+	for name, configure := range map[string]func(*Config){
+		"with early fencing":    allowUnclean,
+		"without early fencing": func(cfg *Config) { allowUnclean(cfg); cfg.ProbeBroker = nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBlackout(t, configure, func(o *blackout) {
+				o.kill(13, 12, 11)
+				o.beginRecovering(12)
+				o.wait(2)
+				o.boot(11, 80)
+				o.wantLeaderAfter(2, records.NoLeader)
+
+				o.failOver()
+				o.run(3*time.Second, o.running...) // Broker 12 has yet to find the new controller.
+				o.wantLeaderAfter(2, records.NoLeader)
+
+				// Broker 13 stays down, and is awaited for only a session.
+				o.endRecovering(12, 100)
+				o.wantLeaderAfter(6, 12)
+			})
+		})
+	}
+}
+
 func TestKafkasToolElectsByTheLogs(t *testing.T) {
 	cases := map[string]struct {
 		trouble func(*blackout)

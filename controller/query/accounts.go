@@ -44,6 +44,8 @@ type Account struct {
 	Paused time.Duration `json:"-"`
 	// Present is set if the process has not asked to stop, and has not been quiet for longer than load can explain.
 	Present bool `json:"-"`
+	// MayBeStarting is set if the broker is fenced, and has not yet had the time to find this controller or to connect again.
+	MayBeStarting bool `json:"-"`
 	// Restarted is set if the broker is fenced or lately was, which explains why its replicas are behind.
 	Restarted bool `json:"-"`
 }

@@ -86,7 +86,7 @@ func (a Account) Impaired() bool {
 
 // MayRun reports whether unclean recovery takes the broker for running. A sick broker counts, since its log may be the best.
 func (a Account) MayRun() bool {
-	return a.SendsHeartbeats() || a.Condition == Unheard || a.Condition == Disconnected
+	return a.SendsHeartbeats() || a.Condition == Unheard || a.Condition == Disconnected || a.MayBeStarting
 }
 
 // SendsHeartbeats reports whether heartbeats show that the broker runs and will stay. Only then can a failed request to it

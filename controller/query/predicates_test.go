@@ -52,6 +52,7 @@ func TestPredicatesDifferAsIntended(t *testing.T) {
 		{"U.MS. 0?.. ... ... .. K N.", "stopping and stalled", Account{Condition: Stopping, Paused: LongPause, StalledSeconds: 30}},
 		{"UX... 0?.. ... .D. .. K ..", "fenced", Account{Condition: Fenced}},
 		{"UX... 0?.. ... .D. .. K .C", "fenced, and lately fetching", present(Fenced)},
+		{"UX... 0?.. .R. .D. .. K ..", "fenced, and yet to be heard", Account{Condition: Fenced, MayBeStarting: true}},
 		{"U.... 0?.. .RB ... .. K .C", "starting", present(Starting)},
 	} {
 		got := ""

@@ -36,6 +36,7 @@ func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
 		account.Condition = query.QueryPending
 	}
 	account.Present = t.isPresent(b, fencedFetch, now)
+	account.MayBeStarting = t.mayBeStarting(b, account.Fault, now)
 	if s := t.sessionOf(b.ID, b.Epoch); s != nil {
 		account.FailedDirs = len(s.failedDirs)
 		account.Restarted = b.Fenced || now.Sub(s.lastFencedHeartbeat) < restartPeriod
@@ -125,6 +126,19 @@ func (t *Tracker) observedCondition(b *image.Broker, fault query.Condition, now 
 		return query.Unheard
 	}
 	return query.Serving
+}
+
+// mayBeStarting returns query.Account.MayBeStarting. A failover or a stall of this node interrupts the heartbeats of a
+// broker that recovers its logs. If it counted as down then, an unclean election would truncate the records that only
+// it has. The caller holds mu.
+func (t *Tracker) mayBeStarting(b *image.Broker, fault query.Condition, now time.Time) bool {
+	if !b.Fenced || b.Manual() || b.InControlledShutdown {
+		return false
+	}
+	if s := t.latestSessionOf(b); s != nil && s.activity.heartbeatSeen {
+		return t.observedCondition(b, fault, now) == query.Disconnected // It turns silent unless it connects again.
+	}
+	return now.Sub(t.activatedAt) < t.cfg.SessionTimeout // An unfenced broker gets the same time to find this node.
 }
 
 // isPresent returns query.Account.Present. The caller holds mu.

@@ -329,3 +329,33 @@ func TestAccountShowsABrokerThatAppliesNothing(t *testing.T) {
 		t.Errorf("a fenced broker, which serves no logs, has the account %+v", account)
 	}
 }
+
+// TestFencedBrokerMayRunUntilItHasHadTimeToBeHeard covers the brokers for which an unclean election waits.
+func TestFencedBrokerMayRunUntilItHasHadTimeToBeHeard(t *testing.T) {
+	failOver := func(b *broker) { b.Activate(b.now) }
+	stall := func(b *broker) {
+		b.now = b.now.Add(2 * testSession)
+		b.Tick(b.now, false)
+	}
+	for name, test := range map[string]struct {
+		story  func(*broker)
+		mayRun bool
+	}{
+		"a failover":                {func(b *broker) { failOver(b); b.pass(testSession - tick) }, true},
+		"a session after that":      {func(b *broker) { failOver(b); b.pass(testSession) }, false},
+		"a stall after that":        {func(b *broker) { failOver(b); stall(b) }, true},
+		"a stall in a later time":   {func(b *broker) { failOver(b); b.pass(testSession); stall(b) }, false},
+		"heard, and silent since":   {func(b *broker) { failOver(b); b.beat(nil); b.pass(testSession - tick) }, false},
+		"it has shut down":          {func(b *broker) { b.beginShutdown(); failOver(b) }, false},
+		"it has no process":         {func(b *broker) { b.register(1, withoutProcess).setFenced(true); failOver(b) }, false},
+		"it gives up a connection":  {func(b *broker) { b.beat(nil); stall(b); b.disconnect() }, true},
+		"it does not connect again": {func(b *broker) { b.beat(nil); b.disconnect(); b.pass(testSession - tick) }, false},
+	} {
+		c := newCluster(t, 1)
+		b := c.register(1, asFenced)
+		test.story(b)
+		if got := c.Describe(b.registered(), c.now).MayRun(); got != test.mayRun {
+			t.Errorf("%s: the broker may run: %v", name, got)
+		}
+	}
+}

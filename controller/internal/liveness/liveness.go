@@ -99,7 +99,7 @@ type Tracker struct {
 	nextStartingTurn time.Time
 	// previousTermEnd is the last time at which an earlier active controller is known to have worked.
 	previousTermEnd time.Time
-	// activatedAt is when the term began.
+	// activatedAt is when the term began. A stall postpones it, like the times of a session.
 	activatedAt time.Time
 
 	// Only the run loop uses the remaining fields.

@@ -67,6 +67,8 @@ func (t *Tracker) extendSessions(gap tickGap, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	gap.postpone(&t.activatedAt, now)
+
 	latestSessionEnd := now.Add(t.cfg.SessionTimeout)
 	for _, record := range t.brokers {
 		gap.postpone(&record.sessionEndAfterCrash, latestSessionEnd)
