@@ -216,6 +216,11 @@ func (r *round) decideNewReplica(p partition, m goals.Move, announced *goals.Mov
 		return block(reason)
 	}
 
+	// A partition that is newer than the sizes counts as empty, so its copy could fill the target's disk.
+	if r.sizes.Predates(p.at) {
+		return waitAs(proceeding)
+	}
+
 	if announced != nil {
 		if announced.Add != m.Add || announced.Remove != m.Remove {
 			return waitAs(proceeding) // Another replica is throttled than the one that would copy.

@@ -130,6 +130,15 @@ func (s *Sizes) ISR(at image.PartitionKey) []int32 {
 	return p.ISR
 }
 
+// Predates reports whether a partition was created after the brokers were asked. The next collection has its size.
+func (s *Sizes) Predates(at image.PartitionKey) bool {
+	if !s.Collected() {
+		return false
+	}
+	_, p := at.Lookup(s.image)
+	return p == nil
+}
+
 // wasInSync reports whether a replica was in the ISR when the brokers were asked.
 func (s *Sizes) wasInSync(at image.PartitionKey, broker int32) bool {
 	return slices.Contains(s.ISR(at), broker)
