@@ -34,7 +34,11 @@ type story struct {
 
 func TestRandomGoalsUnderRandomFaults(t *testing.T) {
 	tier.Gate(t)
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	all := []uint64{1058367719, 1058367861} // In these, a partition is newer than the sizes when its move is due.
+	for i := range *seeds {
+		all = append(all, *firstSeed+i)
+	}
+	for _, seed := range all {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := &story{Rand: rand.New(rand.NewPCG(seed, 37))}
 			racks, kinds := make([]string, 4+s.IntN(4)), 1+s.IntN(3)
@@ -172,28 +176,17 @@ func (s *story) recover() {
 	s.reviveAll()
 	s.ask(query.GoalChange{Pause: new(false), Store: true})
 	wanted, quiet := goals.Read(s.img), 0
-	s.until("the balancer rests", func() bool {
+	s.until("the goals end, and the balancer rests", func() bool {
 		before := s.img
 		s.checkedStep()
-
-		// A rebalance writes nothing while it waits for the space of old replicas, but that wait must end too.
-		if s.img != before || s.reassigning() > 0 || s.progress().State == query.GoalsPlanning {
+		if s.img != before || s.reassigning() > 0 || !s.goalsHaveEnded() {
 			quiet = 0
 		}
 		quiet++
 		return quiet > 5
 	})
-	p := s.progress()
-	impossible := func(b query.NamedPartition) bool {
-		return strings.Contains(b.Reason, "Too few brokers") || strings.Contains(b.Reason, "fewer racks") ||
-			strings.Contains(b.Reason, "has room")
-	}
-	if p.State == query.GoalsBlocked && p.Reason == "" && !query.Throttling(s.img) &&
-		len(slices.DeleteFunc(p.Blocked.First, impossible)) == 0 {
+	if s.progress().State != query.GoalsReached {
 		return
-	}
-	if p = s.progress(); p.State != query.GoalsReached {
-		s.Fatalf("the balancer rests at %+v", p)
 	}
 	s.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		others := slices.ContainsFunc(p.ISR, func(id int32) bool { return !wanted.Demote[id] })
@@ -202,4 +195,15 @@ func (s *story) recover() {
 		}
 		return true
 	})
+}
+
+// goalsHaveEnded reports whether the goals are reached, or whether all that is left of them is impossible.
+func (s *story) goalsHaveEnded() bool {
+	p := s.progress()
+	isPossible := func(b query.NamedPartition) bool {
+		return !strings.Contains(b.Reason, "Too few brokers") && !strings.Contains(b.Reason, "fewer racks") &&
+			!strings.Contains(b.Reason, "has room")
+	}
+	isBlocked := p.State == query.GoalsBlocked && p.Reason == "" && !query.Throttling(s.img)
+	return p.State == query.GoalsReached || isBlocked && !slices.ContainsFunc(p.Blocked.First, isPossible)
 }
