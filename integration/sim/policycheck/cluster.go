@@ -143,8 +143,8 @@ type Checker struct {
 
 	// running has the balancer's moves, by the name of their partition.
 	running map[string]runningMove
-	// left has the replicas that automatic moves have taken away.
-	left map[replica]departure
+	// left has the times at which automatic moves have taken each replica away.
+	left map[replica][]time.Duration
 	// cancelled has the times at which automatic moves were taken back, by their new replica.
 	cancelled map[replica][]time.Duration
 }
@@ -155,7 +155,7 @@ func New() *Checker {
 		owed:      map[need]time.Duration{},
 		absent:    map[int32]time.Duration{},
 		running:   map[string]runningMove{},
-		left:      map[replica]departure{},
+		left:      map[replica][]time.Duration{},
 		cancelled: map[replica][]time.Duration{},
 	}
 }

@@ -14,6 +14,10 @@ const (
 	maxCancellations   = 3
 	cancellationWindow = 10 * time.Minute
 
+	// maxReturns is how often a partition may return to a broker without a new fault. One return costs a copy, as when another
+	// replica needs the room that the first has left. A second one is a cycle, whose moves need never end.
+	maxReturns = 1
+
 	// maxSizesAge is how old the sizes may be on which a move rests.
 	maxSizesAge = 15 * time.Second
 )
@@ -30,21 +34,6 @@ type runningMove struct {
 type replica struct {
 	partition string
 	broker    int32
-}
-
-// departure is the end of an automatic move, for the replica that it has taken away.
-type departure struct {
-	at time.Duration
-	// troubled has the partition's other replicas that were then waiting for a move of their own.
-	troubled []int32
-}
-
-// troubledAmong returns the brokers that are down or have a full disk.
-func (c *Cluster) troubledAmong(brokers []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool {
-		b := c.broker(id)
-		return b.DownFor == 0 && !b.Disk.hasReached(RelieveAbove)
-	})
 }
 
 // CheckChange checks a change that the balancer makes to the replicas of a partition. c is the cluster before it.
@@ -104,12 +93,12 @@ func (k *Checker) checkStart(c *Cluster, before, after Partition, target *Broker
 		return violation("policies-wait-for-outages", "%v moves while broker %d is down", before, down[0].ID)
 	}
 
-	left, hadReplica := k.left[replica{before.Name, target.ID}]
-	servedSince := c.Now - target.ServingFor
-	// An older fault of another replica explains the move as well as a new one does.
-	hasOlderFault := slices.ContainsFunc(c.troubledAmong(left.troubled), func(id int32) bool { return slices.Contains(before.Replicas, id) })
-	if hadReplica && c.LastFault < left.at && servedSince < left.at-session && !hasOlderFault {
-		return violation("nothing-swings-back", "%v returns to broker %d without a new fault", before, target.ID)
+	departures := slices.DeleteFunc(slices.Clone(k.left[replica{before.Name, target.ID}]), func(at time.Duration) bool {
+		return at < c.LastFault
+	})
+	if len(departures) > maxReturns {
+		return violation("nothing-swings-back", "%v returns to broker %d, which it has left at %v, without a new fault",
+			before, target.ID, departures)
 	}
 	return nil
 }
@@ -117,7 +106,8 @@ func (k *Checker) checkStart(c *Cluster, before, after Partition, target *Broker
 // checkEnd checks that an automatic move has left a partition no worse than it was with the replicas from.
 func (k *Checker) checkEnd(c *Cluster, from []int32, before, after Partition) *Violation {
 	for _, id := range without(from, after.Replicas...) {
-		k.left[replica{before.Name, id}] = departure{at: c.Now, troubled: c.troubledAmong(after.Replicas)}
+		dropped := replica{before.Name, id}
+		k.left[dropped] = append(k.left[dropped], c.Now)
 	}
 
 	preferred := from[0]

@@ -183,6 +183,7 @@ func TestHarmfulMovesAreFound(t *testing.T) {
 	type lists = [][]int32
 	none := func(*Cluster) {}
 	from1To3 := lists{{1, 2, 3}, {3, 2}}
+	thereAndBack := slices.Concat(from1To3, lists{{3, 2, 1}, {1, 2}})
 	attempt := lists{{1, 2, 3}, {1, 2}}
 	sharedDisk := func(c *Cluster) {
 		c.broker(4).Disk = c.broker(3).Disk
@@ -204,9 +205,9 @@ func TestHarmfulMovesAreFound(t *testing.T) {
 		{func(c *Cluster) { c.Partitions[0].Exempt = true }, from1To3, "exempt-topics-stay"},
 		{sharedDisk, from1To3, "policies-fill-no-disk"},
 		{kill(2), lists{{1, 2, 4}}, "policies-wait-for-outages"},
-		{none, slices.Concat(from1To3, lists{{3, 2, 1}}), "nothing-swings-back"},
-		{fill(2, 900), slices.Concat(from1To3, lists{{3, 2, 1}}), ""},
-		{fill(4, 900), slices.Concat(from1To3, lists{{3, 2, 1}}), "nothing-swings-back"},
+		{none, thereAndBack, ""},
+		{none, slices.Repeat(thereAndBack, 2), "nothing-swings-back"},
+		{func(c *Cluster) { c.LastFault = c.Now + 3*time.Minute }, slices.Repeat(thereAndBack, 2), ""},
 		{none, slices.Repeat(attempt, maxCancellations), ""},
 		{none, slices.Repeat(attempt, maxCancellations+1), "failed-moves-back-off"},
 	} {
