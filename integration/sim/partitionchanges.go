@@ -254,7 +254,7 @@ func (c *changeCheck) checkJoiners(now *image.Image) {
 }
 
 // checkELR checks that a replica stays eligible when it leaves an ISR that is too small for writes.
-// Such a replica has every acknowledged record. Once the ISR is large enough, others may have more.
+// Such a replica has every acknowledged record. Once the partition takes writes, others may have more.
 func (c *changeCheck) checkELR(now *image.Image) {
 	if !now.ELREnabled() {
 		return
@@ -269,8 +269,10 @@ func (c *changeCheck) checkELR(now *image.Image) {
 			most = max(most, min(c.rules.minISR, len(first.Replicas)))
 		}
 	}
-	if len(c.isr) >= most && len(c.elr) > 0 {
-		c.fail("elr-below-min-isr", "no eligible leader replicas, because the ISR is large enough")
+	hasLeader := c.record.Leader >= 0 || c.record.Leader == records.LeaderUnchanged && c.before.HasLeader()
+	takesWrites := hasLeader && len(c.isr) >= most
+	if takesWrites && len(c.elr) > 0 {
+		c.fail("elr-below-min-isr", "no eligible leader replicas, because they would lack the records that the ISR acknowledges")
 	}
 	if len(c.isr) >= least || c.api == "BrokerRegistration" {
 		return

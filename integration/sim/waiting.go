@@ -95,10 +95,10 @@ func (n *node) reportWaiting(id int32) {
 }
 
 // letsStop reports whether a response lets a broker stop that waits and whose registration the log
-// lacks. Such a response changes nothing and claims nothing, so it passes the writer's queue.
+// lacks. Such a response changes nothing and claims nothing, whenever it comes.
 func (k *call) letsStop(resp kmsg.Response) bool {
 	h, ok := k.request.(*kmsg.BrokerHeartbeatRequest)
-	return ok && k.submitting && h.WantShutdown && resp.(*kmsg.BrokerHeartbeatResponse).ShouldShutdown &&
+	return ok && h.WantShutdown && resp.(*kmsg.BrokerHeartbeatResponse).ShouldShutdown &&
 		slices.Contains(k.node.reported, h.BrokerID) &&
 		staleEpoch(h.BrokerID, h.BrokerEpoch)(state{Image: k.node.ctl.Image()})
 }
