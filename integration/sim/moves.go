@@ -75,14 +75,14 @@ func (w *world) runMoves() {
 		w.runFor(w.upToOneOf(time.Second, 20*time.Second, time.Duration(old)*round/4+1))
 		w.disturbMoves(victim)
 	}
-	if throttled && w.within(10*time.Minute, w.missingMoves) != "" { // it can starve a move, or a broker that returns
+	if throttled && w.awaitMoves(10*time.Minute) != "" { // it can starve a move, or a broker that returns
 		w.tell("the operator lifts the throttle")
 		for t := range w.oracle.head.Topics() {
 			w.setConfig(image.ConfigTopic, t.Name, "leader.replication.throttled.replicas", "")
 		}
 		w.count("throttles lifted")
 	}
-	if missing := w.within(time.Hour, w.missingMoves); missing != "" {
+	if missing := w.awaitMoves(time.Hour); missing != "" {
 		violate("recovers-within-bound", "after an hour, %s", missing)
 	}
 }
@@ -171,6 +171,15 @@ func (w *world) watchMoves() {
 		}
 	}
 	w.after(round, w.watchMoves)
+}
+
+// awaitMoves is within for missingMoves. It looks less often, because moves take minutes and their progress is costly to read.
+func (w *world) awaitMoves(limit time.Duration) (missing string) {
+	deadline := w.now + limit
+	for w.missingMoves() != "" && w.now < deadline {
+		w.runFor(10 * round)
+	}
+	return w.missingMoves()
 }
 
 func (w *world) missingMoves() string {
