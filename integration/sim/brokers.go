@@ -35,7 +35,6 @@ type broker struct {
 	restarted       bool          // see events.RiskOf
 	unfencedAt      time.Duration // 0: it is fenced
 	markJustifiedAt time.Duration // the latest round in which it had no mark, or a reason for one
-	shutdowns       []int         // the rounds in which its controlled shutdowns have ended
 
 	// cannotLoadLogs keeps each process from asking to be unfenced. It still registers and sends heartbeats.
 	cannotLoadLogs bool
@@ -271,7 +270,6 @@ func (b *broker) heartbeat() {
 			return
 		case r.ShouldShutdown:
 			w.count("controlled shutdowns")
-			b.shutdowns = append(b.shutdowns, int(w.now/round))
 			b.stop(true, cmp.Or(b.downtime, w.between(100*time.Millisecond, 2*time.Second)))
 			return
 		}

@@ -91,19 +91,17 @@ func (c *changeCheck) checkOrderOfDeaths(now *image.Image) {
 		if c.api == "BrokerRegistration" && (l.heartbeat == 0 || w.now-l.heartbeat >= w.pace.session) {
 			continue
 		}
-		e := &earlyFencing{broker: id, crashed: *l}
-		for _, stays := range c.isr {
-			if successor, ok := now.Broker(stays); ok {
-				e.successors = append(e.successors, w.life(successor.IncarnationID))
+		hasOutlived := func(stays int32) bool {
+			successor, ok := now.Broker(stays)
+			if !ok {
+				return false
 			}
+			ended := w.life(successor.IncarnationID).ended
+			return ended == 0 || ended >= l.vanished
 		}
-		if !slices.ContainsFunc(e.successors, func(s *life) bool { return s.ended == 0 || s.ended >= l.vanished }) {
+		if !slices.ContainsFunc(c.isr, hasOutlived) {
 			c.fail("deaths-keep-their-order",
 				fmt.Sprintf("broker %d stays, because it vanished at %v, after the end of %v", id, l.vanished, c.isr))
-		}
-		if w.ledger != nil {
-			past := w.pastOf(c.key())
-			past.early = append(past.early, e)
 		}
 	}
 }

@@ -2,10 +2,8 @@ package sim
 
 import (
 	"cmp"
-	"os"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strconv"
 	"testing"
 
@@ -237,6 +235,12 @@ var defects = []struct {
 		New:  "return r.Runs && e.Stage < r.waitEndsAt() && ",
 	}, "surviving-records-are-found"},
 	{harness.Defect{
+		Name: "forget-starting-brokers", // a new active controller takes a fenced broker for down before it could hear it
+		File: "controller/query/predicates.go",
+		Old:  " || a.MayBeStarting",
+		New:  "",
+	}, "starting-brokers-are-awaited"},
+	{harness.Defect{
 		Name: "write-no-mark", // a replica that has restarted uncleanly gets only the timeout
 		File: "controller/plan/lastknownelr.go",
 		Old:  "if !v.isMarked(id) {",
@@ -319,7 +323,7 @@ var testOf = map[string]string{
 	"steps-keep-the-order-of-deaths": tests[Elections], "marks-are-cleared": tests[Outages],
 	"fetching-brokers-are-not-down": tests[Outages], "delayed-shutdowns-end": tests[Restarts],
 	"only-sick-brokers-are-demoted": tests[Sickness], "several-suspects-stop-demotions": tests[Sickness],
-	"relapses-wait-longer": tests[Sickness],
+	"relapses-wait-longer": tests[Sickness], "starting-brokers-are-awaited": "TestPinnedSeedsWithAndWithoutEarlyFencing",
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be
@@ -338,23 +342,11 @@ const defectSeeds = 300
 
 // TestDefectsAreCaught builds the simulator with one defect at a time. One of the first seeds must
 // break the invariant. Earlier ones may break another.
-//
-// Each build takes several seconds, so CI sets YAKT_DEFECTS to a number that selects a third of them.
 func TestDefectsAreCaught(t *testing.T) {
+	tier.Soak(t, "defects")
 	named := regexp.MustCompile(`seed (\d+), step \d+: invariant ([a-z-]+) is broken`)
-	third, selected := os.LookupEnv("YAKT_DEFECTS")
-	if selected && !slices.Contains([]string{"0", "1", "2"}, third) {
-		t.Fatalf("YAKT_DEFECTS=%s: use 0, 1 or 2", third)
-	}
-	if selected {
-		t.Logf("left out: two thirds of the %d defects; this run has YAKT_DEFECTS=%s", len(defects), third)
-	}
-	for i, d := range defects {
-		if selected && strconv.Itoa(i%3) != third {
-			continue
-		}
+	for _, d := range defects {
 		t.Run(d.Name, func(t *testing.T) {
-			tier.Soak(t, "long") // Each defect has the time limit to itself, since the sum grows with their number.
 			overlay, err := d.Overlay(t.TempDir())
 			if err != nil {
 				t.Fatal(err)

@@ -81,7 +81,6 @@
 //     timeouts.
 //   - -step-records N sets the partitions in one step of a mass change. By default, even seeds have steps of one to three.
 //   - -ignore-logs turns unclean recovery off, so that elections use only the metadata.
-//   - -compare enables TestEarlyFencingAgainstSessions.
 //   - -v counts the losses by cause, the seeds that need an operator, and the time offline in rounds of 250 ms.
 //
 // # Invariants of all scenarios
@@ -120,6 +119,10 @@
 //   - leaders-return: With automatic elections, each partition gets its preferred leader once all brokers are healthy.
 //   - sufficient-rates-are-not-blamed: The balancer never asks for more than a rate that is three times what producers
 //     write.
+//
+// TestEarlyFencingAgainstSessions runs each seed of TestOutages with and without early fencing, and checks all invariants in both
+// runs. The runs diverge, so either may lose a record that the other keeps. With early fencing, that needs faults of two of the
+// partition's brokers, and must not happen in significantly more seeds than the reverse.
 //
 // The operator asks for the status only when every fault could have been noticed: half a second after a process was killed,
 // five seconds after a silent death, and fifteen seconds after a broker stopped getting metadata.
@@ -235,7 +238,7 @@
 //   - repairs-wait-their-time, policies-wait-for-outages: A policy drains no broker before its time. It starts no move while
 //     a broker is down, apart from one that is being drained.
 //   - failed-moves-back-off, nothing-swings-back: Without a new fault, the same move is cancelled at most three times in ten
-//     minutes, and no partition returns to a broker, unless another of its replicas has been down or on a full disk since it left.
+//     minutes, and no partition returns to the same broker twice.
 //   - policies-come-to-rest: In the end nothing moves, and each dead broker or full disk that is left has a stated reason.
 //
 // # Invariants of delayed shutdowns

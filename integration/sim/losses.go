@@ -2,9 +2,7 @@ package sim
 
 import (
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"yakt/controller/events"
 	"yakt/controller/image"
@@ -15,46 +13,16 @@ import (
 // was sent, so the runs of a seed can be compared.
 type Records struct {
 	Acknowledged, Lost []int
-	Early              []EarlyFencing  // those of members of the ISR
-	Shutdowns          map[int32][]int // by replica, the rounds in which its broker's controlled shutdowns have ended
+	FailedReplicas     int // those whose brokers have had any fault
 	Changes            []string
-}
-
-// EarlyFencing is the truth about one.
-type EarlyFencing struct {
-	Mistaken bool // the process was running
-	// Orphaned reports that a broker that stayed in the ISR ended before the fenced one was back in it,
-	// and before its session would have ended.
-	Orphaned bool
-	Returned bool // it was back in the ISR before its session would have ended
-}
-
-// earlyFencing has the facts that decide about an EarlyFencing.
-type earlyFencing struct {
-	broker     int32
-	crashed    life
-	successors []*life
-	returned   time.Duration // 0: not yet
-}
-
-func (e *earlyFencing) outcome(session time.Duration) EarlyFencing {
-	until := e.crashed.vanished + session
-	returned := e.returned > 0 && e.returned < until
-	if returned {
-		until = e.returned
-	}
-	ends := func(l *life) bool { return l.ended > 0 && l.ended <= until }
-	return EarlyFencing{e.crashed.ended == 0, slices.ContainsFunc(e.successors, ends), returned}
 }
 
 // partitionPast is what has happened to a partition.
 type partitionPast struct {
 	exposure
 	wait    electionWait
-	early   []*earlyFencing
 	changes []string
-	sole    *earlyFencing // of the only member of the ISR; it counts once that leads again
-	warned  int32         // the history warns about the records of all leader epochs below this one
+	warned  int32 // the history warns about the records of all leader epochs below this one
 }
 
 func (w *world) pastOf(key partitionKey) *partitionPast {
@@ -95,17 +63,6 @@ func (w *world) noteBrokerChange(r records.Record, by author) {
 func (c *changeCheck) notePast() {
 	w := c.o.w
 	past := w.pastOf(c.key())
-	for _, e := range past.early {
-		if e.returned == 0 && slices.Contains(c.isr, e.broker) {
-			e.returned = w.now
-		}
-	}
-	if c.api == "BrokerCrash" && len(c.before.ISR) == 1 {
-		past.sole = &earlyFencing{broker: c.before.ISR[0], crashed: life{vanished: w.now}}
-	} else if e := past.sole; e != nil && e.returned == 0 && c.record.Leader == e.broker {
-		e.returned = w.now
-		past.early = append(past.early, e)
-	}
 	restarted := func(id int32) bool { return w.broker(id).restarted }
 	if events.RiskOf(&c.before, c.record, restarted) != "" {
 		w.count("unclean events")
@@ -123,12 +80,11 @@ func (w *world) countRecords() {
 		if p.HasLeader() {
 			w.broker(p.Leader).checkGuarantee(key, p.LeaderEpoch)
 		}
-		r := Records{Changes: past.changes, Shutdowns: map[int32][]int{}}
+		r := Records{Changes: past.changes}
 		for _, replica := range p.Replicas {
-			r.Shutdowns[replica] = w.broker(replica).shutdowns
-		}
-		for _, e := range past.early {
-			r.Early = append(r.Early, e.outcome(w.pace.session))
+			if b := w.broker(replica); b.incarnation > 1 || b.troubledUntil > 0 {
+				r.FailedReplicas++
+			}
 		}
 		for _, a := range w.ledger[key] {
 			r.Acknowledged = append(r.Acknowledged, a.round)

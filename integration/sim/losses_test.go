@@ -1,58 +1,101 @@
 package sim
 
 import (
-	"flag"
 	"fmt"
 	"maps"
-	"runtime/debug"
+	"math"
 	"slices"
 	"strings"
 	"testing"
+
+	"yakt/integration/harness/tier"
 )
 
-var compareFlag = flag.Bool("compare", false, "compare the records lost with early fencing and without it")
+// comparison has the two runs of a seed of the scenario Outages: with early fencing, and without it.
+type comparison struct{ early, late Report }
 
-// TestEarlyFencingAgainstSessions runs the outages of each seed twice. It explains each seed in
-// which early fencing loses more records, and fails if it cannot.
-func TestEarlyFencingAgainstSessions(t *testing.T) {
-	if !*compareFlag {
-		t.Skip("needs -compare")
+func compareFencing(seed uint64) comparison {
+	return comparison{
+		early: Run(Options{Seed: seed, Scenario: Outages}),
+		late:  Run(Options{Seed: seed, Scenario: Outages, LateFencing: true}),
 	}
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	type pair struct{ early, late Report }
+}
+
+// check checks the invariants of both runs, and the promise of decision 28: early fencing costs a record only if a second
+// broker fails.
+func (c comparison) check(t *testing.T) {
+	t.Helper()
+	checkReport(t, c.early)
+	checkReport(t, c.late)
+	for name, early := range c.early.Records {
+		if lost := lostOnlyIn(early, c.late.Records[name]); lost > 0 && early.FailedReplicas < 2 {
+			t.Errorf("seed %d: with %d failed replicas, early fencing costs %s %d records:\n%s\nto repeat it: %s",
+				c.early.Seed, early.FailedReplicas, name, lost, story(c.early, c.late), c.late.command())
+		}
+	}
+}
+
+// lostOnlyIn counts the records that a partition loses in one run, although the other run acknowledges and keeps them.
+func lostOnlyIn(run, other Records) int {
+	kept := without(other.Acknowledged, other.Lost)
+	return len(run.Lost) - len(without(run.Lost, kept))
+}
+
+// losesWhatOtherKeeps reports whether any partition has such records.
+func losesWhatOtherKeeps(run, other Report) bool {
+	for name, records := range run.Records {
+		if lostOnlyIn(records, other.Records[name]) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// TestPinnedSeedsWithAndWithoutEarlyFencing runs seeds that have failed before. In 1058367967, the active controller crashes
+// while an unclean election waits for the broker with the best log.
+func TestPinnedSeedsWithAndWithoutEarlyFencing(t *testing.T) {
+	tier.Gate(t)
+	for _, seed := range []uint64{1058367728, 1058367967} {
+		compareFencing(seed).check(t)
+	}
+}
+
+// TestEarlyFencingAgainstSessions runs the outages of each seed twice. The runs diverge at the first early fencing, so after
+// several faults either can lose records that the other keeps. Early fencing must not be the worse one more often than chance
+// explains.
+func TestEarlyFencingAgainstSessions(t *testing.T) {
+	tier.Soak(t, "simulations")
 	first, count := seeds()
 	totals := map[string]int{}
-	for p := range reports(first, count, func(seed uint64) pair {
-		return pair{Run(Options{Seed: seed, Scenario: Outages}), Run(Options{Seed: seed, Scenario: Outages, LateFencing: true})}
-	}) {
-		checkReport(t, p.early)
-		checkReport(t, p.late)
-		for name, r := range map[string]Report{"with early fencing": p.early, "without": p.late} {
+	var worse, better int
+	for c := range reports(first, count, compareFencing) {
+		c.check(t)
+		if *seedFlag != 0 {
+			t.Logf("with early fencing:\n%s\nwithout:\n%s", story(c.early, c.late), story(c.late, c.early))
+		}
+		for name, r := range map[string]Report{"with early fencing": c.early, "without": c.late} {
 			totals[name+": records lost"] += r.Stats["records lost"]
 			totals[name+": seeds with lost records"] += min(r.Stats["records lost"], 1)
 		}
-		totals["early fencings"] += p.early.Stats["brokers fenced early"]
-		with, without := p.early.Stats["records lost"], p.late.Stats["records lost"]
-		if *seedFlag != 0 {
-			t.Logf("with early fencing:\n%s\nwithout:\n%s", story(p.early, p.late), story(p.late, p.early))
+		totals["early fencings"] += c.early.Stats["brokers fenced early"]
+		if losesWhatOtherKeeps(c.early, c.late) {
+			t.Logf("seed %d loses records only with early fencing", c.early.Seed)
+			worse++
 		}
-		if with < without {
-			totals["early fencing loses less: seeds"]++
-			totals["early fencing loses less: records"] += without - with
-		}
-		if with <= without {
-			continue
-		}
-		cause := explain(p.early.Records, p.late.Records)
-		totals["early fencing loses more, "+cause+": seeds"]++
-		totals["early fencing loses more, "+cause+": records"] += with - without
-		t.Logf("seed %d loses %d records instead of %d: %s", p.early.Seed, with, without, cause)
-		if cause == unexplained {
-			t.Fail()
+		if losesWhatOtherKeeps(c.late, c.early) {
+			better++
 		}
 	}
+
+	totals["with early fencing: seeds that lose what the other run keeps"] = worse
+	totals["without: seeds that lose what the other run keeps"] = better
 	for _, name := range slices.Sorted(maps.Keys(totals)) {
 		t.Logf("%7d %s", totals[name], name)
+	}
+
+	// This is a sign test. If both are equally safe, chance exceeds four standard deviations in fewer than one of 10,000 runs.
+	if float64(worse-better) > 4*math.Sqrt(float64(worse+better)) {
+		t.Errorf("%d seeds lose records only with early fencing, and %d only without it; expected about as many", worse, better)
 	}
 }
 
@@ -65,61 +108,4 @@ func story(r, other Report) string {
 		}
 	}
 	return strings.Join(lines, "\n")
-}
-
-const unexplained = "unexplained"
-
-// causes are the ways in which early fencing can cost a partition records, the mildest first.
-var causes = []struct {
-	name    string
-	applies func(early, late Records) bool
-}{
-	{"only records that the stalled partition would have refused", func(early, late Records) bool {
-		return len(early.Lost)-len(without(early.Lost, late.Acknowledged)) <= len(late.Lost)
-	}},
-	{"a successor died after its proof, within the session", func(early, _ Records) bool {
-		return slices.ContainsFunc(early.Early, func(e EarlyFencing) bool { return e.Orphaned && !e.Mistaken })
-	}},
-	{"a running broker was fenced, and then a successor died", func(early, _ Records) bool {
-		return slices.ContainsFunc(early.Early, func(e EarlyFencing) bool { return e.Orphaned && e.Mistaken })
-	}},
-	{"the crashed broker was back sooner, and a later outage took another course", func(early, _ Records) bool {
-		return slices.ContainsFunc(early.Early, func(e EarlyFencing) bool { return e.Returned })
-	}},
-	{"a controlled shutdown ended sooner, so its broker copied less", func(early, late Records) bool {
-		return len(without(early.Lost, roundsGainedByShutdowns(early, late))) <= len(late.Lost)
-	}},
-}
-
-// roundsGainedByShutdowns returns the rounds in which a replica's broker had shut down with early fencing, and was still
-// shutting down without it. A controlled shutdown waits until all unfenced brokers know of it.
-func roundsGainedByShutdowns(early, late Records) (rounds []int) {
-	for replica, ends := range early.Shutdowns {
-		laterEnds := late.Shutdowns[replica]
-		for i := range min(len(ends), len(laterEnds)) {
-			for number := ends[i]; number <= laterEnds[i]; number++ {
-				rounds = append(rounds, number)
-			}
-		}
-	}
-	return rounds
-}
-
-// explain returns the gravest cause among the partitions that lose more with early fencing.
-func explain(early, late map[string]Records) string {
-	gravest := 0
-	for name, e := range early {
-		if len(e.Lost) <= len(late[name].Lost) {
-			continue
-		}
-		i := 0
-		for i < len(causes) && !causes[i].applies(e, late[name]) {
-			i++
-		}
-		if i == len(causes) {
-			return unexplained
-		}
-		gravest = max(gravest, i)
-	}
-	return causes[gravest].name
 }

@@ -32,17 +32,26 @@ var (
 	hoursFlag   = flag.Int("hours", 0, "simulated hours with faults, at the normal pace, instead of -steps")
 )
 
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // A simulation allocates much and keeps little.
+	m.Run()
+}
+
 // TestSeeds runs one simulation for each seed. The package comment describes the flags.
 func TestSeeds(t *testing.T) {
 	tier.Gate(t)
 	runSeeds(t, Chaos)
 }
 
-// TestPinnedSeedAtTheNormalPace runs a seed that has failed before. An operator asks for an unclean election while one
-// replica may return, and a better log displaces that of the last known leader.
+// TestPinnedSeedAtTheNormalPace runs seeds that have failed before.
 func TestPinnedSeedAtTheNormalPace(t *testing.T) {
 	tier.Gate(t)
-	checkReport(t, Run(Options{Seed: 9975806, Scenario: Chaos, Time: 10 * time.Minute}))
+	for _, seed := range []uint64{
+		9975806,    // In an operator's unclean election, a better log displaces that of the last known leader.
+		1058367654, // A broker that knows lost records is told to shut down only after a majority has confirmed the leader.
+	} {
+		checkReport(t, Run(Options{Seed: seed, Scenario: Chaos, Time: 10 * time.Minute}))
+	}
 }
 
 // TestGoals sets and undoes goals of the balancer during the same faults.
@@ -56,6 +65,7 @@ func TestGoals(t *testing.T) {
 	runAll(t, withGoals, []string{
 		"goals set", "goals undone", "goals reached", "moves started during faults", "moves cancelled",
 	})
+	runPinned(t, withGoals, 1058368096)
 }
 
 // TestOutages checks the order of deaths where brokers store records.
@@ -121,25 +131,30 @@ func seeds() (first uint64, count int) {
 	return *fromFlag, *seedsFlag
 }
 
-// pinnedSeeds have failed before. They run unless the flags select other seeds.
+// pinnedSeeds have failed before.
 var pinnedSeeds = map[Scenario][]uint64{
 	Chaos:      {127, 130589177},
 	Judgements: {1825, 1970, 2162},
-	Policies:   {9976012, 9976068, 9976074, 9976612},
+	Policies:   {9976012, 9976068, 9976074, 9976612, 1058368077},
 }
 
 func runSeeds(t *testing.T, scenario Scenario) {
-	runAll(t, func(seed uint64) Options { return options(scenario, seed) }, mustHappen[scenario])
+	ofScenario := func(seed uint64) Options { return options(scenario, seed) }
+	runAll(t, ofScenario, mustHappen[scenario])
+	runPinned(t, ofScenario, pinnedSeeds[scenario]...)
+}
+
+// runPinned runs seeds that have failed before, unless the flags select other seeds.
+func runPinned(t *testing.T, options func(seed uint64) Options, pinned ...uint64) {
 	if first, count := seeds(); first == 1 && count == defaultSeeds {
-		for _, seed := range pinnedSeeds[scenario] {
-			checkReport(t, Run(options(scenario, seed)))
+		for _, seed := range pinned {
+			checkReport(t, Run(options(seed)))
 		}
 	}
 }
 
 func runAll(t *testing.T, options func(seed uint64) Options, mustHappen []string) {
 	first, count := seeds()
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a simulation allocates much and keeps little
 	start := time.Now()
 	totals := map[string]int{}
 	var simulated time.Duration
@@ -191,6 +206,9 @@ func (o Options) command() string {
 	if step := o.StepRecords; step > 0 {
 		o.StepRecords = 0
 		return fmt.Sprintf("%s -step-records %d", o.command(), step)
+	}
+	if o.LateFencing {
+		return fmt.Sprintf("%s=soak go test -v ./integration/sim -run TestEarlyFencingAgainstSessions -seed %d", tier.Variable, o.Seed)
 	}
 	if o.Scenario != Chaos {
 		return fmt.Sprintf("go test ./integration/sim -run %s -seed %d", tests[o.Scenario], o.Seed)
