@@ -9,33 +9,39 @@ import (
 	"yakt/records"
 )
 
-// TestNewPartitionMovesOnlyOnceItsSizeIsKnown creates a partition in each round between two collections of the sizes. A drain
-// must move it if it fits the only other disk, and must leave it otherwise.
+// TestNewPartitionMovesOnlyOnceItsSizeIsKnown creates a partition on a drained broker, in each round between two collections of
+// the sizes. Its copy must start only if it fits the other disk.
 func TestNewPartitionMovesOnlyOnceItsSizeIsKnown(t *testing.T) {
-	creations := map[string]func(w *world, size int64){
-		"topic": func(w *world, size int64) { w.topic("orders", size, []int32{1}) },
-		"partition": func(w *world, size int64) {
-			topic, _ := w.img.TopicByName("first")
-			w.size["first"] = size
+	creations := map[string]func(*world){
+		"topic": func(w *world) { w.topic("new", w.size["orders"], []int32{1}) },
+		"partition": func(w *world) {
+			topic, _ := w.img.TopicByName("orders")
 			w.write(&records.Partition{
 				TopicID: topic.ID, PartitionID: 1, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1, Directories: make([]records.UUID, 1),
 			})
 		},
 	}
 	for kind, create := range creations {
-		for size, wantMoves := range map[int64]int{10 * mib: 2, 150 * mib: 1} {
+		for size, fits := range map[int64]bool{20 * mib: true, 150 * mib: false} {
 			t.Run(fmt.Sprintf("%s of %d MiB", kind, size/mib), func(t *testing.T) {
-				for delay := tick; delay <= 2*workplan.SizesInterval(newWorld(t).img); delay += tick {
+				for delay := tick; delay <= workplan.SizesInterval(newWorld(t).img); delay += tick {
 					w := newWorld(t, brokers(2)...)
-					w.disks[2] = []int64{150 * mib}
-					w.topic("first", 10*mib, []int32{1})
-					w.store(add(drain(1)))
+					w.disks[2] = []int64{250 * mib}
+					w.topic("orders", size, []int32{2})
+					w.topic("huge", 500*mib, []int32{1}) // It fits nowhere, so the drain keeps collecting sizes.
+					change := add(drain(1))
+					change.Partial = true
+					w.store(change)
 					w.pass(delay)
 
-					create(w, size)
-					w.pass(time.Minute)
-					if moved, _ := w.img.NumReplicas(2); moved > wantMoves || size == 10*mib && moved < wantMoves {
-						t.Errorf("after a delay of %v, broker 2 gets %d replicas, expected %d", delay, moved, wantMoves)
+					create(w)
+					hasStarted := false
+					for range 30 * time.Second / tick {
+						w.step()
+						hasStarted = hasStarted || w.reassigning() > 0
+					}
+					if hasStarted != fits {
+						t.Errorf("after a delay of %v, the copy starts: %v", delay, hasStarted)
 					}
 				}
 			})
