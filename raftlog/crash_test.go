@@ -214,15 +214,12 @@ func TestCrashDuringRecoveryLosesNothing(t *testing.T) {
 // batches.
 func TestCrashTestsFailWithoutSyncs(t *testing.T) {
 	tier.Gate(t)
-	if os.Getenv(noSync) != "" {
-		t.Skip("this process runs without syncs")
-	}
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(self, "-test.run", "^Test(RandomCrash|CrashAtAny)")
-	cmd.Env = append(os.Environ(), noSync+"=1")
+	cmd.Env = append(os.Environ(), childVariable+"="+withoutSyncs)
 	out, err := cmd.CombinedOutput()
 	if err == nil {
 		t.Fatalf("the crash tests pass without syncs:\n%s", out)

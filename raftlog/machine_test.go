@@ -14,8 +14,16 @@ import (
 	"yakt/records"
 )
 
-// noSync names the environment variable that disables syncs.
-const noSync = "YAKT_NOSYNC"
+// childVariable gives a test that runs this binary again a way to tell the child its role.
+const childVariable = "YAKT_TEST_CHILD"
+
+// The roles of a child.
+const (
+	// withoutSyncs runs the tests on disks that ignore syncs.
+	withoutSyncs = "without syncs"
+	// oneSchedule runs the random schedule of -seed.
+	oneSchedule = "one schedule"
+)
 
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"log/slog"
 	"os"
@@ -115,7 +116,7 @@ func (unsyncedFile) SyncData() error { return nil }
 func (unsyncedFile) SyncTo(int64) (bool, error) { return true, nil }
 
 func testConfig(t testing.TB, fs vfs.FS, dir string) (Config, *machine, chan error) {
-	if os.Getenv(noSync) != "" {
+	if os.Getenv(childVariable) == withoutSyncs {
 		fs = unsynced{fs}
 	}
 	m, fatal := newMachine(), make(chan error, 8)
@@ -125,9 +126,11 @@ func testConfig(t testing.TB, fs vfs.FS, dir string) (Config, *machine, chan err
 	}, m, fatal
 }
 
-// testLogger returns a logger that writes to stderr if YAKT_TEST_LOG is set.
+var logFlag = flag.Bool("log", false, "print the nodes' log lines")
+
+// testLogger returns a logger that writes to stderr with -log.
 func testLogger(testing.TB) *slog.Logger {
-	if os.Getenv("YAKT_TEST_LOG") == "" {
+	if !*logFlag {
 		return slog.New(slog.DiscardHandler)
 	}
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))

@@ -6,6 +6,7 @@ package raftlog
 //	schedulerunner_test.go    the test: runs each seed in a process of its own, and reports a failure
 //	schedulefaults_test.go    the faults
 //	schedulehistory_test.go   the invariants that hold at all times
+//	scheduleledger_test.go    the invariants about what the disks have synced
 //	scheduleclients_test.go   writes, and asks leaders for confirmations
 //	schedulehost_test.go      starts and kills a node, and owns its disk
 //	schedulenet_test.go       a network that behaves like TCP
@@ -52,6 +53,8 @@ type conditions struct {
 	Preemptions, Stalls, LargeEntries float64
 	// LeaderVictim and SameVictim are the probabilities that a fault hits the leader, and the node that the last one has hit.
 	LeaderVictim, SameVictim float64
+	// BeforeSync is the probability that a fault aims at the window between the leader's early send and its sync.
+	BeforeSync float64
 }
 
 func drawConditions(d *dice) conditions {
@@ -71,6 +74,7 @@ func drawConditions(d *dice) conditions {
 		LargeEntries:  pick(d, 0, 0, 0, 0.05),
 		LeaderVictim:  pick(d, 0, 0.3, 0.8),
 		SameVictim:    pick(d, 0, 0, 0.5, 0.8),
+		BeforeSync:    pick(d, 0, 0.3, 0.5, 0.5),
 	}
 }
 
@@ -87,6 +91,7 @@ type schedule struct {
 	net     *tcpNetwork
 	hosts   []*host
 	history *history
+	ledger  *ledger
 
 	// lastVictim is that of the latest fault, or nil.
 	lastVictim *host
@@ -111,6 +116,7 @@ func newSchedule(t *testing.T, seed uint64) *schedule {
 	s.delays = &delays{conditions: s.conditions, dice: s.noise, milestone: make(chan struct{})}
 	s.trace = newTrace(s.delays.noteLogLine)
 	s.history = newHistory(s.violate)
+	s.ledger = newLedger(s.violate)
 	s.net = newTCPNetwork(s.noise, s.delays.stall)
 
 	for i := range s.Nodes {
@@ -154,7 +160,11 @@ func (s *schedule) injectFaults() {
 
 	kinds := drawFaultKinds(s.plan)
 	for range s.Faults {
-		s.inject(pick(s.plan, kinds...))
+		kind := pick(s.plan, kinds...)
+		if s.plan.chance(s.BeforeSync) {
+			kind = faultBeforeSync
+		}
+		s.inject(kind)
 		select {
 		case <-time.After(s.plan.between(s.FaultInterval/20, s.FaultInterval)):
 		case <-pick(s.plan, nil, s.delays.milestone):

@@ -46,6 +46,9 @@ var faultKinds = []faultKind{
 	{"transfers", fault.transfers},
 }
 
+// faultBeforeSync has a probability of its own in each schedule.
+var faultBeforeSync = faultKind{"fault before the leader's sync", fault.beforeSync}
+
 // drawFaultKinds returns a subset of the kinds, so that each combination is frequent in some schedules.
 func drawFaultKinds(d *dice) (drawn []faultKind) {
 	for len(drawn) < 2 {
@@ -195,6 +198,61 @@ func (f fault) powerFailure() {
 		h.kill(f.dice.between(f.length/10, f.length))
 	}
 	elapse(f.length)
+}
+
+// beforeSync strikes the leader when a follower has stored an entry that the leader has sent early, and not yet synced.
+func (f fault) beforeSync() {
+	leaders := f.leaders()
+	if len(leaders) == 0 {
+		return
+	}
+	leader := leaders[0]
+	if f.dice.chance(0.5) { // Some followers do not get the entry.
+		for _, other := range f.hosts {
+			if f.dice.chance(0.5) {
+				f.net.changeBothWays(leader.host.address, other.address, f.dropPackets)
+			}
+		}
+	}
+	if !leader.reachWindowBeforeSync(pick(f.dice, 1, 2, 8)) {
+		return
+	}
+
+	downtime := pick(f.dice, time.Millisecond, time.Millisecond, f.length)
+	switch pick(f.dice, "crash", "power failure", "failed write", "transfer") {
+	case "crash":
+		leader.host.kill(downtime)
+	case "power failure":
+		leader.host.kill(downtime) // It is often the first to be back.
+		for _, h := range f.hosts {
+			h.kill(f.dice.between(time.Millisecond, 2*f.length))
+		}
+	case "failed write":
+		failure := &diskError{pathPart: ".log", access: errorfs.OpIsWrite}
+		failure.countdown.Store(int64(1 + f.dice.intN(2)))
+		leader.host.diskError.Store(failure)
+		defer leader.host.diskError.CompareAndSwap(failure, nil)
+	case "transfer":
+		f.transfers()
+	}
+	elapse(f.length)
+}
+
+// reachWindowBeforeSync proposes some writes, and delays the leader's own. It reports whether a follower has been quicker.
+func (p *process) reachWindowBeforeSync(writes int) bool {
+	const delay = 900 * time.Millisecond // A disk that takes a second counts as hung.
+	// A disk that another fault has slowed down stays as it is.
+	if p.host.writeDelay.CompareAndSwap(0, int64(delay)) {
+		defer p.host.writeDelay.CompareAndSwap(int64(delay), 0)
+	}
+
+	go p.writeRound(writes)
+	for end := time.Now().Add(delay); p.isAlive() && time.Now().Before(end); elapse(5 * time.Millisecond) {
+		if p.isBeforeSync() {
+			return true
+		}
+	}
+	return false
 }
 
 func (f fault) gracefulStop() {

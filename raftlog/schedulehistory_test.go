@@ -116,26 +116,27 @@ func (h *history) checkWrites(state map[string]string) {
 // checkedMachine is the state machine of a process. The machine inside panics if a batch does not continue its log.
 type checkedMachine struct {
 	*machine
-	host    *host
-	isAlive func() bool
+	process *process
 }
 
 func (m checkedMachine) Apply(batches []records.Batch) {
 	// A killed leader still completes its write, on a disk that no longer counts, and may commit with the responses that it has.
-	if m.isAlive() {
+	if p := m.process; p.isAlive() {
 		for _, batch := range batches {
-			m.host.history.noteBatch(m.host.id, batch)
+			p.host.history.noteBatch(p.host.id, batch)
+			p.checkSynced(batch)
 		}
 	}
 	m.machine.Apply(batches)
 }
 
 func (m checkedMachine) Restore(id records.SnapshotID, checkpoint io.Reader) error {
+	h := m.process.host
 	// A node that starts may fall back to its older snapshot.
 	if len(m.batches) > 0 && id.EndOffset < m.end {
-		m.host.violate("node %d goes back from offset %d to a snapshot at %d", m.host.id, m.end, id.EndOffset)
+		h.violate("node %d goes back from offset %d to a snapshot at %d", h.id, m.end, id.EndOffset)
 	}
-	m.host.delays.preempt()
+	h.delays.preempt()
 	return m.machine.Restore(id, checkpoint)
 }
 

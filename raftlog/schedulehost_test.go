@@ -20,6 +20,9 @@ import (
 	"yakt/raftlog/store"
 )
 
+// killedBeforeSync is the text in a trace by which the test counts those kills.
+const killedBeforeSync = "is killed between its early send and its sync"
+
 // A host is the machine of one node.
 type host struct {
 	*schedule
@@ -125,6 +128,9 @@ func (h *host) endProcess(downtime time.Duration) {
 	}
 	if p.node != nil {
 		_, h.epoch = p.Leader()
+		if p.isBeforeSync() {
+			h.note("node %d %s", h.id, killedBeforeSync)
+		}
 	}
 	h.downtime = downtime
 	p.endLife()
@@ -146,7 +152,7 @@ func (p *process) newConfig() Config {
 		Context:   p.life,
 		Fatal:     p.exit,
 		slowWrite: p.waitForDisk,
-		wrapRaft:  h.delays.wrapRaft,
+		wrapRaft:  p.wrapRaft,
 	}
 
 	for _, other := range h.hosts {
@@ -161,11 +167,26 @@ func (p *process) newConfig() Config {
 	return config
 }
 
+// wrapRaft is the value of Config.wrapRaft. The ledger stands next to the store, so it sees only the writes that have been synced.
+func (p *process) wrapRaft(parts *raftParts) {
+	h := p.host
+	logs := parts.logs.(offeringLogs)
+	server := serverID(logs.log.self)
+	if p.isAlive() {
+		h.ledger.checkRestart(server, logs.log)
+	}
+	logs.LogStore = recordedLogs{LogStore: logs.LogStore, process: p, server: server}
+	parts.logs = logs
+
+	h.delays.wrapRaft(parts)
+	parts.transport = recordedTransport{parts.transport.(preemptedTransport), h.ledger}
+}
+
 func (p *process) run(config Config) {
 	h := p.host
 	h.note("node %d starts", h.id)
 	state := newMachine()
-	config.Machine = checkedMachine{machine: state, host: h, isAlive: p.isAlive}
+	config.Machine = checkedMachine{machine: state, process: p}
 	l, err := Open(config)
 	if err != nil {
 		p.exit(err)

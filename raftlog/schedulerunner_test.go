@@ -26,7 +26,6 @@ var (
 	runsFlag     = flag.Uint64("runs", 5, "least `number` of random schedules")
 	durationFlag = flag.Duration("duration", 0, "start further random schedules for this `time`")
 	tracesFlag   = flag.String("traces", "", "`folder` for the whole trace of each failed schedule")
-	childFlag    = flag.Bool("child", false, "run the schedule of -seed in this process; the test sets this for its children")
 )
 
 const (
@@ -36,12 +35,14 @@ const (
 	stepMark = "schedule: "
 	// reportedLogLines is how many of the nodes' last lines a failure prints.
 	reportedLogLines = 150
+	// sampleSize is the number of schedules from which on chance cannot explain that a fault rarely hits its target.
+	sampleSize = 50
 )
 
 // TestRandomSchedules runs the schedules of consecutive seeds. A seed does not fix the order of goroutines, so a failure may need
 // several runs to repeat. Give each finding a directed test.
 func TestRandomSchedules(t *testing.T) {
-	if *childFlag {
+	if os.Getenv(childVariable) == oneSchedule {
 		runSchedule(t, *seedFlag)
 		return
 	}
@@ -51,30 +52,39 @@ func TestRandomSchedules(t *testing.T) {
 
 // TestManySchedules continues with the next seeds, for about two minutes.
 func TestManySchedules(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "raftlog")
 	runSchedules(t, testenv.Seed()+*runsFlag, 300)
 }
 
 func runSchedules(t *testing.T, first, leastRuns uint64) {
 	began := time.Now()
-	var runs uint64
+	var runs, killsBeforeSync uint64
 	for ; runs < leastRuns || time.Since(began) < *durationFlag; runs++ {
 		seed := first + runs
-		if trace, err := runChild(t, seed); err != nil {
+		trace, err := runChild(t, seed)
+		if strings.Contains(trace, killedBeforeSync) {
+			killsBeforeSync++
+		}
+		if err != nil {
 			t.Errorf("seed %d: %v\n%s\nrepeat: go test ./raftlog -run RandomSchedules -seed %[1]d -runs 1 -count 10", seed, err, abridge(trace))
 			saveTrace(t, seed, trace)
 		}
 	}
-	t.Logf("%d schedules from seed %d on", runs, first)
+
+	t.Logf("%d schedules from seed %d on; %d of them kill a leader between its early send and its sync", runs, first, killsBeforeSync)
+	// About half of the schedules do. Faults that are timed by chance do so in one of 300.
+	if runs >= sampleSize && killsBeforeSync < runs/10 {
+		t.Error("the schedules miss the window before the leader's sync; expected such a kill in at least a tenth of them")
+	}
 }
 
 func runChild(t *testing.T, seed uint64) (trace string, _ error) {
 	ctx, cancel := context.WithTimeout(t.Context(), childTimeout)
 	defer cancel()
 
-	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestRandomSchedules$", "-child", fmt.Sprint("-seed=", seed))
+	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestRandomSchedules$", fmt.Sprint("-seed=", seed))
 	// Virtual time passes only while all goroutines wait, so further threads would mostly wake each other.
-	child.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=1000")
+	child.Env = append(os.Environ(), childVariable+"="+oneSchedule, "GOMAXPROCS=1", "GOGC=1000")
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGQUIT) } // It prints its goroutines.
 	output, err := child.CombinedOutput()
 	return string(output), err
