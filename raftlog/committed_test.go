@@ -77,11 +77,14 @@ func (c rewinding) rewind() *node {
 		c.disks[i] = c.volumes[i]
 	}
 	c.net.isolate(address(survivor), true)
+	// Node 2 cannot ask for votes, so none are split, and the election takes exactly one term.
+	c.net.block(address(1), address(0))
 	for i := range 2 {
 		c.join(i)
 	}
+	leader := c.leader(0)
+	c.net.unblock(address(1), address(0))
 
-	leader := c.leader(0, 1)
 	leader.set("after", "the rewind")
 	return leader
 }

@@ -21,8 +21,8 @@ func forkWithinATerm(t *testing.T, before func(c rewinding, leader *node)) (rewi
 	term := c.nodes[survivor].raft.CurrentTerm()
 
 	leader := c.rewind()
-	if leader.raft.CurrentTerm() != term {
-		t.Skip("the votes were split, so the two sides have different terms")
+	if other := leader.raft.CurrentTerm(); other != term {
+		t.Fatalf("the survivor is in term %d, but the other side in term %d", term, other)
 	}
 	return c, leader
 }

@@ -378,7 +378,7 @@ func TestRehearsalNeedsSpaceAndPermission(t *testing.T) {
 
 func TestRootHandsBackToTheOwnerOfApachesFiles(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		tier.Lacks(t, tier.Root, "only root can give files to another user")
 	}
 	const kafka = 12345
 	dir := t.TempDir()

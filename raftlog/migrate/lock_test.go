@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -30,7 +31,7 @@ func TestLinksAreRefused(t *testing.T) {
 		"alias": "old", "dangling": "gone",
 	} {
 		if err := os.Symlink(target, link); err != nil {
-			t.Skip(err)
+			tier.Lacks(t, tier.Feature, "symbolic links: %v", err)
 		}
 	}
 	_, copyErr := OpenCopy("copy", cluster)

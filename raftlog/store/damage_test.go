@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"yakt/integration/harness/testenv"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -414,7 +415,7 @@ func TestCopyOfAWALIsNoticedBeforeTheNextWALBegins(t *testing.T) {
 	path := s.currentWAL.Load().path
 	must(vfs.Copy(s.fs, path, path+".copy"))
 	if err := os.Rename(path+".copy", path); err != nil {
-		t.Skip("this system cannot replace an open file:", err)
+		tier.Lacks(t, tier.Feature, "replacing an open file: %v", err)
 	}
 	must(s.StoreLog(entry(2)))
 

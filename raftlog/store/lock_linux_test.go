@@ -5,6 +5,8 @@ import (
 	"os"
 	"syscall"
 	"testing"
+
+	"yakt/integration/harness/tier"
 )
 
 // setOpenFileLock is F_OFD_SETLK. Such a lock belongs to one open file, so it keeps this process out as another one would.
@@ -17,7 +19,7 @@ func TestLockOfAnotherProcessMeansInUse(t *testing.T) {
 	must(err)
 	defer other.Close()
 	if err := syscall.FcntlFlock(other.Fd(), setOpenFileLock, &syscall.Flock_t{Type: syscall.F_RDLCK}); err != nil {
-		t.Skip("this system has no locks of open files:", err)
+		tier.Lacks(t, tier.Feature, "locks of open files: %v", err)
 	}
 
 	_, err = lockOnDisk(path)
