@@ -74,6 +74,17 @@ func TestSilenceEndsWithAnAnswerOrAFencing(t *testing.T) {
 	})
 }
 
+func TestRestartBetweenTwoTicksEndsTheEvidence(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.sick.Set(faults{BlockedByClients: handlerpool.Size})
+		w.wantStateAfter(time.Minute, "hung")
+
+		w.sick.Set(faults{})
+		w.register(1)
+		w.wantStates(time.Minute, "healthy")
+	})
+}
+
 func TestBrokerThatCreatesLogsIsNoticed(t *testing.T) {
 	inWorld(t, func(w *world) {
 		for _, logs := range []int32{0, 7, 0} {

@@ -3,6 +3,7 @@ package brokergate
 import (
 	"context"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -203,5 +204,23 @@ func TestReservedLaneIsNotLostWithItsConnection(t *testing.T) {
 
 		w.hang()
 		w.wantResult(w.gate().Recovery(), onHealthyDisk, "answered")
+	})
+}
+
+func TestFailedProbeDoesNotFreeTheReservedLane(t *testing.T) {
+	inWorld(t, func(w *world) {
+		// The routine lane is busy for a moment. So a request takes the reserved one, blocks a handler, and loses its connection.
+		w.sick.Set(faults{DiskHangs: true, Latency: 3 * time.Second, ClosesAfter: 5 * time.Second})
+		w.wantResult(w.gate().Routine(), onHealthyDisk, "pending")
+		w.wantResult(w.gate().Recovery(), onSickDisk, "pending")
+
+		w.sick.Set(faults{DiskHangs: true, ConnectError: syscall.ECONNREFUSED})
+		w.pass(time.Minute)
+		w.wantBlocked(1)
+
+		w.sick.Set(faults{DiskHangs: true})
+		w.wantResult(w.gate().Routine(), onSickDisk, "pending")
+		w.wantResult(w.gate().Recovery(), onSickDisk, "withheld")
+		w.wantBlocked(2)
 	})
 }
