@@ -128,24 +128,6 @@ func BenchmarkElectLeaderless(b *testing.B) {
 	}
 }
 
-// BenchmarkBalanceLeaders has 200,000 partitions whose preferred leader is not in sync.
-func BenchmarkBalanceLeaders(b *testing.B) {
-	s := largeStory(b, 2000)
-	edit := s.image.Edit()
-	s.image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
-		r := records.NewPartitionChange(t.ID, id)
-		r.Leader, r.ISR = p.Replicas[1], p.Replicas[1:]
-		edit.Replay(r, edit.View().EndOffset())
-		return true
-	})
-	s.image = edit.Image()
-	v := s.view()
-	b.ReportAllocs()
-	for b.Loop() {
-		sink = BalanceLeaders(v)
-	}
-}
-
 // BenchmarkAlterPartition shrinks the ISR of all partitions that a broker leads, as after the
 // failure of a follower.
 func BenchmarkAlterPartition(b *testing.B) {

@@ -310,9 +310,9 @@ func TestBrokerZeroIsElectedLikeAnyOther(t *testing.T) {
 	}
 }
 
-func TestBalanceLeadersGivesAnOfflinePartitionAnyCleanLeader(t *testing.T) {
+func TestOfflinePartitionGetsAnyCleanLeaderWithoutARequest(t *testing.T) {
 	s := withOrders(t, records.Partition{Replicas: idList(1, 2), ISR: idList(2), Leader: records.NoLeader})
-	s.do(BalanceLeaders)
+	s.do(ElectLeaderless)
 	if p := s.orders(0); p.Leader != 2 {
 		t.Errorf("the partition is %s", partitionText(p))
 	}

@@ -10,9 +10,18 @@ import (
 
 func init() {
 	storyCommands["elect"] = (*story).cmdElect
-	storyCommands["balance"] = func(s *story, _ *datadriven.TestData) string { return s.result(s.do(BalanceLeaders)) }
+	storyCommands["balance"] = (*story).cmdBalance
 	storyCommands["alter-reassignments"] = (*story).cmdAlterReassignments
 	storyCommands["assign-dirs"] = (*story).cmdAssignDirs
+}
+
+// ReturnLeaders returns the plan of one round of the automatic preferred leader elections. Their package imports this one, so
+// returns_story_test.go sets the variable from outside.
+var ReturnLeaders func(*View) func(*View) Result
+
+// balance: lets the timer of the automatic preferred leader elections fire. All replicas have their leaders' records.
+func (s *story) cmdBalance(*datadriven.TestData) string {
+	return s.result(s.do(ReturnLeaders(s.view())))
 }
 
 // elect [type=0] [all], then a line for each partition, such as orders-0: sends ElectLeaders. Type

@@ -548,7 +548,8 @@ func TestDemotionMovesOnlyLeadersAndItsUndoReturnsThem(t *testing.T) {
 		t.Errorf("the preview is %+v", preview)
 	}
 	w.finish()
-	w.do(plan.BalanceLeaders)
+	w.returnLeaders()
+	w.electPreferred()
 	if w.kill(1); w.img.NumLed(2) != 1 {
 		t.Errorf("the brokers lead %v", w.leaders(3))
 	}

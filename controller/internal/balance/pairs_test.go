@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/plan"
 	"yakt/controller/query"
 )
 
@@ -45,10 +44,11 @@ func TestReplicaOutsideTheISRDoesNotBecomePreferred(t *testing.T) {
 	w.slow[2] = 10 * mib
 	for range 20 {
 		w.copy()
-		w.do(plan.BalanceLeaders)
+		w.returnLeaders()
+		w.electPreferred()
 		for id := range int32(2) {
 			if lost := w.lacks("orders", id); lost > 0 {
-				t.Fatalf("the automatic return has lost %d MiB: %+v", lost/mib, w.partition("orders", id))
+				t.Fatalf("a preferred election has lost %d MiB: %+v", lost/mib, w.partition("orders", id))
 			}
 		}
 	}
@@ -69,8 +69,10 @@ func TestDropLeavesNoAbsentReplicaFirst(t *testing.T) {
 	w.slow[2] = 20 * mib
 	for range 20 {
 		w.copy()
-		if w.do(plan.BalanceLeaders); w.lacks("orders", 0) > 0 {
-			t.Fatalf("the automatic return has lost %d MiB: %+v", w.lacks("orders", 0)/mib, w.partition("orders", 0))
+		w.returnLeaders()
+		w.electPreferred()
+		if w.lacks("orders", 0) > 0 {
+			t.Fatalf("a preferred election has lost %d MiB: %+v", w.lacks("orders", 0)/mib, w.partition("orders", 0))
 		}
 	}
 }

@@ -24,7 +24,6 @@ const timerInterval = 5 * time.Minute
 // returnWorld is a world with automatic elections, in which only the test changes ISRs.
 type returnWorld struct {
 	*world
-	returner *LeaderReturner
 	// accounts replaces those of some brokers.
 	accounts map[int32]query.Account
 	// lag returns how far the followers of a partition are behind. Each leader gets a record a millisecond.
@@ -54,7 +53,6 @@ func afterRestart(t *testing.T) *returnWorld {
 func (w *returnWorld) beginTerm() {
 	w.failOver(nil)
 	w.client.AskOffsets = w.busyOffsets
-	w.returner = w.balancer.NewLeaderReturner(w.img, &w.settings)
 }
 
 func (w *returnWorld) busyOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
@@ -198,6 +196,15 @@ func TestEarlyReturnWaitsUntilOnlyStragglersAreBehind(t *testing.T) {
 	w.wantAwayAfter(25*time.Second, 100)
 	w.wantAwayAfter(20*time.Second, 1)
 	w.wantReason("out of sync")
+}
+
+func TestReplicasOnAFailedDiskDelayNoReturn(t *testing.T) {
+	w := afterRestart(t)
+	for id := range int32(150) {
+		w.failDirectory("orders", id, 1)
+	}
+	w.wantAwayAfter(brokerSettleTime+10*time.Second, 50)
+	w.wantReason("out of sync or offline")
 }
 
 func TestTimerWaitsOnlyWhileABrokerMakesProgress(t *testing.T) {
@@ -382,6 +389,22 @@ func BenchmarkRackReturns(b *testing.B) {
 		w.wantAwayAfter(0, 0)
 		b.ReportMetric(w.now.Sub(began).Seconds(), "simulated-s")
 		b.ReportMetric(float64(w.largestBatch), "elections/batch")
+	}
+}
+
+// BenchmarkRoundWhileABrokerCatchesUp has 200,000 partitions whose preferred leader is not in sync. The timer fires in each round.
+func BenchmarkRoundWhileABrokerCatchesUp(b *testing.B) {
+	const partitions = 200_000
+	w := newReturnWorld(b, 3)
+	w.topic("orders", 0, slices.Repeat([][]int32{{1, 2, 3}}, partitions)...)
+	w.restart(1)
+	w.leaveBehind(partitions)
+	b.ReportAllocs()
+	for b.Loop() {
+		w.now = w.now.Add(timerInterval)
+		if w.round() != nil {
+			b.Fatal("the round elects a leader")
+		}
 	}
 }
 

@@ -38,6 +38,7 @@ type world struct {
 	img       *image.Image
 	now       time.Time
 	balancer  *Balancer
+	returner  *LeaderReturner // Unless the settings have an interval, its timer fires in each round.
 	collector *brokerinfo.Collector
 	client    *client // of the collector
 	settings  plan.Settings
@@ -57,7 +58,7 @@ type world struct {
 	extra      map[int32]int64              // bytes in each replica of a broker that the others have cleaned
 	shy        []int32                      // brokers that refuse ListOffsets
 	outOfDate  []int32                      // brokers that do not know the leader epochs in ListOffsets
-	autoReturn bool                         // preferred leaders are elected after each step
+	autoReturn bool                         // preferred leaders are elected in each step
 	outdated   []int32                      // voters
 	arrivals   map[image.PartitionKey]int   // replicas that have been copied whole
 	failedDisk []int32                      // brokers that report a failed log directory
@@ -112,6 +113,7 @@ func (w *world) failOver(continues *records.Continuation) {
 	edit.Advance(w.img.EndOffset()+1, w.img.Epoch()+1, 0)
 	w.img = edit.Image()
 	w.balancer = New(w.img, w.now, lagTime)
+	w.returner = w.balancer.NewLeaderReturner(w.img, &w.settings)
 	w.client = &client{Ask: w.logDirs, AskDisks: w.disksOnly, AskOffsets: w.offsets}
 	w.collector = &brokerinfo.Collector{Client: w.client, Runner: runner{w.Context(), w.beside.Go}}
 }
@@ -310,12 +312,26 @@ func (w *world) step() {
 	if before := w.img; step != nil {
 		w.do(func(v *plan.View) plan.Result { return plan.Balance(v, *step) })
 		if w.autoReturn {
-			w.do(plan.BalanceLeaders)
+			w.electPreferred() // The order of the replicas must be safe by itself.
 		}
 		w.checkSafety(before)
 		w.collectGarbage(before)
 	}
+	if before := w.img; w.autoReturn {
+		w.returnLeaders()
+		w.checkSafety(before)
+	}
 	w.copy()
+}
+
+// returnLeaders runs one round of the automatic preferred leader elections.
+func (w *world) returnLeaders() { w.do(w.returner.Round(w.cluster(), w.collector)) }
+
+// electPreferred does what kafka-leader-election does for all partitions. That request compares no logs.
+func (w *world) electPreferred() {
+	w.do(func(v *plan.View) plan.Result {
+		return plan.ElectLeaders(v, &kmsg.ElectLeadersRequest{ElectionType: preferredElection})
+	})
 }
 
 // checkSafety fails if the balancer has taken a record, a leader, a rack or a needed copy from a partition.

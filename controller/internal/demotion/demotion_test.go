@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/balance"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
@@ -120,8 +122,25 @@ func TestDemotedBrokerIsNotPreferred(t *testing.T) {
 	w.run(2 * demoteAfter)
 	w.heal()
 
-	w.step(plan.BalanceLeaders)
+	w.returnLeaders()
 	w.expectPartition(0, 2, 1, 2, 3)
+
+	w.run(time.Hour)
+	w.expectDemoted(goals.None)
+	w.returnLeaders()
+	w.expectPartition(0, 1, 1, 2, 3)
+}
+
+// returnLeaders runs one round of the automatic preferred leader elections, in which their timer fires.
+func (w *world) returnLeaders() {
+	cluster := balance.Cluster{Image: w.img, Now: w.now, Accounts: map[int32]query.Account{}}
+	for b := range w.img.Brokers() {
+		cluster.Accounts[b.ID] = query.Account{Condition: query.Serving}
+	}
+	returner := balance.New(w.img, w.now, time.Minute).NewLeaderReturner(w.img, &w.settings)
+	if elections := returner.Round(cluster, &brokerinfo.Collector{Client: w, Runner: w}); elections != nil {
+		w.step(elections)
+	}
 }
 
 func TestOneStallCausesOneChangeOfISRs(t *testing.T) {

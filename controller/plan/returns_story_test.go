@@ -1,0 +1,53 @@
+package plan_test
+
+// This file lets the stories run the controller's automatic preferred leader elections.
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/balance"
+	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+)
+
+func init() { plan.ReturnLeaders = returnLeaders }
+
+func returnLeaders(v *plan.View) func(*plan.View) plan.Result {
+	cluster := balance.Cluster{Image: v.Image, Now: v.Now, Accounts: map[int32]query.Account{}}
+	for b := range v.Image.Brokers() {
+		if !b.Fenced {
+			cluster.Accounts[b.ID] = query.Account{Condition: query.Serving}
+		}
+	}
+
+	// With an interval of 0, the timer fires in each round, and no broker has to settle.
+	const lagTime = 30 * time.Second
+	returner := balance.New(v.Image, v.Now, lagTime).NewLeaderReturner(v.Image, &plan.Settings{LeaderImbalanceInterval: 0})
+	if elections := returner.Round(cluster, &brokerinfo.Collector{Client: emptyLogs{}, Runner: emptyLogs{}}); elections != nil {
+		return elections
+	}
+	return func(*plan.View) plan.Result { return plan.Result{} }
+}
+
+// emptyLogs stands for brokers whose logs all end at offset 0. They get no other request than ListOffsets.
+type emptyLogs struct{ brokerinfo.Client }
+
+func (emptyLogs) Context() context.Context { return context.Background() }
+func (emptyLogs) Go(f func())              { f() }
+
+func (emptyLogs) ListOffsets(_ context.Context, _ *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	resp := new(kmsg.ListOffsetsResponse)
+	for _, topic := range req.Topics {
+		answer := kmsg.ListOffsetsResponseTopic{Topic: topic.Topic}
+		for _, p := range topic.Partitions {
+			answer.Partitions = append(answer.Partitions, kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition})
+		}
+		resp.Topics = append(resp.Topics, answer)
+	}
+	return resp, nil
+}
