@@ -1,5 +1,5 @@
 // Command mutate measures the tests of the code that keeps data safe. It plants one bug at a time, a mutant, and
-// reports whether a test fails.
+// reports whether a quick test or one of the gate fails.
 //
 //	go run ./integration/mutate -seed 7 -size 40
 //

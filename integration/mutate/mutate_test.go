@@ -14,9 +14,7 @@ import (
 
 const exampleCode = `package example
 
-import (
-	"log/slog"
-)
+import "log/slog"
 
 func mayLead(inSync, fenced bool) bool { return inSync && !fenced }
 
@@ -49,6 +47,7 @@ func name(role int, closed chan bool) string {
 const exampleTests = `package example
 
 import (
+	"os"
 	"testing"
 )
 
@@ -75,6 +74,15 @@ func TestName(t *testing.T) {
 	}
 }
 
+func TestInTheSoak(t *testing.T) {
+	if mayLead(true, true) {
+		t.Fail()
+	}
+	if os.Getenv("YAKT_TIER") != "soak" {
+		t.SkipNow()
+	}
+}
+
 func TestBroken(t *testing.T) {
 	mayLead(true, true)
 	t.Fail()
@@ -89,6 +97,7 @@ func TestOnlyMutantsThatMakeAPassingTestFailAreCaught(t *testing.T) {
 	tier.Gate(t)
 	defer func(margin time.Duration) { hangMargin = margin }(hangMargin)
 	hangMargin = 3 * time.Second
+	t.Setenv(tier.Variable, "soak") // TestInTheSoak must still not count, although it alone would catch a mutant.
 	root := t.TempDir()
 	for name, text := range map[string]string{"go.mod": "module example\ngo 1.26\n", "a.go": exampleCode, "a_test.go": exampleTests} {
 		if err := os.WriteFile(filepath.Join(root, name), []byte(text), 0o644); err != nil {

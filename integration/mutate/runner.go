@@ -3,6 +3,7 @@ package main
 // This file builds the test binaries, and runs one test at a time, with or without a mutant.
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -36,7 +37,13 @@ var hangMargin = 10 * time.Second
 // unmutatedLimit is the timeout of a test without a mutant, as in `go test`.
 const unmutatedLimit = 10 * time.Minute
 
-var errHang = errors.New("the test hangs")
+// gateTier makes the tests of the soak skip themselves, whatever the caller has set. A bug that only they catch could be merged.
+const gateTier = "YAKT_TIER=gate"
+
+var (
+	errHang    = errors.New("the test hangs")
+	errSkipped = errors.New("the test is skipped")
+)
 
 type runner struct {
 	options
@@ -111,7 +118,7 @@ func (r *runner) try(m mutant) (_ outcome, evidence string, _ error) {
 				return caught, dir + "." + t.Name + " hangs", nil
 			case errors.As(err, &failure):
 				return caught, dir + "." + t.Name + " fails", nil
-			case err != nil:
+			case err != nil && !errors.Is(err, errSkipped):
 				return "", "", err
 			}
 			passed++
@@ -159,16 +166,33 @@ func (r *runner) runTest(s *suite, name string, limit time.Duration, env ...stri
 
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	// Selecting a test by -run also enables a slow one. Its own timeout ends a test that hangs after this program was killed.
-	cmd := exec.CommandContext(ctx, s.binary, "-test.failfast", "-test.run=^"+name+"$", "-test.timeout="+(2*limit).String())
+	// Its own timeout ends a test that hangs after this program was killed.
+	cmd := exec.CommandContext(ctx, s.binary, "-test.v", "-test.failfast", "-test.run=^"+name+"$", "-test.timeout="+(2*limit).String())
 	cmd.Dir = dir
-	cmd.Env = slices.Concat(os.Environ(), env, []string{"TMPDIR=" + dir})
+	cmd.Env = slices.Concat(os.Environ(), env, []string{"TMPDIR=" + dir, gateTier})
+	output, err := os.Create(dir + ".out") // With a pipe, Run would also wait for the children of a killed test.
+	if err != nil {
+		return 0, err
+	}
+	defer os.Remove(output.Name())
+	defer output.Close()
+	cmd.Stdout = output
+
 	start := time.Now()
 	err = cmd.Run()
-	if err != nil && ctx.Err() != nil {
-		err = errHang
+	took := time.Since(start)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return took, errHang
+	case err != nil:
+		return took, err
 	}
-	return time.Since(start), err
+
+	text, err := os.ReadFile(output.Name())
+	if bytes.Contains(text, []byte("--- SKIP: "+name+" ")) {
+		return took, errSkipped
+	}
+	return took, err
 }
 
 func (r *runner) suite(dir string) (*suite, error) {
@@ -227,6 +251,7 @@ func (r *runner) prepare(dir string) (*suite, error) {
 }
 
 // runUnmutated fills in a test. One that fails reaches no mutant, because it would seem to catch them all.
+// Neither does one that is skipped.
 func (r *runner) runUnmutated(s *suite, t *test) error {
 	file := r.scratchFile(s.dir + "." + t.Name)
 	err := os.WriteFile(file, nil, 0o644)
@@ -234,6 +259,9 @@ func (r *runner) runUnmutated(s *suite, t *test) error {
 		return err
 	}
 	t.Took, err = r.runTest(s, t.Name, unmutatedLimit, "YAKT_MUTANTS_REACHED="+file)
+	if errors.Is(err, errSkipped) {
+		return nil
+	}
 	if err != nil {
 		t.Failure = err.Error()
 		return nil
