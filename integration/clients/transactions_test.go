@@ -2,6 +2,9 @@ package clients
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -38,36 +41,89 @@ func TestLargeTopicAppearsAtOnce(t *testing.T) {
 	t.Logf("created in %v; %d reads before that", took, none)
 }
 
-// TestKilledLargeTopicIsWholeOrAbsent kills the controller during such creations. Observers may
-// never read a part of a transaction that did not end.
+// TestKilledLargeTopicIsWholeOrAbsent kills all controllers during such creations, and after one. Observers may never read a
+// part of a transaction that did not end.
 func TestKilledLargeTopicIsWholeOrAbsent(t *testing.T) {
+	tier.Soak(t, "quorum")
 	t.Parallel()
-	tier.Soak(t, "long")
-	y := harness.StartYakt(t)
-	harness.RegisterForLarge(t, y)
-	observer := harness.StartObserver(t, y, 300)
+	q, links := startRelayedQuorum(t)
+	harness.RegisterForLarge(t, q.Nodes[q.Leader(t)])
+	observer := harness.StartObserver(t, q.Nodes[0], 300)
 	observer.WaitFor(t, 60)
-	cutOff := 0
-	for round := range 5 {
-		name := fmt.Sprint("large-", round)
-		err := y.CreateLargeAndKill(t, name, int64(round)*harness.LargeBytes/4)
-		y.Start(t)
-		conn, dialErr := harness.DialKafka(t.Context(), y.Addr, "after")
-		if dialErr != nil {
-			t.Fatal(dialErr)
+
+	// The leader has at most four batches of 512 KiB in flight to each follower. So each of these limits lets it commit the first
+	// batches, and none lets it write the last one.
+	for _, limit := range []int{harness.LargeBytes / 3, harness.LargeBytes / 2, harness.LargeBytes * 3 / 4} {
+		name := fmt.Sprint("cut-after-", limit)
+		leader := q.Nodes[q.Leader(t)]
+		blocked := links.blockAfter(limit)
+		created := make(chan error, 1)
+		go func() { created <- harness.CreateLarge(t.Context(), leader.Addr, name) }()
+		select {
+		case <-blocked:
+		case err := <-created:
+			t.Fatalf("%s: the creation returned %v before it could be interrupted", name, err)
 		}
-		n, askErr := conn.Partitions(name)
-		conn.Close()
-		if askErr != nil || n != 0 && n != harness.LargePartitions || err == nil && n == 0 {
-			t.Errorf("round %d: the creation returned %v; after the restart the topic has %d partitions, %v",
-				round, err, n, askErr)
+
+		killAndRestart(t, q, links)
+		if err := <-created; err == nil {
+			t.Errorf("%s: the interrupted creation was acknowledged", name)
 		}
-		if n == 0 {
-			cutOff++
-		}
+		wantPartitions(t, q, name, 0)
 	}
+
+	if err := harness.CreateLarge(t.Context(), q.Nodes[q.Leader(t)].Addr, "whole"); err != nil {
+		t.Fatal(err)
+	}
+	killAndRestart(t, q, links)
+	wantPartitions(t, q, "whole", harness.LargePartitions)
+
+	observer.WaitFor(t, harness.LargePartitions)
 	if v := observer.Violations(); v != nil {
 		t.Error(v)
 	}
-	t.Logf("%d of 5 transactions were interrupted", cutOff)
+}
+
+// startRelayedQuorum starts three controllers that reach each other through relays. The test itself connects directly.
+func startRelayedQuorum(t *testing.T) (*harness.Quorum, *relays) {
+	properties := filepath.Join(t.TempDir(), "controller.properties")
+	if err := os.WriteFile(properties, []byte(harness.SteadyLeader), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	q, links := new(harness.Quorum), new(relays)
+	var join []string
+	for id := 1; id <= 3; id++ {
+		y := harness.NewYakt(t, "--config", properties, "-i", fmt.Sprint(id))
+		advertised := links.start(t, y.Addr)
+		y.Args = slices.Concat(y.Args, []string{"--advertise", advertised}, join)
+		y.Start(t)
+		q.Nodes = append(q.Nodes, y)
+		if id == 1 {
+			join = []string{"-e", "1/" + advertised}
+		}
+	}
+	q.WaitVoters(t, len(q.Nodes))
+	return q, links
+}
+
+func killAndRestart(t *testing.T, q *harness.Quorum, links *relays) {
+	t.Helper()
+	for _, y := range q.Nodes {
+		y.Kill()
+	}
+	links.unblock()
+	q.StartAll(t)
+}
+
+func wantPartitions(t *testing.T, q *harness.Quorum, topic string, want int) {
+	t.Helper()
+	conn, err := q.Nodes[q.Leader(t)].Dial(t.Context(), "after")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if got, err := conn.Partitions(topic); err != nil || got != want {
+		t.Errorf("after the restart, %s has %d partitions and the error %v, expected %d", topic, got, err, want)
+	}
 }
