@@ -211,8 +211,8 @@ func TestDataDirectoryKeysHaveKafkasPrecedence(t *testing.T) {
 }
 
 func TestVariablesAreNotExpanded(t *testing.T) {
-	t.Setenv("YAKT_TEST_DIR", "expanded")
-	if s := cmdtest.Settings(t, "log.dirs=/data/${YAKT_TEST_DIR}"); s.DataDir != "/data/${YAKT_TEST_DIR}" {
+	t.Setenv("VOLUME_NAME", "expanded")
+	if s := cmdtest.Settings(t, "log.dirs=/data/${VOLUME_NAME}"); s.DataDir != "/data/${VOLUME_NAME}" {
 		t.Errorf("data directory %q", s.DataDir)
 	}
 }
