@@ -545,6 +545,21 @@ func TestReportFollowsTheMetadataBetweenTwoRounds(t *testing.T) {
 	}
 }
 
+func TestPolicyThatIsTurnedOffReportsNoSuspect(t *testing.T) {
+	w := threeBrokers(t)
+	w.stall(1)
+	w.run(demoteAfter * 3 / 4)
+	if sick := w.policy.SickBrokers(w.img); len(sick) != 1 || sick[0].Demoted {
+		t.Fatalf("during the stall, the policy reports %+v, expected a suspect", sick)
+	}
+
+	w.write(goals.DemoteAfter.Record(0))
+	w.run(Interval)
+	if sick := w.policy.SickBrokers(w.img); len(sick) != 0 {
+		t.Errorf("the policy is off, but reports %+v", sick)
+	}
+}
+
 func TestDryRunShowsADemotionWhileThePolicyIsOff(t *testing.T) {
 	w := threeBrokers(t)
 	w.write(goals.DemoteAfter.Record(0))
