@@ -141,6 +141,30 @@ func TestLeadershipTransfersOnRequest(t *testing.T) {
 	})
 }
 
+// TestTransferStopsWaitingWhenItsLeaderGivesUp prevents that a transfer delays the stop of a leader that raft still keeps in office.
+func TestTransferStopsWaitingWhenItsLeaderGivesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := three(t)
+		c.net.isolate(address(2), true)
+		l.set("a", "2")
+		result := make(chan error, 1)
+		go func() { result <- localNode{l.Log}.Transfer(c.nodes[2].self) }()
+		synctest.Wait()
+		if len(result) > 0 {
+			t.Fatalf("the transfer does not wait for its successor: %v", <-result)
+		}
+
+		l.abortWaits()
+		time.Sleep(2 * transferPollInterval) // virtual
+		if len(result) == 0 {
+			t.Error("the transfer still waits")
+		}
+		if err := <-result; !errors.Is(err, ErrClosed) {
+			t.Errorf("the transfer returns %v, expected %v", err, ErrClosed)
+		}
+	})
+}
+
 // Operators copy long timeouts from Apache's controllers. The leader stays in office that long.
 func TestLeaderWithoutAMajorityClosesInTime(t *testing.T) {
 	for _, alone := range []time.Duration{0, 3 * time.Second} { // it tries a transfer only at first
