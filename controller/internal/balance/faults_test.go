@@ -280,7 +280,7 @@ func TestTopicsThatMoveLaterNeedThePermissionToo(t *testing.T) {
 }
 
 func TestLargeClusterGivesTheWriterSmallSteps(t *testing.T) {
-	tier.Gate(t)
+	tier.Soak(t, "load")
 	w := newWorld(t, brokers(60)...)
 	w.topic("orders", 1000, striped(600, 1, 60)...)
 	w.store(add(factor("orders", 2)))
