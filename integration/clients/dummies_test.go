@@ -270,7 +270,8 @@ func createAt(t *testing.T, y *harness.Yakt, topic string) error {
 func TestEachDummyAcceptsChangesBesideAnOlderRelease(t *testing.T) {
 	tier.Soak(t, "long")
 	t.Parallel()
-	q := startDummyQuorum(t, harness.BinaryOf(t, "67d8eef6"))
+	const withoutDummiesAtStandbys = "67d8eef6" // the last such release
+	q := startDummyQuorum(t, harness.BinaryOf(t, withoutDummiesAtStandbys))
 	older, newer := q.Nodes[:1], q.Nodes[1:]
 
 	// Node 1 leads first, and then node 2.

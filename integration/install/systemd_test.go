@@ -10,9 +10,6 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-// previousRelease is the commit from which the package is upgraded.
-const previousRelease = "67d8eef6"
-
 // debian is a container with systemd.
 type debian struct{ *operator }
 
@@ -53,7 +50,7 @@ func TestDebLivesUnderSystemd(t *testing.T) {
 	}
 
 	// The service begins with the previous release's program, which the upgrade replaces.
-	d.sh("docker cp " + harness.BinaryOf(t, previousRelease) + " debian:/usr/bin/yakt")
+	d.sh("docker cp " + harness.BinaryOf(t, harness.PreviousRelease()) + " debian:/usr/bin/yakt")
 	// systemctl returns when the controller is ready, so the next command needs no wait.
 	d.inside("echo YAKT_OPTS=--dummy-brokers=3 >>/etc/default/yakt; systemctl enable --now yakt; yakt topics create orders")
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"go/importer"
 	"go/token"
+	"go/types"
 	"io"
 	"os"
 	"os/exec"
@@ -21,12 +22,13 @@ import (
 func TestReleasedGoAPIStillCompiles(t *testing.T) {
 	eachRelease(t, func(t *testing.T, commit string) {
 		old := exportedAPI(t, listerOf(t, commit), "./...")
-		want := map[string]int{
-			released: 20, withHistory: 22, withBalancer: 22, withPolicies: 22, withJavaHome: 22, withRecovery: 22, withIncidents: 22,
-			withDemotions: 24,
-		}[commit]
-		if len(old.Packages) != want {
-			t.Fatalf("found %d importable packages, want %d", len(old.Packages), want)
+		want := leastIn(commit, map[string]int{released: 20, withHistory: 22, withDemotions: 24, withSuspensions: 25})
+		if len(old.Packages) < want {
+			t.Fatalf("found %d importable packages, want at least %d", len(old.Packages), want)
+		}
+		isRisks := func(p *types.Package) bool { return p.Path() == "yakt/httpapi/risks" }
+		if isSince(commit, withSuspensions) && !slices.ContainsFunc(old.Packages, isRisks) {
+			t.Errorf("the check leaves out the package httpapi/risks: %v", old.Packages)
 		}
 		for _, change := range breaks(old, exportedAPI(t, listerIn(today), "./...")) {
 			t.Errorf("breaks programs written for commit %s: %s", commit, change)

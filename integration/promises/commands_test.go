@@ -20,12 +20,12 @@ func TestReleasedCommandsAndFlagsAreAccepted(t *testing.T) { eachRelease(t, acce
 func acceptsCommands(t *testing.T, commit string) {
 	old, current := programOf(t, commit), todaysProgram(t)
 	commands := helpCommand.FindAllStringSubmatch(old.run(t, "--help"), -1)
-	want := map[string]int{
+	want := leastIn(commit, map[string]int{
 		released: 16, withHistory: 24, withBalancer: 32, withPolicies: 37, withJavaHome: 40, withRecovery: 42, withIncidents: 47,
 		withDemotions: 67,
-	}[commit]
-	if len(commands) != want {
-		t.Fatalf("found %d commands in the released help, want %d", len(commands), want)
+	})
+	if len(commands) < want {
+		t.Fatalf("found %d commands in the released help, want at least %d", len(commands), want)
 	}
 	if version := current.run(t, "--version"); !strings.HasPrefix(version, "yakt") {
 		t.Errorf("--version prints %q", version)

@@ -144,7 +144,7 @@ func TestDirectoryOfTheFirstReleaseOpensWhole(t *testing.T) {
 // TestTransactionOfAReleaseOpensWhole covers a topic that is too large for one batch.
 func TestTransactionOfAReleaseOpensWhole(t *testing.T) {
 	long(t)
-	for _, commit := range append([]string{firstReleased}, releases...) {
+	for _, commit := range harness.ReleasesToRun(firstReleased) {
 		y := programOf(t, commit).serve(t, newDir(t))
 		harness.RegisterForLarge(t, y)
 		must(t, harness.CreateLarge(t.Context(), y.Addr, "large"))

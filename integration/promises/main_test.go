@@ -49,14 +49,23 @@ const (
 	withIncidents = "80a4d7ec"
 	// withDemotions adds the marks of unclean restarts, automatic demotions and delayed shutdowns.
 	withDemotions = "67d8eef6"
+	// withSuspensions adds suspended queries, and the package httpapi/risks.
+	withSuspensions = "9e3d0b9a"
 )
-
-// releases are the commits whose interfaces are promised, from the oldest.
-var releases = []string{released, withHistory, withBalancer, withPolicies, withJavaHome, withRecovery, withIncidents, withDemotions}
 
 // isSince reports whether a commit is a certain release, or a later one.
 func isSince(commit, release string) bool {
-	return slices.Index(releases, commit) >= slices.Index(releases, release)
+	return slices.Contains(harness.ReleasesFrom(release), commit)
+}
+
+// leastIn returns how many things a commit must have, from the counts of some releases. No release has fewer than an earlier one.
+func leastIn(commit string, counts map[string]int) (least int) {
+	for release, count := range counts {
+		if isSince(commit, release) {
+			least = max(least, count)
+		}
+	}
+	return least
 }
 
 // eachRelease runs a test for each commit whose interfaces are promised.
@@ -67,7 +76,7 @@ func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
 // eachReleaseFrom runs a test for one release and for all later ones.
 func eachReleaseFrom(t *testing.T, first string, test func(t *testing.T, commit string)) {
 	long(t)
-	for _, commit := range releases[slices.Index(releases, first):] {
+	for _, commit := range harness.ReleasesToRun(first) {
 		t.Run(commit, func(t *testing.T) { test(t, commit) })
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -39,8 +38,10 @@ func keysOf(t *testing.T, commit string) names {
 func ignoresNoKey(t *testing.T, commit string) {
 	promised := keysOf(t, commit)
 	files := sourceFiles(t, "testdata", "*.properties")
-	for _, earlier := range releases[:slices.Index(releases, commit)+1] {
-		files = append(files, sourceFiles(t, "testdata", earlier, "*.properties")...)
+	for _, earlier := range harness.ReleasesFrom(released) {
+		if isSince(commit, earlier) {
+			files = append(files, sourceFiles(t, "testdata", earlier, "*.properties")...)
+		}
 	}
 	promised.keptIn(t, matches(t, `(?m)^(?:listener\.name\.controller\.plain\.)?([a-z0-9.]+)=`, files),
 		"testdata has no value for the key")

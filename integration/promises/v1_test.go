@@ -29,15 +29,11 @@ func TestReleasedCodesAndFieldsAreInTheSource(t *testing.T) {
 	long(t)
 	current := sourceTree(t, today, "cmd", "controller", "httpapi")
 	const code, field = `"([A-Z]+(?:_[A-Z]+)+)"`, `json:"(\w+)`
-	for commit, rehearsal := range map[string]string{
-		withHistory:   "cmd/internal/rehearsal",
-		withBalancer:  "cmd/internal/migration",
-		withPolicies:  "cmd/internal/migration",
-		withJavaHome:  "cmd/internal/migration",
-		withRecovery:  "cmd/internal/migration",
-		withIncidents: "cmd/internal/migration",
-		withDemotions: "cmd/internal/migration",
-	} {
+	for _, commit := range harness.ReleasesToRun(withHistory) {
+		rehearsal := "cmd/internal/rehearsal"
+		if isSince(commit, withBalancer) {
+			rehearsal = "cmd/internal/migration"
+		}
 		source := harness.KeptSourceOf(t, commit)
 		matches(t, code, sourceTree(t, source, "httpapi/internal/health")).
 			keptIn(t, matches(t, code, current), "no check has the code")

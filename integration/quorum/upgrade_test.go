@@ -12,9 +12,6 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-// upgradeFrom lists the released commits. A running quorum of each can be upgraded node by node.
-var upgradeFrom = []string{"6af455c", "4080192", "d1c5545", "6b80c1f", "4171c717", "039352a4", "826f6e6c", "80a4d7ec", "67d8eef6"}
-
 // upgrade is a quorum under load that runs two builds.
 type upgrade struct {
 	*harness.Quorum
@@ -89,7 +86,7 @@ func (u *upgrade) lead(node int) {
 func TestRollingUpgradeLosesNothing(t *testing.T) {
 	t.Parallel()
 	tier.Soak(t, "long")
-	for _, commit := range upgradeFrom {
+	for _, commit := range harness.ReleasesToRun(harness.FirstRelease()) {
 		t.Run(commit, func(t *testing.T) { upgradeNodeByNode(t, harness.BinaryOf(t, commit), harness.Binary(t)) })
 	}
 }
@@ -117,7 +114,7 @@ func upgradeNodeByNode(t *testing.T, before, after string) {
 	u.step("the new node leads again", func() { u.lead(first) })
 	u.step("an old node moves, the new node leads", func() { u.move(second, addrs[1]) })
 	u.step("second node upgraded", func() { u.restart(second, after) })
-	if !strings.HasSuffix(before, upgradeFrom[0]) { // docs/reference/upgrade-notes.md allows no return to that one
+	if !strings.HasSuffix(before, harness.FirstRelease()) { // docs/reference/upgrade-notes.md allows no return to that one
 		u.step("first node back on the old build", func() { u.restart(first, before) })
 		u.step("the old build leads again", func() { u.lead(first) })
 		u.step("first node upgraded again", func() { u.restart(first, after) })

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"yakt/integration/harness"
 )
 
 // procedure is planned work of an operator, with the steps that docs/quorum.md or docs/recovery.md
@@ -17,7 +19,7 @@ type procedure func(r *round, m *machine) (finish func() error, err error)
 
 // operations are the kinds of planned work. The node that one hits is not sound until the operator
 // has seen the cluster whole again, unless the operation is harmless.
-var operations = []*kind{
+var operations = append([]*kind{
 	{name: "add-member", traits: atNewNode | yaktOnly, procedure: (*round).addJoiningMember},
 	{name: "add-waiting-member", traits: atNewNode | yaktOnly, procedure: (*round).addWaitingMember},
 	{name: "remove-member", traits: halts | yaktOnly, procedure: (*round).removeMember},
@@ -32,13 +34,14 @@ var operations = []*kind{
 	{name: "restore", traits: rebuilds | yaktOnly, procedure: (*round).restoreOne},
 	{name: "restore-everywhere", traits: rebuilds | rivals | atAll | yaktOnly, procedure: (*round).restoreAll},
 	{name: "recover", traits: rebuilds | yaktOnly, procedure: (*round).recoverQuorum},
+}, upgradeKinds()...)
 
-	upgradeFrom("6b80c1f"),
-	upgradeFrom("4171c717"),
-	upgradeFrom("039352a4"),
-	upgradeFrom("826f6e6c"),
-	upgradeFrom("80a4d7ec"),
-	upgradeFrom("67d8eef6"),
+// upgradeKinds returns an upgrade from each release that has the balancer.
+func upgradeKinds() (all []*kind) {
+	for _, commit := range harness.ReleasesFrom("6b80c1f") {
+		all = append(all, upgradeFrom(commit))
+	}
+	return all
 }
 
 // insist repeats a command until it succeeds.
