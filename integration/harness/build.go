@@ -6,27 +6,40 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
+
+	"yakt/integration/harness/tier"
 )
 
-// Binary returns the path of the program. The first call in a test process builds it.
-// YAKT_TEST_RACE=1 adds the race detector. YAKT_TEST_OVERLAY adds the file changes that it
-// describes, see [Defect]. YAKT_TEST_PROGRAM names a program to use instead, such as an earlier
-// build that a benchmark is to be compared with.
+// Binary returns the path of the program. The first call in a test process builds it, unless YAKT_BINARY names one, such as an
+// earlier build that a benchmark is to be compared with.
+//
+// YAKT_TEST_RACE=1 adds the race detector. YAKT_TEST_OVERLAY adds the file changes that it describes, see [Defect]. Both
+// override YAKT_BINARY, because a test would otherwise pass without what it has asked for.
 func Binary(t testing.TB) string {
 	t.Helper()
-	if program := os.Getenv("YAKT_TEST_PROGRAM"); program != "" {
-		return program
+	find := buildOnce
+	needsOwnBuild := os.Getenv("YAKT_TEST_RACE") == "1" || os.Getenv("YAKT_TEST_OVERLAY") != ""
+	if os.Getenv("YAKT_BINARY") != "" && !needsOwnBuild {
+		find = chosenBinary
 	}
 
-	path, err := buildOnce()
+	path, err := find()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// chosenBinary finds YAKT_BINARY as package yakttest does. The path is absolute, because servers run in other directories.
+func chosenBinary() (string, error) {
+	path, err := exec.LookPath(os.Getenv("YAKT_BINARY"))
+	if err != nil {
+		return "", fmt.Errorf("YAKT_BINARY names no program: %w", err)
+	}
+	return filepath.Abs(path)
 }
 
 var buildOnce = sync.OnceValues(func() (string, error) {
@@ -34,11 +47,10 @@ var buildOnce = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	dir, err := os.MkdirTemp("", "yakt-binary-")
+	dir, err := buildDir()
 	if err != nil {
 		return "", err
 	}
-	builtIn = dir
 	path, name, build := filepath.Join(dir, "yakt"), "yakt", Go(root, "build")
 	if os.Getenv("YAKT_TEST_RACE") == "1" {
 		// The race detector needs cgo. The tag keeps Pebble on the zstd in Go that a release has.
@@ -66,9 +78,10 @@ func Go(dir string, args ...string) *exec.Cmd {
 // optimize that commit's own packages, which would take several minutes for each release.
 func GoIn(t testing.TB, commit, subcommand string, args ...string) *exec.Cmd {
 	t.Helper()
+	tier.NotQuick(t)
 	cmd := Go(KeptSourceOf(t, commit), subcommand)
 	if _, benchmark := t.(*testing.B); !benchmark {
-		cmd.Args = append(cmd.Args, "-gcflags=yakt/...=-N -l -dwarf=false")
+		cmd.Args = append(cmd.Args, "-gcflags=yakt/...=-N -l -dwarf=false", "-ldflags=-s -w")
 	}
 	cmd.Args = append(cmd.Args, args...)
 	cmd.Env = append(cmd.Env, "GOGC=400") // The compiler then spends less time on its garbage.
@@ -105,10 +118,16 @@ func buildShared(build *exec.Cmd, name, path string) error {
 	return os.WriteFile(path, program, 0o755)
 }
 
-// builtIn is the temporary directory of the binary, if there is one.
+// builtIn is the temporary directory of the binaries, if there is one.
 var builtIn string
 
-// Main runs the tests of a package and then removes the binary. Call it from TestMain.
+// buildDir returns that directory. The first call creates it.
+var buildDir = sync.OnceValues(func() (_ string, err error) {
+	builtIn, err = os.MkdirTemp("", "yakt-binary-")
+	return builtIn, err
+})
+
+// Main runs the tests of a package and then removes the binaries. Call it from TestMain.
 func Main(m *testing.M) int {
 	defer func() {
 		if builtIn != "" {
@@ -122,7 +141,13 @@ func Main(m *testing.M) int {
 // See [SourceOf] for a repository that lacks the commit.
 func BinaryOf(t testing.TB, commit string) string {
 	t.Helper()
-	program := Binary(t) + "-" + commit // Main removes that directory
+	tier.NotQuick(t)
+	dir, err := buildDir()
+	if err != nil {
+		t.Fatal(err)
+	}
+	program := filepath.Join(dir, "yakt-"+commit)
+
 	buildingEarlier.Lock()
 	defer buildingEarlier.Unlock()
 	if _, err := os.Stat(program); err == nil {
@@ -159,8 +184,7 @@ func KeptSourceOf(t testing.TB, commit string) string {
 	return kept
 }
 
-// SourceOf unpacks an earlier commit and returns its directory. It skips the test if the repository
-// lacks the commit. With YAKT_REQUIRE_APACHE=1 the test fails instead, except in a shallow clone.
+// SourceOf unpacks an earlier commit and returns its directory. It calls [tier.Lacks] if the repository lacks the commit.
 func SourceOf(t testing.TB, commit string) string {
 	t.Helper()
 	root, err := moduleRoot()
@@ -171,11 +195,7 @@ func SourceOf(t testing.TB, commit string) string {
 	archive := filepath.Join(dir, "source.tar")
 	source := filepath.Join(dir, "source")
 	if out, err := runIn(t, root, "git", "archive", "--output", archive, commit); err != nil {
-		shallow, _ := runIn(t, root, "git", "rev-parse", "--is-shallow-repository")
-		if os.Getenv("YAKT_REQUIRE_APACHE") == "1" && strings.TrimSpace(shallow) != "true" {
-			t.Fatalf("YAKT_REQUIRE_APACHE=1, and git cannot read commit %s: %v\n%s", commit, err, out)
-		}
-		t.Skipf("git cannot read commit %s; use a full clone: %v\n%s", commit, err, out)
+		tier.Lacks(t, tier.History, "git cannot read commit %s; use a full clone: %v\n%s", commit, err, out)
 	}
 	if err := os.Mkdir(source, 0o755); err != nil {
 		t.Fatal(err)

@@ -84,7 +84,7 @@ func otherYakt(name string) (system, error) {
 		if program == "" {
 			program = harness.BinaryOf(t, name)
 		}
-		t.Setenv("YAKT_TEST_PROGRAM", program)
+		t.Setenv("YAKT_BINARY", program)
 	}
 	start := func(t testing.TB) *apache.Controllers {
 		choose(t)

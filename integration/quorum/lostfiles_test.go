@@ -99,10 +99,10 @@ func startWithSnapshots(t *testing.T) (*harness.Quorum, *creator) {
 }
 
 // TestNoLostFileLosesAChange deletes and empties each file of a voter that shares the latest change with only one other.
-// It then starts that voter beside the one that lacks the change. YAKT_TEST_PROGRAM selects another build.
+// It then starts that voter beside the one that lacks the change. YAKT_BINARY selects another build.
 func TestNoLostFileLosesAChange(t *testing.T) {
+	tier.Soak(t, "quorum")
 	t.Parallel()
-	tier.Soak(t, "long")
 	q, c := startWithSnapshots(t)
 	victim, witness, lagging := q.Nodes[0], q.Nodes[1], q.Nodes[2]
 
