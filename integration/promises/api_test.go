@@ -17,9 +17,13 @@ import (
 	"golang.org/x/exp/apidiff"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestReleasedGoAPIStillCompiles(t *testing.T) {
+	tier.Gate(t)
+	t.Parallel()
+	todaysProgram(t) // Otherwise Go would cache the result.
 	eachRelease(t, func(t *testing.T, commit string) {
 		old := exportedAPI(t, listerOf(t, commit), "./...")
 		want := leastIn(commit, map[string]int{released: 20, withHistory: 22, withDemotions: 24, withSuspensions: 25})
@@ -37,7 +41,7 @@ func TestReleasedGoAPIStillCompiles(t *testing.T) {
 }
 
 func TestFirstRecordsAPIStillCompiles(t *testing.T) {
-	long(t)
+	tier.Soak(t, "releases")
 	old := exportedAPI(t, listerOf(t, firstReleased), "./records")
 	// The later release gave these names another meaning, and that one counts.
 	replaced := []string{"./records.(*Voter).Endpoint", "./records.LatestMetadataVersion"}

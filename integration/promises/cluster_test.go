@@ -142,6 +142,7 @@ func envelope(user string, req kmsg.Request) *kmsg.EnvelopeRequest {
 var withSecurity = []string{
 	"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 	"super.users=User:ANONYMOUS", "allow.everyone.if.no.acl.found=true", "delegation.token.secret.key=key",
+	"delegation.token.max.lifetime.ms=" + centuryMs, "delegation.token.expiry.time.ms=" + centuryMs,
 }
 
 // walkJSON calls visit for each value in a sequence of JSON documents, also for lists and objects.

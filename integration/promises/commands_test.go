@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"yakt/integration/harness/tier"
 )
 
 var (
@@ -15,7 +17,11 @@ var (
 
 // TestReleasedCommandsAndFlagsAreAccepted gives each command of the released help all its flags and
 // arguments. With --help the program parses them and runs nothing.
-func TestReleasedCommandsAndFlagsAreAccepted(t *testing.T) { eachRelease(t, acceptsCommands) }
+func TestReleasedCommandsAndFlagsAreAccepted(t *testing.T) {
+	tier.Gate(t)
+	t.Parallel()
+	eachRelease(t, acceptsCommands)
+}
 
 func acceptsCommands(t *testing.T, commit string) {
 	old, current := programOf(t, commit), todaysProgram(t)

@@ -3,8 +3,6 @@ package promises
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -12,6 +10,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // Paths in /get_metadata that change without a request.
@@ -24,21 +23,15 @@ var (
 	byLoss = regexp.MustCompile(byMigration.String() + `|^\.producerIds|\.(leaderEpoch|partitionEpoch)$`)
 )
 
-// stored is the directory of a killed node, and the metadata that it has served last.
-type stored struct {
-	dir, addr, metadata string
-}
-
-// store lets a program write a directory with the same kinds of records in its snapshots and in
-// the log after them. The node is killed, so its last writes are only in the write-ahead log.
-func store(t *testing.T, p program, firstRelease bool) stored {
+// store lets a program write a directory with the same kinds of records in its snapshots and in the log after them, and returns
+// the metadata that it has served last. The node is killed, so its last writes are only in the write-ahead log.
+func store(t *testing.T, p program, dir string, firstRelease bool) (metadata string) {
 	t.Helper()
-	dir := newDir(t)
 	round := func(n int, properties ...string) *harness.Yakt {
 		if !firstRelease {
 			properties = append(properties, withSecurity...)
 		}
-		y := p.serve(t, dir, properties...)
+		y := p.serveHidden(t, dir, properties...)
 		changeTopics(t, y, n)
 		if !firstRelease {
 			changeSecurity(t, y, n)
@@ -57,17 +50,9 @@ func store(t *testing.T, p program, firstRelease bool) stored {
 	})
 	y.Stop(t)
 	y = round(2)
-	_, metadata := call(t, y, "GET", "/get_metadata", "")
+	_, metadata = call(t, y, "GET", "/get_metadata", "")
 	y.Kill()
-	return stored{dir, y.Addr, metadata}
-}
-
-// copied returns the same data in another directory.
-func (s stored) copied(t *testing.T) stored {
-	dir := newDir(t)
-	must(t, os.CopyFS(dir, os.DirFS(s.dir)))
-	s.dir = dir
-	return s
+	return metadata
 }
 
 // opensWhole starts a program on a directory, and checks the node with servesWhole.
@@ -133,18 +118,15 @@ const firstRecords = `RegisterBroker UnregisterBroker BrokerRegistrationChange T
 	PartitionChange Config FeatureLevel ProducerIds RegisterController`
 
 func TestDirectoryOfTheFirstReleaseOpensWhole(t *testing.T) {
-	long(t)
-	current := todaysProgram(t)
-	s := store(t, programOf(t, firstReleased), true)
-	hasRecords(t, dump(t, current, s.dir), firstRecords)
-	changed := opensWhole(t, current, s.dir, s.metadata, byRestart)
-	opensWhole(t, current, s.dir, changed, byRestart)
+	tier.Soak(t, "releases")
+	checkData(t, dataDirectory.written(t, firstReleased, newDir(t)))
 }
 
 // TestTransactionOfAReleaseOpensWhole covers a topic that is too large for one batch.
 func TestTransactionOfAReleaseOpensWhole(t *testing.T) {
-	long(t)
-	for _, commit := range harness.ReleasesToRun(firstReleased) {
+	tier.Gate(t)
+	t.Parallel()
+	eachReleaseFrom(t, firstReleased, func(t *testing.T, commit string) {
 		y := programOf(t, commit).serve(t, newDir(t))
 		harness.RegisterForLarge(t, y)
 		must(t, harness.CreateLarge(t.Context(), y.Addr, "large"))
@@ -156,80 +138,109 @@ func TestTransactionOfAReleaseOpensWhole(t *testing.T) {
 		if got := todaysProgram(t).serve(t, y.Dir).MustMetadata(t).Topics; !reflect.DeepEqual(got, want) {
 			t.Errorf("the topic that commit %s has written has changed", commit)
 		}
-	}
+	})
 }
 
 // TestReleaseOpensTodaysDirectory keeps the way back open. A newer Pebble format would end it.
 func TestReleaseOpensTodaysDirectory(t *testing.T) {
-	long(t)
-	s := store(t, todaysProgram(t), false)
+	tier.Gate(t)
+	t.Parallel()
+	dir := newDir(t)
+	metadata := store(t, todaysProgram(t), dir, false)
 	eachRelease(t, func(t *testing.T, commit string) {
-		opensWhole(t, programOf(t, commit), s.copied(t).dir, s.metadata, byRestart)
+		opensWhole(t, programOf(t, commit), copyDir(t, dir, newDir(t)), metadata, byRestart)
 	})
 }
 
-// historyStaysWhole compares the events that both programs read from the files of the released one.
-// The log has lost its start, so today's program cannot derive them again.
-func historyStaysWhole(t *testing.T, old, current program, dir string) {
-	read := func(p program) names {
-		y, all := p.serve(t, dir, withSecurity...), names{}
-		for _, filter := range []string{"", "&topic=kept-1", "&type=acl", "&broker=211", "&principal=User:kept-1"} {
-			var page struct{ Events []json.RawMessage }
-			_, body := call(t, y, "GET", "/v1/events?limit=1000"+filter, "")
-			must(t, json.Unmarshal([]byte(body), &page))
-			if len(page.Events) == 0 {
-				t.Errorf("%s finds no events with %q: %s", p, filter, body)
-			}
-			for _, text := range page.Events {
-				var event struct{ ID string }
-				must(t, json.Unmarshal(text, &event))
-				for value := range values(t, string(text), regexp.MustCompile(`^\.text$`)) {
-					all["event "+event.ID+filter+": "+value] = true
-				}
+// readHistory returns the events that a program finds in a directory.
+func readHistory(t *testing.T, p program, dir string) names {
+	y, all := p.serveHidden(t, dir, append([]string{keepEvents}, withSecurity...)...), names{}
+	for _, filter := range []string{"", "&topic=kept-1", "&type=acl", "&broker=211", "&principal=User:kept-1"} {
+		var page struct{ Events []json.RawMessage }
+		_, body := call(t, y, "GET", "/v1/events?limit=1000"+filter, "")
+		must(t, json.Unmarshal([]byte(body), &page))
+		if len(page.Events) == 0 {
+			t.Errorf("%s finds no events with %q: %s", p, filter, body)
+		}
+		for _, text := range page.Events {
+			var event struct{ ID string }
+			must(t, json.Unmarshal(text, &event))
+			for value := range values(t, string(text), regexp.MustCompile(`^\.text$`)) {
+				all["event "+event.ID+filter+": "+value] = true
 			}
 		}
-		y.Stop(t)
-		return all
 	}
-	want := read(old)
-	want.keptIn(t, read(current), "today's history lacks")
-	want.keptIn(t, read(current), "after a restart, today's history lacks")
+	y.Stop(t)
+	return all
 }
 
-func TestDataOfTheReleaseOpensWhole(t *testing.T) { eachRelease(t, dataOpensWhole) }
+// keepEvents is the property with which a node keeps the events of an old archive.
+const keepEvents = "yakt.history.retention.ms=" + centuryMs
 
-func dataOpensWhole(t *testing.T, commit string) {
-	old, current := programOf(t, commit), todaysProgram(t)
-	original := store(t, old, false)
+func TestDataOfTheReleaseOpensWhole(t *testing.T) {
+	tier.Gate(t)
+	t.Parallel()
+	eachRelease(t, func(t *testing.T, commit string) { checkData(t, dataDirectory.written(t, commit, newDir(t))) })
+}
+
+// dataDirectory has a node's directory with its history, a backup of it, and each stage of its migration by hand.
+var dataDirectory = format{name: "data", since: firstReleased, write: writeData, check: checkData}
+
+func writeData(t *testing.T, s sample) {
+	s.save(t, "metadata", store(t, s.release, s.node(), s.commit == firstReleased))
+	if s.commit == firstReleased {
+		return
+	}
+	s.save(t, "dump", dump(t, s.release, s.node()))
+	if isSince(s.commit, withHistory) {
+		s.saveNames(t, "history", readHistory(t, s.release, copyDir(t, s.node(), s.path("history"))))
+	}
+
+	y := s.release.serve(t, copyDir(t, s.node(), newDir(t)), withSecurity...)
+	s.release.run(t, "backup", s.path("backup"), "--server", y.Addr)
+	y.Stop(t)
+	writeMigrations(t, s)
+}
+
+func checkData(t *testing.T, s sample) {
+	current, metadata := todaysProgram(t), s.load(t, "metadata")
+	if s.commit == firstReleased { // It has no other formats, and no way leads back to it.
+		hasRecords(t, dump(t, current, s.node()), firstRecords)
+		changed := opensWhole(t, current, s.node(), metadata, byRestart)
+		opensWhole(t, current, s.node(), changed, byRestart)
+		return
+	}
 
 	t.Run("directory", func(t *testing.T) {
-		s := original.copied(t)
-		want := dump(t, old, s.dir)
+		dir, want := copyDir(t, s.node(), newDir(t)), s.load(t, "dump")
 		hasRecords(t, want, firstRecords+` AccessControlEntry RemoveAccessControlEntry UserScramCredential
 			RemoveUserScramCredential ClientQuota DelegationToken RemoveDelegationToken ClearElr`)
-		got := dump(t, current, s.dir)
-		if got != want { // it may have more fields
+		if got := dump(t, current, dir); got != want { // it may have more fields
 			none := regexp.MustCompile(`^$`)
 			values(t, want, none).keptIn(t, values(t, got, none), "today's dump lacks")
 		}
-		changed := opensWhole(t, current, s.dir, s.metadata, byRestart)
-		opensWhole(t, old, s.dir, changed, byRestart)
+		changed := opensWhole(t, current, dir, metadata, byRestart)
+		if s.isLive() {
+			opensWhole(t, s.release, dir, changed, byRestart)
+		}
 	})
 
-	if commit != released {
-		t.Run("history", func(t *testing.T) { historyStaysWhole(t, old, current, original.copied(t).dir) })
+	if isSince(s.commit, withHistory) {
+		// The log has lost its start, so today's program cannot derive the events again.
+		t.Run("history", func(t *testing.T) {
+			dir, want := s.path("history"), s.loadNames(t, "history")
+			want.keptIn(t, readHistory(t, current, dir), "today's history lacks")
+			want.keptIn(t, readHistory(t, current, dir), "after a restart, today's history lacks")
+		})
 	}
 
 	t.Run("backup", func(t *testing.T) {
-		y := old.serve(t, original.copied(t).dir, withSecurity...)
-		file, restored := filepath.Join(t.TempDir(), "backup"), newDir(t)
-		old.run(t, "backup", file, "--server", y.Addr)
-		y.Stop(t)
-		current.run(t, "restore", file, "-d", restored, "--yes")
-		opensWhole(t, current, restored, original.metadata, byLoss)
+		restored := newDir(t)
+		current.run(t, "restore", s.path("backup"), "-d", restored, "--yes")
+		opensWhole(t, current, restored, metadata, byLoss)
 	})
 
-	m := migration{old, current, original}
+	m := migration{sample: s, current: current, metadata: metadata}
 	t.Run("seal of migrate out", m.sealOfMigrateOut)
 	t.Run("seal of migrate in", m.sealOfMigrateIn)
 	t.Run("seal of migrate seal", m.sealOfMigrateSeal)

@@ -7,37 +7,44 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestFileRecordOfTheReleaseRevealsLosses damages the write-ahead log of a released program in two ways that would look
 // like a crash without its notes. TestDataOfTheReleaseOpensWhole checks that those notes let a whole directory open.
 func TestFileRecordOfTheReleaseRevealsLosses(t *testing.T) {
-	eachReleaseFrom(t, withRecovery, func(t *testing.T, commit string) {
-		t.Run("USED-WALS reveals an emptied log", func(t *testing.T) {
-			y := programOf(t, commit).serve(t, newDir(t))
-			changeTopics(t, y, 1)
-			y.Kill()
+	tier.Soak(t, "releases")
+	fileRecord.checkLive(t)
+}
 
-			log := latestLog(t, y.Dir)
-			must(t, os.Truncate(log, 0))
-			refusesToStart(t, y.Dir, log)
-		})
+var fileRecord = format{name: "file-record", since: withRecovery, write: writeFileRecord, check: checkFileRecord}
 
-		t.Run("LAST-WRITE reveals an older copy", func(t *testing.T) {
-			y := programOf(t, commit).serve(t, newDir(t))
-			log := latestLog(t, y.Dir)
-			olderCopy := readFile(t, log)
-			changeTopics(t, y, 1)
-			must(t, os.Remove(log))
-			harness.Eventually(t, patience, "the node notices the loss", func() error {
-				_, err := os.Stat(filepath.Join(y.Dir, "raft", "LAST-WRITE"))
-				return err
-			})
-			y.Kill()
+func writeFileRecord(t *testing.T, s sample) {
+	y := s.release.serve(t, s.path("emptied"))
+	changeTopics(t, y, 1)
+	y.Kill()
+	must(t, os.Truncate(latestLog(t, y.Dir), 0))
 
-			must(t, os.WriteFile(log, []byte(olderCopy), 0o600))
-			refusesToStart(t, y.Dir, log)
-		})
+	y = s.release.serve(t, s.path("older"))
+	log := latestLog(t, y.Dir)
+	olderCopy := readFile(t, log)
+	changeTopics(t, y, 1)
+	must(t, os.Remove(log))
+	harness.Eventually(t, patience, "the node notices the loss", func() error {
+		_, err := os.Stat(filepath.Join(y.Dir, "raft", "LAST-WRITE"))
+		return err
+	})
+	y.Kill()
+	must(t, os.WriteFile(log, []byte(olderCopy), 0o600))
+	s.save(t, "older-log", filepath.Base(log))
+}
+
+func checkFileRecord(t *testing.T, s sample) {
+	t.Run("USED-WALS reveals an emptied log", func(t *testing.T) {
+		refusesToStart(t, s.path("emptied"), latestLog(t, s.path("emptied")))
+	})
+	t.Run("LAST-WRITE reveals an older copy", func(t *testing.T) {
+		refusesToStart(t, s.path("older"), s.load(t, "older-log"))
 	})
 }
 

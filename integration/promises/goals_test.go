@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // movingGoals waits until two moves run, and returns the goals, the moves and the rate.
@@ -36,12 +37,15 @@ func movingGoals(t *testing.T, y *harness.Yakt) names {
 // TestGoalsOfTheReleaseOpenWhole drains a broker without a process, so the moves never end. Today's
 // program must know them as its own: only then does an undo take them back, with their throttles.
 func TestGoalsOfTheReleaseOpenWhole(t *testing.T) {
-	eachReleaseFrom(t, withBalancer, goalsOpenWhole)
+	tier.Soak(t, "releases")
+	goals.checkLive(t)
 }
 
-func goalsOpenWhole(t *testing.T, commit string) {
-	old, current := programOf(t, commit), todaysProgram(t)
-	y := old.serve(t, newDir(t))
+var goals = format{name: "goals", since: withBalancer, write: writeGoals, check: checkGoals}
+
+func writeGoals(t *testing.T, s sample) {
+	old := s.release
+	y := old.serve(t, s.node())
 	const broker = `{"brokerId":%d,"brokerHost":"broker.invalid","brokerPort":%[1]d}`
 	call(t, y, "POST", "/register_broker", fmt.Sprintf(broker, 501))
 	call(t, y, "POST", "/v1/topics", `{"name":"orders","numPartitions":3,"replicationFactor":1}`)
@@ -50,15 +54,20 @@ func goalsOpenWhole(t *testing.T, commit string) {
 		_, _, err := old.try(t, "drain", "501", "--rate", "3MiB", "--yes", "--server", y.Addr)
 		return err
 	})
-	want, fields := movingGoals(t, y), names{}
+	s.saveNames(t, "goals", movingGoals(t, y))
+	fields := names{}
 	fields.addResultsOfBalancer(t, old, y)
-	y.Kill()
+	s.saveNames(t, "fields", fields)
+	s.kill(t, y)
+}
 
-	y = current.serve(t, y.Dir)
-	want.keptIn(t, movingGoals(t, y), "today's program has lost")
+func checkGoals(t *testing.T, s sample) {
+	current := todaysProgram(t)
+	y := current.serve(t, s.node())
+	s.loadNames(t, "goals").keptIn(t, movingGoals(t, y), "today's program has lost")
 	todays := names{}
 	todays.addResultsOfBalancer(t, current, y)
-	fields.keptIn(t, todays, "today's program lacks")
+	s.loadNames(t, "fields").keptIn(t, todays, "today's program lacks")
 	current.run(t, "drain", "501", "--undo", "--server", y.Addr)
 	left := regexp.MustCompile(`throttled|yakt\.balance\.|"addingReplicas":\s*\[\s*\d`)
 	harness.Eventually(t, patience, "the moves and their throttles are gone", func() error {

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 type request struct{ method, path, body string }
@@ -34,7 +35,11 @@ var undocumented = []request{
 
 // TestReleasedRoutesFieldsAndMetricsAreServed sends the examples of the released manual to both
 // programs. Today's must answer with the same status and at least the same fields and metrics.
-func TestReleasedRoutesFieldsAndMetricsAreServed(t *testing.T) { eachRelease(t, servesRoutes) }
+func TestReleasedRoutesFieldsAndMetricsAreServed(t *testing.T) {
+	tier.Gate(t)
+	t.Parallel()
+	eachRelease(t, servesRoutes)
+}
 
 func servesRoutes(t *testing.T, commit string) {
 	source := harness.KeptSourceOf(t, commit)

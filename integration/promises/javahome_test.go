@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // scriptedCluster is the cluster id of each format here.
@@ -52,40 +53,55 @@ func (s scripted) format(t *testing.T, p program, options ...string) {
 func (s scripted) start(t *testing.T, p program) *harness.Yakt {
 	cmd := exec.Command(string(p.asJava(t)), "-Xmx1G", "kafka.Kafka", s.file, "--override", "num.partitions=2")
 	cmd.Env = []string{"YAKT_OPTS=--list-controller=false"}
-	return harness.Login{}.Adopt(t, harness.StartProcess(t, "java", cmd), s.addr, s.dir)
+	return harness.Login{}.Adopt(t, harness.StartProcess(t, "java", cmd), s.addr, filepath.Join(s.dir, "yakt"))
 }
 
 // TestFormatOfTheReleaseBeginsItsCluster formats with the released program, and leaves the first start to today's. Only
 // the note of the format has the first records, and says which node may begin the cluster.
 func TestFormatOfTheReleaseBeginsItsCluster(t *testing.T) {
-	eachReleaseFrom(t, withJavaHome, formatBeginsItsCluster)
+	tier.Soak(t, "releases")
+	scriptedFormat.checkLive(t)
 }
 
-func formatBeginsItsCluster(t *testing.T, commit string) {
-	old, current := programOf(t, commit), todaysProgram(t)
-	firstRecords := []string{
-		"--release-version", "4.0", "--feature", "transaction.version=1",
-		"--add-scram", "SCRAM-SHA-512=[name=first,password=secret]",
+var scriptedFormat = format{name: "storage-format", since: withJavaHome, write: writeScriptedFormat, check: checkScriptedFormat}
+
+// formatOptions has two ways to format two nodes.
+var formatOptions = map[string][]string{
+	"one node begins, and one joins": {"--standalone", "--no-initial-controllers"},
+	"two nodes begin together":       {"--initial-controllers=VOTERS", "--initial-controllers=VOTERS"},
+}
+
+// scriptedPair returns the two nodes of one of these ways.
+func scriptedPair(t *testing.T, s sample, way string) []scripted {
+	folder := strings.Fields(way)[0] // A comma would split log.dirs.
+	must(t, os.MkdirAll(s.path(folder), 0o700))
+	addrs := []string{s.addr(t, folder+"/1"), s.addr(t, folder+"/2")}
+	return []scripted{newScripted(t, 1, addrs[0], s.path(folder, "1"), addrs...), newScripted(t, 2, addrs[1], s.path(folder, "2"), addrs...)}
+}
+
+func writeScriptedFormat(t *testing.T, s sample) {
+	for way, options := range formatOptions {
+		nodes := scriptedPair(t, s, way)
+		voters := fmt.Sprintf("1@%s:JEXY6aqzQY-32P5TStzaFg,2@%s:MvDxzVmcRsaTz33bUuRU6A", nodes[0].addr, nodes[1].addr)
+		for i, node := range nodes {
+			node.format(t, s.release, "--release-version", "4.0", "--feature", "transaction.version=1",
+				"--add-scram", "SCRAM-SHA-512=[name=first,password=secret]", strings.Replace(options[i], "VOTERS", voters, 1))
+		}
 	}
+}
+
+func checkScriptedFormat(t *testing.T, s sample) {
 	want := names{
 		".clusterId = " + scriptedCluster:       true,
 		".features.metadata.version = 25":       true,
 		".features.transaction.version = 1":     true,
 		".userScramCredentials[0].name = first": true,
 	}
-
-	for name, c := range map[string]struct{ first, second string }{
-		"one node begins, and one joins": {"--standalone", "--no-initial-controllers"},
-		"two nodes begin together":       {"--initial-controllers=VOTERS", "--initial-controllers=VOTERS"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			addrs := []string{harness.FreeAddr(t), harness.FreeAddr(t)}
-			voters := fmt.Sprintf("1@%s:JEXY6aqzQY-32P5TStzaFg,2@%s:MvDxzVmcRsaTz33bUuRU6A", addrs[0], addrs[1])
+	for way := range formatOptions {
+		t.Run(way, func(t *testing.T) {
 			q := &harness.Quorum{}
-			for i, option := range []string{c.first, c.second} {
-				node := newScripted(t, i+1, addrs[i], newDir(t), addrs...)
-				node.format(t, old, append(firstRecords, strings.Replace(option, "VOTERS", voters, 1))...)
-				q.Nodes = append(q.Nodes, node.start(t, current))
+			for _, node := range scriptedPair(t, s, way) {
+				q.Nodes = append(q.Nodes, node.start(t, todaysProgram(t)))
 			}
 			for _, y := range q.Nodes {
 				y.WaitReady(t)
@@ -100,39 +116,50 @@ func formatBeginsItsCluster(t *testing.T, commit string) {
 
 // TestDirectoryOfKafkasScriptsOpensWhole upgrades a controller that Kafka's scripts have started, and downgrades it again.
 func TestDirectoryOfKafkasScriptsOpensWhole(t *testing.T) {
-	eachReleaseFrom(t, withJavaHome, scriptedDirectoryOpensWhole)
+	tier.Gate(t)
+	t.Parallel()
+	scriptedDirectory.checkLive(t)
 }
 
-func scriptedDirectoryOpensWhole(t *testing.T, commit string) {
-	old, current := programOf(t, commit), todaysProgram(t)
+var scriptedDirectory = format{name: "java-home", since: withJavaHome, write: writeJavaHome, check: checkJavaHome}
 
-	for name, prepare := range map[string]func(t *testing.T, addr string) scripted{
-		"new cluster": func(t *testing.T, addr string) scripted {
-			node := newScripted(t, 1, addr, newDir(t), addr)
-			node.format(t, old, "--standalone")
-			return node
-		},
-		"take-over": func(t *testing.T, addr string) scripted {
-			dir := newDir(t)
-			harness.Attach(t, old.launch(t, "-a", addr, "-d", dir, "--cluster-id", scriptedCluster), addr, dir).Stop(t)
-			apache := newDir(t)
-			old.run(t, "migrate", "out", dir, "--to", apache, "-c", "1@"+addr, "--yes")
-			return newScripted(t, 1, addr, filepath.Join(apache, "1"), addr)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			node := prepare(t, harness.FreeAddr(t))
-			y := node.start(t, old)
-			y.WaitReady(t)
-			changeTopics(t, y, 1)
-			changeSecurity(t, y, 1)
-			_, metadata := call(t, y, "GET", "/get_metadata", "")
-			y.Kill()
+// scriptedNodes returns a node for each origin of a directory.
+func scriptedNodes(t *testing.T, s sample) map[string]scripted {
+	formatted, takenOver := s.addr(t, "formatted"), s.addr(t, "taken-over")
+	return map[string]scripted{
+		"new cluster": newScripted(t, 1, formatted, s.path("formatted"), formatted),
+		"take-over":   newScripted(t, 1, takenOver, s.path("apache", "1"), takenOver),
+	}
+}
 
-			for _, p := range []program{current, old} {
+func writeJavaHome(t *testing.T, s sample) {
+	nodes := scriptedNodes(t, s)
+	nodes["new cluster"].format(t, s.release, "--standalone")
+	s.release.writeApacheDirectory(t, nodes["take-over"].addr, s.path("apache"))
+
+	for origin, node := range nodes {
+		y := node.start(t, s.release)
+		y.WaitReady(t)
+		changeTopics(t, y, 1)
+		changeSecurity(t, y, 1)
+		_, metadata := call(t, y, "GET", "/get_metadata", "")
+		s.save(t, origin, metadata)
+		s.kill(t, y, withSecurity...)
+	}
+}
+
+func checkJavaHome(t *testing.T, s sample) {
+	programs := []program{todaysProgram(t)}
+	if s.isLive() {
+		programs = append(programs, s.release)
+	}
+	for origin, node := range scriptedNodes(t, s) {
+		t.Run(origin, func(t *testing.T) {
+			metadata := s.load(t, origin)
+			for _, p := range programs {
 				// As under Strimzi, each start has a format before it. That must leave the directory alone.
 				node.format(t, p, "--standalone", "--ignore-formatted")
-				y = node.start(t, p)
+				y := node.start(t, p)
 				y.WaitReady(t)
 				metadata = servesWhole(t, p, y, metadata, byRestart)
 			}

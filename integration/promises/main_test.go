@@ -1,19 +1,24 @@
 // Package promises checks today's code against the released commits, which it takes from git. See
-// docs/reference/compatibility.md for what is promised.
+// docs/reference/compatibility.md for what is promised. The gate builds only the previous release, and opens the archives of all.
+// The soak builds each release.
 //
 //	api_test.go         exported Go names
 //	commands_test.go    commands and flags
 //	properties_test.go  keys of the properties file
 //	http_test.go        routes, JSON fields and metrics
 //	v1_test.go          /openapi.json, --json and the codes of checks
+//	archives_test.go    the list of stored formats, and their checked-in archives
 //	data_test.go        data directories, their history, and backups
 //	goals_test.go       goals and running moves
 //	policies_test.go    policies and exemptions
 //	verdicts_test.go    a directory that is set aside
 //	migration_test.go   seals and the notes of a migration
+//	takeover_test.go    the notes of a take-over and of a rollback
+//	combined_test.go    the copy of the log of combined nodes
 //	javahome_test.go    the directories that Kafka's scripts format and start
 //	outage_test.go      the waits and marks of unclean recovery, and deferred assignments to log directories
 //	brokers_test.go     automatic demotions and delayed shutdowns
+//	suspension_test.go  suspended queries
 //	files_test.go       the record of a node's files
 //	program_test.go     runs a build of yakt; finds names in the source of a release
 //	cluster_test.go     fills a cluster with records of each kind
@@ -27,7 +32,6 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
-	"yakt/integration/harness/tier"
 )
 
 const (
@@ -68,14 +72,13 @@ func leastIn(commit string, counts map[string]int) (least int) {
 	return least
 }
 
-// eachRelease runs a test for each commit whose interfaces are promised.
+// eachRelease runs a test for each commit whose interfaces are promised. The gate has only the previous one.
 func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
 	eachReleaseFrom(t, released, test)
 }
 
 // eachReleaseFrom runs a test for one release and for all later ones.
 func eachReleaseFrom(t *testing.T, first string, test func(t *testing.T, commit string)) {
-	long(t)
 	for _, commit := range harness.ReleasesToRun(first) {
 		t.Run(commit, func(t *testing.T) { test(t, commit) })
 	}
@@ -85,14 +88,6 @@ func eachReleaseFrom(t *testing.T, first string, test func(t *testing.T, commit 
 const today = "../.."
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
-
-// long begins a test that builds a released commit. It also lists the folders of the program: Go
-// repeats a cached result unless something has changed that the test process itself has read.
-func long(t *testing.T) {
-	t.Helper()
-	tier.Soak(t, "long")
-	sourceTree(t, today, "cmd", "controller", "httpapi", "raftlog", "records", "wire")
-}
 
 func must(t *testing.T, err error) {
 	t.Helper()

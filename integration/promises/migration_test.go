@@ -3,6 +3,7 @@ package promises
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -14,19 +15,38 @@ import (
 	"yakt/integration/harness/fakeapache"
 )
 
-// migration has the tests in which the released program begins a migration and today's continues
-// it. `migrate out` writes the directory of the Apache controller, so they need no JVM.
-type migration struct {
-	old, current program
-	original     stored
+// writeMigrations lets a release begin each migration of s.node() that today's program continues, in a folder of its own.
+// `migrate out` writes the directory of the Apache controller, so this needs no JVM.
+func writeMigrations(t *testing.T, s sample) {
+	out := func(folder string) (apache string) {
+		sealed := copyDir(t, s.node(), s.path(folder, "sealed"))
+		s.release.run(t, "migrate", "out", sealed, "--to", s.path(folder, "apache"), "-c", "1@"+nowhere, "--yes")
+		return s.path(folder, "apache", "1")
+	}
+	out("out")
+
+	apache := out("in")
+	s.save(t, "in/identity", readFile(t, apache, "meta.properties"))
+	s.release.run(t, "migrate", "in", apache, "-d", s.path("in", "node"), "--yes")
+	copyDir(t, s.path("in", "node"), s.path("result"))
+
+	for name, dir := range map[string]string{"apache": out("seal"), "node": copyDir(t, s.node(), s.path("seal", "node"))} {
+		s.save(t, "seal/identity-of-"+name, readFile(t, dir, "meta.properties"))
+		s.release.run(t, "migrate", "seal", dir)
+	}
+
+	must(t, os.Mkdir(s.path("from"), 0o700))
+	y := s.release.serveAt(t, s.addr(t, "followed"), copyDir(t, s.node(), newDir(t)), withSecurity...)
+	s.release.run(t, "migrate", "in", "--from", y.Addr, "-d", s.path("from", "node"))
+	y.Kill()
 }
 
-// out returns a copy of the original directory that the released program has migrated and sealed,
-// and the directory of the Apache controller.
-func (m migration) out(t *testing.T) (sealed, apache string) {
-	sealed, to := m.original.copied(t).dir, newDir(t)
-	m.old.run(t, "migrate", "out", sealed, "--to", to, "-c", "1@"+m.original.addr, "--yes")
-	return sealed, filepath.Join(to, "1")
+// migration has the checks of what writeMigrations has left.
+type migration struct {
+	sample
+	current program
+	// metadata is what the release has served before the migrations.
+	metadata string
 }
 
 // refuses checks that today's program refuses a command because of a seal.
@@ -56,9 +76,9 @@ func (m migration) continues(t *testing.T, apache string) {
 // opensMigrated is opensWhole after a migration. It returns the number of skipped producer ids.
 func (m migration) opensMigrated(t *testing.T, dir string) int64 {
 	t.Helper()
-	served := opensWhole(t, m.current, dir, m.original.metadata,
+	served := opensWhole(t, m.current, dir, m.metadata,
 		regexp.MustCompile(byMigration.String()+`|^\.producerIds\.nextProducerId$`))
-	return nextProducerID(t, served) - nextProducerID(t, m.original.metadata)
+	return nextProducerID(t, served) - nextProducerID(t, m.metadata)
 }
 
 func nextProducerID(t *testing.T, metadata string) int64 {
@@ -70,56 +90,58 @@ func nextProducerID(t *testing.T, metadata string) int64 {
 }
 
 func (m migration) sealOfMigrateOut(t *testing.T) {
-	sealed, apache := m.out(t)
+	sealed := m.path("out", "sealed")
 	m.refusesToStart(t, sealed)
-	m.current.run(t, "migrate", "out", sealed, "--to", filepath.Dir(apache), "--undo")
-	opensWhole(t, m.current, sealed, m.original.metadata, byRestart)
+	m.current.run(t, "migrate", "out", sealed, "--to", m.path("out", "apache"), "--undo")
+	opensWhole(t, m.current, sealed, m.metadata, byRestart)
 }
 
 func (m migration) sealOfMigrateIn(t *testing.T) {
-	_, apache := m.out(t)
-	identity, dir := readFile(t, apache, "meta.properties"), newDir(t)
-	m.old.run(t, "migrate", "in", apache, "-d", dir, "--yes")
+	apache, dir := m.path("in", "apache", "1"), m.path("in", "node")
 	m.refuses(t, "migrate", "in", apache, "-d", newDir(t), "--yes")
 	m.current.run(t, "migrate", "in", apache, "-d", dir, "--undo")
-	if got := readFile(t, apache, "meta.properties"); got != identity {
-		t.Errorf("meta.properties is %q after the undo, want %q", got, identity)
+	if got, want := readFile(t, apache, "meta.properties"), m.load(t, "in/identity"); got != want {
+		t.Errorf("meta.properties is %q after the undo, want %q", got, want)
 	}
 	m.continues(t, apache)
 }
 
 func (m migration) sealOfMigrateSeal(t *testing.T) {
-	_, apache := m.out(t)
-	node := m.original.copied(t).dir
-	for _, dir := range []string{apache, node} {
-		identity := readFile(t, dir, "meta.properties")
+	for name, sealed := range map[string]string{"apache": m.path("seal", "apache", "1"), "node": m.path("seal", "node")} {
 		for _, sealAgain := range []bool{false, true} {
-			m.old.run(t, "migrate", "seal", dir)
+			dir := copyDir(t, sealed, newDir(t))
 			if sealAgain {
 				m.current.run(t, "migrate", "seal", dir)
 			}
-			if dir == node {
+			if name == "node" {
 				m.refusesToStart(t, dir)
 			}
 			m.current.run(t, "migrate", "seal", dir, "--undo")
-			if got := readFile(t, dir, "meta.properties"); got != identity {
-				t.Errorf("meta.properties is %q after the undo, want %q", got, identity)
+			if got, want := readFile(t, dir, "meta.properties"), m.load(t, "seal/identity-of-"+name); got != want {
+				t.Errorf("meta.properties is %q after the undo, want %q", got, want)
+			}
+			if name == "node" && sealAgain {
+				opensWhole(t, m.current, dir, m.metadata, byRestart)
 			}
 		}
 	}
-	opensWhole(t, m.current, node, m.original.metadata, byRestart)
 }
 
 // resultOfMigrateIn also covers old-controllers.json: only that note has the old address.
 func (m migration) resultOfMigrateIn(t *testing.T) {
-	_, apache := m.out(t)
-	dir := newDir(t)
-	m.old.run(t, "migrate", "in", apache, "-d", dir, "--yes")
+	dir := m.path("result")
+	note, old := filepath.Join(dir, "old-controllers.json"), harness.FreeAddr(t)
+	text := strings.ReplaceAll(readFile(t, note), nowhere, old)
+	if !m.isLive() { // The note ends the probes after 30 days.
+		text = regexp.MustCompile(`"\d{4}-\d\d-\d\dT`).ReplaceAllString(text, `"2200-01-01T`)
+	}
+	must(t, os.WriteFile(note, []byte(text), 0o600))
+
 	if skipped := m.opensMigrated(t, dir); skipped < 0 {
 		t.Errorf("%d producer ids would be used again", -skipped)
 	}
 
-	fakeapache.Start(t, m.original.addr, kmsg.Vote)
+	fakeapache.Start(t, old, kmsg.Vote)
 	y := m.current.serve(t, dir, withSecurity...)
 	harness.Eventually(t, patience, "the node finds the old controller", func() error {
 		if page, err := y.Get("/metrics"); !strings.Contains(string(page), "\nyakt_old_controllers 1\n") {
@@ -132,10 +154,9 @@ func (m migration) resultOfMigrateIn(t *testing.T) {
 // copyOfMigrateIn loses all old controllers after the released program has copied their log. Only
 // followed.json tells today's program that there is nobody to wait for.
 func (m migration) copyOfMigrateIn(t *testing.T) {
-	y := m.old.serve(t, m.original.copied(t).dir, withSecurity...)
-	dir := newDir(t)
-	m.old.run(t, "migrate", "in", "--from", y.Addr, "-d", dir)
-	y.Kill()
-	m.current.run(t, "migrate", "in", "--from", y.Addr, "-d", dir, "--yes", "--accept-loss")
-	opensWhole(t, m.current, dir, m.original.metadata, byLoss)
+	dir := m.path("from", "node")
+	m.current.run(t, "migrate", "in", "--from", m.addr(t, "followed"), "-d", dir, "--yes", "--accept-loss")
+	// The copied log has the address of the followed node, which another process may own by now.
+	must(t, os.Remove(filepath.Join(dir, "old-controllers.json")))
+	opensWhole(t, m.current, dir, m.metadata, byLoss)
 }

@@ -2,6 +2,7 @@ package promises
 
 import (
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -22,67 +24,87 @@ var forOutages = []string{"yakt.unclean.recovery.timeout.ms=3600000", "yakt.earl
 // TestRecoveryWaitOfTheReleaseContinues upgrades a controller while an election waits for the replicas' logs. Some releases
 // have stored that wait. Today's program begins it again, with the timeout, because the release has marked no replica as required.
 func TestRecoveryWaitOfTheReleaseContinues(t *testing.T) {
-	eachReleaseFrom(t, withRecovery, func(t *testing.T, commit string) {
-		old := programOf(t, commit)
-		y, _, lastLeader := serveOfflineTopic(t, old, 1)
-		lastLeader.register(t, y) // Its shutdown was not clean, so it may have lost records.
-		lastLeader.unfence(t, y)
-		if !isSince(commit, withDemotions) {
-			awaitStored(t, old, y, "yakt.balance.policy.recovery.")
-		}
-		awaitExplanation(t, y, waitWithDeadline)
-		y.Kill()
+	tier.Soak(t, "releases")
+	recoveryWait.checkLive(t)
+}
 
-		y = todaysProgram(t).serve(t, y.Dir, forOutages...)
-		awaitExplanation(t, y, waitWithDeadline)
-	})
+var recoveryWait = format{name: "recovery-wait", since: withRecovery, write: writeRecoveryWait, check: checkRecoveryWait}
+
+func writeRecoveryWait(t *testing.T, s sample) {
+	y, _, lastLeader := serveOfflineTopic(t, s, 1)
+	lastLeader.register(t, y) // Its shutdown was not clean, so it may have lost records.
+	lastLeader.unfence(t, y)
+	if !isSince(s.commit, withDemotions) {
+		awaitStored(t, s.release, y, "yakt.balance.policy.recovery.")
+	}
+	awaitExplanation(t, y, waitWithDeadline)
+	s.kill(t, y, forOutages...)
+}
+
+func checkRecoveryWait(t *testing.T, s sample) {
+	awaitExplanation(t, todaysProgram(t).serve(t, s.node(), forOutages...), waitWithDeadline)
 }
 
 // TestUncleanRestartOfTheReleaseIsAwaited upgrades a controller after both replicas have restarted uncleanly. The follower is
 // neither in the ELR nor the last leader, so only its stored mark says that it may have the only copy of some records.
 func TestUncleanRestartOfTheReleaseIsAwaited(t *testing.T) {
-	eachReleaseFrom(t, withDemotions, func(t *testing.T, commit string) {
-		old := programOf(t, commit)
-		y, follower, lastLeader := serveOfflineTopic(t, old, 2)
-		follower.register(t, y)
-		lastLeader.register(t, y)
-		lastLeader.unfence(t, y)
-		awaitStored(t, old, y, "yakt.balance.policy.recovery.restarted.101")
-		y.Kill()
+	tier.Soak(t, "releases")
+	uncleanRestart.checkLive(t)
+}
 
-		y = todaysProgram(t).serve(t, y.Dir, forOutages...)
-		awaitExplanation(t, y, `101 was last in sync.* may have the only copy`)
-	})
+var uncleanRestart = format{name: "unclean-restart", since: withDemotions, write: writeUncleanRestart, check: checkUncleanRestart}
+
+func writeUncleanRestart(t *testing.T, s sample) {
+	y, follower, lastLeader := serveOfflineTopic(t, s, 2)
+	follower.register(t, y)
+	lastLeader.register(t, y)
+	lastLeader.unfence(t, y)
+	awaitStored(t, s.release, y, "yakt.balance.policy.recovery.restarted.101")
+	s.kill(t, y, forOutages...)
+}
+
+func checkUncleanRestart(t *testing.T, s sample) {
+	awaitExplanation(t, todaysProgram(t).serve(t, s.node(), forOutages...), `101 was last in sync.* may have the only copy`)
 }
 
 // TestDeferredAssignmentOfTheReleaseApplies upgrades a controller after a broker has reported a replica on a new disk,
 // while its partition has no leader. The broker does not repeat that report here, so only the stored one can tell.
 func TestDeferredAssignmentOfTheReleaseApplies(t *testing.T) {
-	eachReleaseFrom(t, withRecovery, func(t *testing.T, commit string) {
-		old := programOf(t, commit)
-		y, follower, lastLeader := serveOfflineTopic(t, old, 1)
-		rand.Read(follower.disk[:])
-		follower.register(t, y)
-		follower.unfence(t, y)
-		follower.reportDeferredReplica(t, y)
-		awaitStored(t, old, y, "yakt.balance.policy.deferred.")
-		y.Kill()
+	tier.Soak(t, "releases")
+	deferredAssignment.checkLive(t)
+}
 
-		y = todaysProgram(t).serve(t, y.Dir, forOutages...)
-		lastLeader.unfence(t, y)
-		harness.Eventually(t, patience, "the election applies the assignment", func() error {
-			p := y.MustMetadata(t).Topics[0].Partitions[0]
-			if p.Leader != lastLeader.id || p.Directories[0] != follower.disk.String() {
-				return fmt.Errorf("the partition is %+v, want leader %d and first the directory %v", p, lastLeader.id, follower.disk)
-			}
-			return nil
-		})
+var deferredAssignment = format{name: "deferred", since: withRecovery, write: writeDeferred, check: checkDeferred}
+
+// newDisk replaces the disk of the follower.
+var newDisk = records.UUID{1, 2, 3}
+
+func writeDeferred(t *testing.T, s sample) {
+	y, follower, _ := serveOfflineTopic(t, s, 1)
+	follower.disk = newDisk
+	follower.register(t, y)
+	follower.unfence(t, y)
+	follower.reportDeferredReplica(t, y)
+	awaitStored(t, s.release, y, "yakt.balance.policy.deferred.")
+	s.kill(t, y, forOutages...)
+}
+
+func checkDeferred(t *testing.T, s sample) {
+	y := todaysProgram(t).serve(t, s.node(), forOutages...)
+	lastLeader := registeredBroker(t, y, 102)
+	lastLeader.unfence(t, y)
+	harness.Eventually(t, patience, "the election applies the assignment", func() error {
+		p := y.MustMetadata(t).Topics[0].Partitions[0]
+		if p.Leader != lastLeader.id || p.Directories[0] != newDisk.String() {
+			return fmt.Errorf("the partition is %+v, want leader %d and first the directory %v", p, lastLeader.id, newDisk)
+		}
+		return nil
 	})
 }
 
-// serveTopic returns a node whose topic "orders" has one partition on two brokers. The first one leads it.
-func serveTopic(t *testing.T, p program, minISR int) (y *harness.Yakt, first, last *steppedBroker) {
-	y = p.serve(t, newDir(t), forOutages...)
+// serveTopic returns a node whose topic "orders" has one partition on the brokers 101 and 102. The first one leads it.
+func serveTopic(t *testing.T, p program, dir string, minISR int) (y *harness.Yakt, first, last *steppedBroker) {
+	y = p.serve(t, dir, forOutages...)
 	first, last = &steppedBroker{id: 101}, &steppedBroker{id: 102}
 	send := connectForHeartbeats(t, y) // A new partition avoids a leader that counts as gone.
 	for _, b := range []*steppedBroker{first, last} {
@@ -100,14 +122,14 @@ func serveTopic(t *testing.T, p program, minISR int) (y *harness.Yakt, first, la
 }
 
 // serveOfflineTopic is serveTopic with brokers that have shut down in this order.
-func serveOfflineTopic(t *testing.T, p program, minISR int) (y *harness.Yakt, first, last *steppedBroker) {
-	y, first, last = serveTopic(t, p, minISR)
+func serveOfflineTopic(t *testing.T, s sample, minISR int) (y *harness.Yakt, first, last *steppedBroker) {
+	y, first, last = serveTopic(t, s.release, s.node(), minISR)
 	first.shutDown(t, y)
 	last.shutDown(t, y)
 
 	// The restart ends the brokers' sessions, which would keep new processes from registering.
 	y.Stop(t)
-	return p.serve(t, y.Dir, forOutages...), first, last
+	return s.release.serve(t, y.Dir, forOutages...), first, last
 }
 
 // awaitStored waits until the metadata has a key with a prefix. HTTP hides these keys, so it looks into a backup.
@@ -140,16 +162,41 @@ func awaitExplanation(t *testing.T, y *harness.Yakt, expression string) {
 
 // steppedBroker has the ids of a broker whose requests the test sends one by one. It does nothing in between.
 type steppedBroker struct {
-	id    int32
-	disk  records.UUID
-	epoch int64
+	id                int32
+	disk, incarnation records.UUID
+	epoch             int64
+}
+
+// registeredBroker returns the process of a broker that a release has registered.
+func registeredBroker(t *testing.T, y *harness.Yakt, id int32) *steppedBroker {
+	var metadata struct {
+		Brokers []struct {
+			BrokerID      int32
+			BrokerEpoch   int64
+			IncarnationID records.UUID
+			LogDirs       []records.UUID
+		}
+	}
+	_, body := call(t, y, "GET", "/get_metadata", "")
+	must(t, json.Unmarshal([]byte(body), &metadata))
+	for _, b := range metadata.Brokers {
+		if b.BrokerID == id {
+			return &steppedBroker{id: id, disk: b.LogDirs[0], incarnation: b.IncarnationID, epoch: b.BrokerEpoch}
+		}
+	}
+	t.Fatalf("broker %d is not registered: %s", id, body)
+	return nil
 }
 
 // register registers a new process that knows of no clean shutdown.
 func (b *steppedBroker) register(t *testing.T, y *harness.Yakt) {
-	var incarnation records.UUID
-	rand.Read(incarnation[:])
-	resp := ask(t, y, harness.Registration(y.ClusterID, b.id, harness.FreeAddr(t), incarnation, b.disk))
+	rand.Read(b.incarnation[:])
+	b.moveTo(t, y, nowhere)
+}
+
+// moveTo registers the present process with an address. One that is registered already keeps its epoch.
+func (b *steppedBroker) moveTo(t *testing.T, y *harness.Yakt, addr string) {
+	resp := ask(t, y, harness.Registration(y.ClusterID, b.id, addr, b.incarnation, b.disk))
 	b.epoch = resp.(*kmsg.BrokerRegistrationResponse).BrokerEpoch
 }
 
@@ -157,12 +204,16 @@ func (b *steppedBroker) unfence(t *testing.T, y *harness.Yakt) {
 	ask(t, y, harness.Heartbeat(b.id, b.epoch))
 }
 
-// shutDown goes through a controlled shutdown, after which the broker is fenced.
-func (b *steppedBroker) shutDown(t *testing.T, y *harness.Yakt) {
+func (b *steppedBroker) shutdownRequest() *kmsg.BrokerHeartbeatRequest {
 	req := harness.Heartbeat(b.id, b.epoch)
 	req.WantShutdown = true
+	return req
+}
+
+// shutDown goes through a controlled shutdown, after which the broker is fenced.
+func (b *steppedBroker) shutDown(t *testing.T, y *harness.Yakt) {
 	harness.Eventually(t, patience, "the end of a controlled shutdown", func() error {
-		if !ask(t, y, req).(*kmsg.BrokerHeartbeatResponse).ShouldShutdown {
+		if !ask(t, y, b.shutdownRequest()).(*kmsg.BrokerHeartbeatResponse).ShouldShutdown {
 			return fmt.Errorf("broker %d may not stop yet", b.id)
 		}
 		return nil

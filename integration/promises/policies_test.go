@@ -1,12 +1,14 @@
 package promises
 
 import (
+	"maps"
 	"net/http"
 	"regexp"
 	"strings"
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // storedPolicies returns the values of all policies, the protected and the exempt topics, and the hold.
@@ -30,18 +32,22 @@ func (p program) setPolicies(t *testing.T, y *harness.Yakt, policies ...string) 
 
 // TestPoliciesOfTheReleaseOpenWhole sets each policy with the released program. Today's must show and enforce them.
 func TestPoliciesOfTheReleaseOpenWhole(t *testing.T) {
-	eachReleaseFrom(t, withPolicies, policiesOpenWhole)
+	tier.Gate(t)
+	t.Parallel()
+	policies.checkLive(t)
 }
 
-func policiesOpenWhole(t *testing.T, commit string) {
-	old, current := programOf(t, commit), todaysProgram(t)
-	y := old.serve(t, newDir(t))
+var policies = format{name: "policies", since: withPolicies, write: writePolicies, check: checkPolicies}
+
+func writePolicies(t *testing.T, s sample) {
+	old := s.release
+	y := old.serve(t, s.node())
 	call(t, y, "POST", "/register_broker", `{"brokerId":501,"brokerHost":"broker.invalid","brokerPort":501}`)
 	call(t, y, "POST", "/v1/topics", `{"name":"billing-eu","numPartitions":1,"replicationFactor":1}`)
 
 	old.setPolicies(t, y, "repair.after=30m", "relieve.above=88%", "move.rate=7MiB", "warn.above=80%", "min.replication.factor=2",
 		"max.partitions.per.topic=9", "max.partitions.per.broker=99", "max.partitions=999")
-	if isSince(commit, withDemotions) {
+	if isSince(s.commit, withDemotions) {
 		old.setPolicies(t, y, "demote.after=20s", "max.shutdown.delay=2m")
 	}
 	old.run(t, "protect", "billing-*", "--server", y.Addr)
@@ -50,9 +56,20 @@ func policiesOpenWhole(t *testing.T, commit string) {
 	want := storedPolicies(t, y)
 	fields := names{}
 	fields.addResultsOfPolicies(t, old, y)
-	y.Kill()
+	s.kill(t, y)
+	s.saveNames(t, "policies", want)
+	s.saveNames(t, "fields", fields)
+}
 
-	y = current.serve(t, y.Dir)
+func checkPolicies(t *testing.T, s sample) {
+	current := todaysProgram(t)
+	y := current.serve(t, s.node())
+	want, fields := s.loadNames(t, "policies"), s.loadNames(t, "fields")
+	if !s.isLive() { // The hold has ended by now.
+		isHold := func(name string, _ bool) bool { return strings.Contains(name, ".heldUntil") }
+		maps.DeleteFunc(want, isHold)
+		maps.DeleteFunc(fields, isHold)
+	}
 	want.keptIn(t, storedPolicies(t, y), "today's program has lost")
 	todaysFields := names{}
 	todaysFields.addResultsOfPolicies(t, current, y)
@@ -78,12 +95,16 @@ func (n names) addResultsOfPolicies(t *testing.T, p program, y *harness.Yakt) {
 // TestExemptionsOfTheReleaseOpenWhole exempts topics with the released program, which then stores the confirmation of
 // the policies under another key. A program that overlooked that key would take the policies for paused.
 func TestExemptionsOfTheReleaseOpenWhole(t *testing.T) {
-	eachReleaseFrom(t, withJavaHome, exemptionsOpenWhole)
+	tier.Gate(t)
+	t.Parallel()
+	exemptions.checkLive(t)
 }
 
-func exemptionsOpenWhole(t *testing.T, commit string) {
-	old, current := programOf(t, commit), todaysProgram(t)
-	y := old.serve(t, newDir(t))
+var exemptions = format{name: "exemptions", since: withJavaHome, write: writeExemptions, check: checkExemptions}
+
+func writeExemptions(t *testing.T, s sample) {
+	old := s.release
+	y := old.serve(t, s.node())
 	call(t, y, "POST", "/register_broker", `{"brokerId":501,"brokerHost":"broker.invalid","brokerPort":501}`)
 	call(t, y, "POST", "/v1/topics", `{"name":"pinned","numPartitions":1,"replicationFactor":1}`)
 	old.setPolicies(t, y, "repair.after=30m")
@@ -94,18 +115,26 @@ func exemptionsOpenWhole(t *testing.T, commit string) {
 		keptIn(t, want, "the released program has not stored")
 	fields := names{}
 	fields.addResultsOfExemptions(t, old, y)
-	y.Kill()
+	s.kill(t, y)
+	s.saveNames(t, "policies", want)
+	s.saveNames(t, "fields", fields)
+}
 
-	y = current.serve(t, y.Dir)
-	want.keptIn(t, storedPolicies(t, y), "today's program has lost")
+func checkExemptions(t *testing.T, s sample) {
+	current := todaysProgram(t)
+	y := current.serve(t, s.node())
+	s.loadNames(t, "policies").keptIn(t, storedPolicies(t, y), "today's program has lost")
 	todaysFields := names{}
 	todaysFields.addResultsOfExemptions(t, current, y)
-	fields.keptIn(t, todaysFields, "today's program lacks")
+	s.loadNames(t, "fields").keptIn(t, todaysFields, "today's program lacks")
 
 	current.run(t, "policy", "exempt", "pinned", "--undo", "--server", y.Addr)
-	y.Stop(t)
+	if s.isLive() {
+		y.Stop(t)
+		y = s.release.serve(t, y.Dir)
+	}
 	names{".exempt = 1 elements": true, ".exempt[0] = audit-*": true, ".paused = false": true}.
-		keptIn(t, storedPolicies(t, old.serve(t, y.Dir)), "after today's program has lifted one, the released one lacks")
+		keptIn(t, storedPolicies(t, y), "after today's program has lifted one, the node lacks")
 }
 
 // addResultsOfExemptions adds the fields of the commands that came with exemptions. None of them changes anything here.
@@ -118,7 +147,7 @@ func (n names) addResultsOfExemptions(t *testing.T, p program, y *harness.Yakt) 
 // TestAvailabilityPoliciesSurviveADowngrade sets demote.after and max.shutdown.delay with today's program. The last release
 // without them must open that data, and change other policies without touching these.
 func TestAvailabilityPoliciesSurviveADowngrade(t *testing.T) {
-	long(t)
+	tier.Soak(t, "releases")
 	old, current := programOf(t, withIncidents), todaysProgram(t)
 	y := current.serve(t, newDir(t))
 	current.setPolicies(t, y, "demote.after=20s", "max.shutdown.delay=2m")

@@ -3,6 +3,7 @@ package promises
 import (
 	"bytes"
 	"context"
+	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -15,6 +16,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -24,12 +26,22 @@ import (
 // patience only guards against hangs.
 const patience = 2 * time.Minute
 
+// centuryMs keeps tokens and events from expiring in an archive.
+const centuryMs = "3153600000000"
+
 // program is the path of a build of yakt.
 type program string
 
 func programOf(t *testing.T, commit string) program { return program(harness.BinaryOf(t, commit)) }
 
-func todaysProgram(t *testing.T) program { return program(harness.Binary(t)) }
+// todaysProgram also lists the folders of the program. Go repeats a cached result unless something has changed that the test
+// process itself has read.
+func todaysProgram(t *testing.T) program {
+	listSource.Do(func() { sourceTree(t, today, "cmd", "controller", "httpapi", "raftlog", "records", "wire") })
+	return program(harness.Binary(t))
+}
+
+var listSource sync.Once
 
 // try runs a command to its end and returns what it has printed.
 func (p program) try(t *testing.T, args ...string) (stdout, stderr string, err error) {
@@ -58,15 +70,41 @@ func (p program) launch(t *testing.T, args ...string) *harness.Process {
 	return harness.StartProcess(t, filepath.Base(string(p)), cmd)
 }
 
-// serve starts a node on a directory and a free port, and returns when it is ready. The node
-// changes no metadata by itself: sessions last long, and leaders stay where they are.
+// serve starts a node on a directory and a free port, and returns when it is ready.
 func (p program) serve(t *testing.T, dir string, properties ...string) *harness.Yakt {
 	t.Helper()
-	addr := harness.FreeAddr(t)
-	file := writeProperties(t, append(properties,
-		"broker.session.timeout.ms=3600000", "auto.leader.rebalance.enable=false"))
+	return p.serveAt(t, harness.FreeAddr(t), dir, properties...)
+}
+
+func (p program) serveAt(t *testing.T, addr, dir string, properties ...string) *harness.Yakt {
+	t.Helper()
+	file := writeProperties(t, slices.Concat(properties, keepMetadata))
 	return harness.Attach(t, p.launch(t, "-a", addr, "-d", dir, "--config", file), addr, dir)
 }
+
+// nowhere is the address of a node that nobody can reach. An archive must not lead a controller to a port of this machine, which
+// another process may own by then. A name with an empty label fails without a query to a name server.
+const nowhere = "node..invalid:9092"
+
+// serveHidden is serve for a node that advertises nowhere, and has stored that. The commands of older releases cannot reach it.
+func (p program) serveHidden(t *testing.T, dir string, properties ...string) *harness.Yakt {
+	t.Helper()
+	addr := harness.FreeAddr(t)
+	file := writeProperties(t, slices.Concat(properties, keepMetadata, []string{
+		"controller.listener.names=CONTROLLER", "listeners=CONTROLLER://" + addr, "advertised.listeners=CONTROLLER://" + nowhere,
+	}))
+	y := harness.Attach(t, p.launch(t, "-d", dir, "--config", file), addr, dir)
+	harness.Eventually(t, patience, "the node has stored its address", func() error {
+		if _, metadata := call(t, y, "GET", "/get_metadata", ""); strings.Contains(metadata, "127.0.0.1") {
+			return errors.New(metadata)
+		}
+		return nil
+	})
+	return y
+}
+
+// keepMetadata keeps a node from changing its metadata by itself: sessions last long, and leaders stay where they are.
+var keepMetadata = []string{"broker.session.timeout.ms=3600000", "auto.leader.rebalance.enable=false"}
 
 func writeProperties(t *testing.T, lines []string) string {
 	file := filepath.Join(t.TempDir(), "yakt.properties")

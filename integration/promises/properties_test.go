@@ -9,11 +9,16 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // TestReleasedPropertiesAreNotIgnored starts the server with a value for each key in the tables of
 // the released source. It must neither refuse one, nor warn that it ignores one.
-func TestReleasedPropertiesAreNotIgnored(t *testing.T) { eachRelease(t, ignoresNoKey) }
+func TestReleasedPropertiesAreNotIgnored(t *testing.T) {
+	tier.Gate(t)
+	t.Parallel()
+	eachRelease(t, ignoresNoKey)
+}
 
 // keysOf returns the keys that have an effect in a release.
 func keysOf(t *testing.T, commit string) names {

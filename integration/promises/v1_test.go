@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // readsOfV1 has the reads for which the released manual has no example. By then, the topic
@@ -26,7 +27,8 @@ var readsOfV1 = []request{
 
 // TestReleasedCodesAndFieldsAreInTheSource covers those that only appear in rare situations.
 func TestReleasedCodesAndFieldsAreInTheSource(t *testing.T) {
-	long(t)
+	tier.Gate(t)
+	t.Parallel()
 	current := sourceTree(t, today, "cmd", "controller", "httpapi")
 	const code, field = `"([A-Z]+(?:_[A-Z]+)+)"`, `json:"(\w+)`
 	for _, commit := range harness.ReleasesToRun(withHistory) {

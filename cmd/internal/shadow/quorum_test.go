@@ -57,13 +57,15 @@ type fakeQuorum struct {
 	// session is the leader's broker.session.timeout.ms.
 	session  string
 	requests []kmsg.Request
+	// timestamp is that of each batch.
+	timestamp int64
 }
 
 func startFakeQuorum(t *testing.T, broker int32, voters ...int32) *fakeQuorum {
 	q := &fakeQuorum{
 		t: t, voters: voters, broker: broker, ports: map[int32]uint16{}, grown: make(chan struct{}),
 		leader: voters[0], epoch: 1, image: new(image.Image), batches: map[int64]records.Batch{},
-		hidden: map[int32]bool{}, session: "3600000",
+		hidden: map[int32]bool{}, session: "3600000", timestamp: began,
 	}
 	var serving sync.WaitGroup
 	t.Cleanup(serving.Wait)
@@ -93,7 +95,7 @@ func (q *fakeQuorum) locked(f func()) {
 
 // commit appends a batch.
 func (q *fakeQuorum) commit(recs ...records.Record) {
-	b := batchAt(q.t, q.image.EndOffset(), q.epoch, began, recs...)
+	b := batchAt(q.t, q.image.EndOffset(), q.epoch, q.timestamp, recs...)
 	q.batches[b.BaseOffset()] = b
 	edit := q.image.Edit()
 	edit.ReplayBatch(b)
@@ -107,7 +109,7 @@ func (q *fakeQuorum) commit(recs ...records.Record) {
 // compact replaces the log by a checkpoint.
 func (q *fakeQuorum) compact() {
 	var file bytes.Buffer
-	must(q.t, q.image.WriteCheckpoint(&file, began))
+	must(q.t, q.image.WriteCheckpoint(&file, q.timestamp))
 	q.checkpoint = file.Bytes()
 	q.checkpointID = records.SnapshotID{EndOffset: q.image.EndOffset(), Epoch: q.epoch}
 	clear(q.batches)
