@@ -268,7 +268,7 @@ func createAt(t *testing.T, y *harness.Yakt, topic string) error {
 }
 
 func TestEachDummyAcceptsChangesBesideAnOlderRelease(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "releases")
 	t.Parallel()
 	const withoutDummiesAtStandbys = "67d8eef6" // the last such release
 	q := startDummyQuorum(t, harness.BinaryOf(t, withoutDummiesAtStandbys))
@@ -345,7 +345,7 @@ func TestDummyBrokersMakeWayForARealOne(t *testing.T) {
 }
 
 func TestDrainOntoDummiesNamesTheFlagThatLetsItFinish(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Gate(t)
 	t.Parallel()
 	y := harness.StartYakt(t, "--dummy-brokers", "3")
 	y.Send(t, "POST", "/v1/topics", `{"name": "orders", "numPartitions": 3, "replicationFactor": 2}`)

@@ -10,7 +10,7 @@ import (
 
 // A change needs the disk of a follower, so it cannot be faster than a round trip and an fsync.
 func TestFiveControllersCommitAcrossRegions(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "quorum")
 	conditions := harness.Regions
 	conditions.Fsync = 30 * time.Millisecond // long enough to stand out from the rest of a request
 	q := conditions.Start(t, 5).StartQuorum(t, 5, harness.SteadyLeader)

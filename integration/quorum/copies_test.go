@@ -124,8 +124,8 @@ func TestRestoreOnEachControllerEndsAsOneQuorum(t *testing.T) {
 // TestUpgradeKeepsCopiesOfOtherReleasesOut tries an upgrade on snapshots of the volumes, and a way back.
 // Only two copies run, so their log keeps the address of the third original.
 func TestUpgradeKeepsCopiesOfOtherReleasesOut(t *testing.T) {
+	tier.Soak(t, "releases")
 	t.Parallel()
-	tier.Soak(t, "long")
 	released, todays := harness.BinaryOf(t, "6b80c1f"), harness.Binary(t)
 	for name, programs := range map[string][2]string{"new copies": {released, todays}, "old copies": {todays, released}} {
 		t.Run(name, func(t *testing.T) {

@@ -40,8 +40,8 @@ func ownCredentials(t *testing.T, ca *harness.CA) map[string]func(name string) [
 }
 
 func TestControllersWithOwnCredentialsFormAQuorum(t *testing.T) {
+	tier.Soak(t, "quorum")
 	t.Parallel()
-	tier.Soak(t, "long")
 	for _, way := range []string{"certificate", "certificate beside SASL", "PLAIN user"} {
 		t.Run(way, func(t *testing.T) {
 			ca := harness.NewCA(t)

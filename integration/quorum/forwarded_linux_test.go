@@ -32,10 +32,10 @@ func startWorkstation(t *testing.T) workstation {
 	var err error
 	w.do(func() { err = syscall.Unshare(syscall.CLONE_NEWNET) })
 	if err != nil {
-		t.Skipf("a workstation needs root and network namespaces: %v", err)
+		tier.Lacks(t, tier.Namespaces, "create the namespace of a workstation: %v", err)
 	}
 	if out, err := w.run(t, "ip", "link", "set", "lo", "up"); err != nil {
-		t.Skipf("a workstation needs ip and network namespaces: %v: %s", err, out)
+		tier.Lacks(t, tier.Namespaces, "run ip in a workstation: %v: %s", err, out)
 	}
 	return w
 }
@@ -102,7 +102,7 @@ func (w workstation) forward(t *testing.T, target string) string {
 func (w workstation) dropPackets(t *testing.T, addr string) {
 	_, port, _ := net.SplitHostPort(addr)
 	if out, err := w.run(t, "iptables", "-A", "INPUT", "-p", "tcp", "--dport", port, "-j", "DROP"); err != nil {
-		t.Skipf("a black hole needs iptables and network namespaces: %v: %s", err, out)
+		tier.Lacks(t, tier.Feature, "a black hole needs iptables: %v: %s", err, out)
 	}
 }
 
@@ -138,7 +138,7 @@ var remoteCommands = []struct{ line, want string }{
 }
 
 func TestCommandsWorkThroughOneForwardedAddress(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "quorum")
 	for name, c := range map[string]struct{ toLeader, secure, dropped, hungFirst, leaderFirst bool }{
 		"leader":                         {toLeader: true},
 		"standby behind a hung address":  {hungFirst: true},

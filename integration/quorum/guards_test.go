@@ -49,8 +49,8 @@ func awaitCalmControllers(t *testing.T, nodes ...*harness.Yakt) {
 
 // TestUpgradeSurvivesOtherSpellings adds two voters by their IP addresses, although they advertise a name.
 func TestUpgradeSurvivesOtherSpellings(t *testing.T) {
+	tier.Soak(t, "releases")
 	t.Parallel()
-	tier.Soak(t, "long")
 	for _, commit := range []string{"6b80c1f", "4171c717"} {
 		t.Run(commit, func(t *testing.T) {
 			released := harness.BinaryOf(t, commit)
@@ -131,8 +131,8 @@ func startProxy(t *testing.T, to string, broken *atomic.Bool) (addr string) {
 // TestStatusSaysHowToReadmitAVoter lets release 4171c717 take a healthy voter for a copy. Only that voter
 // is upgraded.
 func TestStatusSaysHowToReadmitAVoter(t *testing.T) {
+	tier.Soak(t, "releases")
 	t.Parallel()
-	tier.Soak(t, "long")
 	q := harness.ListedQuorum(t)
 	third := q.Nodes[2]
 	var broken atomic.Bool
@@ -174,8 +174,8 @@ func TestStatusSaysHowToReadmitAVoter(t *testing.T) {
 // TestStatusSaysWhatToDoAboutCopies follows the remedies of a copy that still lists its original, and of
 // that original.
 func TestStatusSaysWhatToDoAboutCopies(t *testing.T) {
+	tier.Soak(t, "quorum")
 	t.Parallel()
-	tier.Soak(t, "long")
 	original, copies := harness.ListedQuorum(t), harness.ListedQuorum(t)
 	original.StartAll(t)
 	awaitCalmControllers(t, original.Nodes[0])

@@ -152,8 +152,8 @@ func TestNodeOfAnEarlierHandBackDoesNotSpeakForALaterQuorum(t *testing.T) {
 // TestHandBackSurvivesTheDeathOfAllNodes kills the leader, and then the others, when it proposes the
 // last entry. Whether or not that is committed, the repeated command gives one log, without HTTP.
 func TestHandBackSurvivesTheDeathOfAllNodes(t *testing.T) {
+	tier.Gate(t)
 	t.Parallel()
-	tier.Soak(t, "long")
 	for _, moment := range []string{"no further change is accepted", "raftlog: rollback:"} {
 		q := harness.StartQuorum(t)
 		register(t, q, q.Leader(t), 101)
@@ -195,8 +195,8 @@ func TestHandBackSurvivesTheDeathOfAllNodes(t *testing.T) {
 // TestHandBackNeedsPermission runs with certificates and with passwords. The command must reach the
 // nodes afterwards too.
 func TestHandBackNeedsPermission(t *testing.T) {
+	tier.Gate(t)
 	t.Parallel()
-	tier.Soak(t, "long")
 	for _, method := range harness.SecureMethods {
 		t.Run(method, func(t *testing.T) {
 			s := harness.NewSecured(t, method)
@@ -214,8 +214,8 @@ func TestHandBackNeedsPermission(t *testing.T) {
 // TestHandBackNeedsItsReleaseOnAllNodes has a node of the last release without it: as a follower, as
 // the leader, and down.
 func TestHandBackNeedsItsReleaseOnAllNodes(t *testing.T) {
+	tier.Soak(t, "releases")
 	t.Parallel()
-	tier.Soak(t, "long")
 	q := harness.ListedQuorum(t)
 	old := q.Nodes[2]
 	old.Program = harness.BinaryOf(t, "4080192")
@@ -236,8 +236,8 @@ func TestHandBackNeedsItsReleaseOnAllNodes(t *testing.T) {
 
 // TestOlderReleaseStopsAtTheLastEntry covers a node that was downgraded while it was down.
 func TestOlderReleaseStopsAtTheLastEntry(t *testing.T) {
+	tier.Soak(t, "releases")
 	t.Parallel()
-	tier.Soak(t, "long")
 	y := harness.StartYakt(t)
 	handBack(t, y, true, yes, "handed back")
 	y.Stop(t)

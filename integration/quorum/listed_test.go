@@ -63,8 +63,8 @@ func TestBootstrapWaitsForAllListedNodes(t *testing.T) {
 // TestBootstrapSurvivesKills kills all nodes at each step that one of them logs, and starts them
 // again.
 func TestBootstrapSurvivesKills(t *testing.T) {
+	tier.Soak(t, "quorum")
 	t.Parallel()
-	tier.Soak(t, "long")
 	for step, at := range map[string]int{
 		"all voters agree; starting the quorum":      0,
 		"elected":                                    0,

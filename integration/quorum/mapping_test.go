@@ -157,8 +157,8 @@ func TestControllersWithOneNameJoinFromAnyAddress(t *testing.T) {
 
 // TestUpgradeKeepsAQuorumWithASharedName begins with a release for which the name alone was enough.
 func TestUpgradeKeepsAQuorumWithASharedName(t *testing.T) {
+	tier.Soak(t, "releases")
 	t.Parallel()
-	tier.Soak(t, "long")
 	for name, properties := range map[string][]string{
 		"SSL": withMapping(nameOfUnit),
 		"SASL_SSL": withMapping(nameOfUnit, "listener.security.protocol.map=CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms=PLAIN",

@@ -50,8 +50,8 @@ func quorumStatus(t *testing.T, at *harness.Yakt) (s status) {
 // It also removes the leader. A removed node stays out after a restart, until a command adds it
 // again.
 func TestMembersAreAddedAndRemoved(t *testing.T) {
+	tier.Soak(t, "quorum")
 	t.Parallel()
-	tier.Soak(t, "long")
 	q := &harness.Quorum{Nodes: []*harness.Yakt{harness.StartYakt(t, "-i", "1")}}
 	first := q.Nodes[0]
 	register(t, q, 0, 101)

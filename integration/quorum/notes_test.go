@@ -46,8 +46,8 @@ func (h *apacheHosts) interrupt(i int, phase string) {
 
 // TestUpgradeAgreesWithAReleasedNodeThatWaits lets each program win once. The third log is the older one.
 func TestUpgradeAgreesWithAReleasedNodeThatWaits(t *testing.T) {
+	tier.Soak(t, "releases")
 	t.Parallel()
-	tier.Soak(t, "long")
 	for _, released := range []int{0, 2} {
 		t.Run(fmt.Sprint(released), func(t *testing.T) {
 			h := newApacheHosts(t)
@@ -64,8 +64,8 @@ func TestUpgradeAgreesWithAReleasedNodeThatWaits(t *testing.T) {
 
 // TestUpgradeGivesBackOnlyWhatNoVoteBinds has the notes of a candidate and its voter.
 func TestUpgradeGivesBackOnlyWhatNoVoteBinds(t *testing.T) {
+	tier.Soak(t, "releases")
 	t.Parallel()
-	tier.Soak(t, "long")
 	h := takenOverByRelease(t)
 	h.interrupt(0, "sealed")
 	h.interrupt(2, "sealed")
@@ -87,8 +87,8 @@ func TestUpgradeGivesBackOnlyWhatNoVoteBinds(t *testing.T) {
 
 // TestUpgradeHandsBackAReleasedTakeOver has upgraded only one of the two nodes.
 func TestUpgradeHandsBackAReleasedTakeOver(t *testing.T) {
+	tier.Soak(t, "releases")
 	t.Parallel()
-	tier.Soak(t, "long")
 	h := takenOverByRelease(t)
 	h.nodes[2].Stop(t)
 	h.start(2)
@@ -108,8 +108,8 @@ func TestUpgradeHandsBackAReleasedTakeOver(t *testing.T) {
 }
 
 func TestUpgradeContinuesAFinishedTakeOver(t *testing.T) {
+	tier.Soak(t, "releases")
 	t.Parallel()
-	tier.Soak(t, "long")
 	h := takenOverByRelease(t)
 	body := `{"brokerId":101,"brokerHost":"h","brokerPort":1}`
 	resp, err := h.nodes[0].Do("POST", "/register_broker", strings.NewReader(body))
@@ -130,8 +130,8 @@ func TestUpgradeContinuesAFinishedTakeOver(t *testing.T) {
 // TestUpgradeContinuesAnInterruptedTakeOver has the notes of a winner and its voter, before either
 // has a data directory.
 func TestUpgradeContinuesAnInterruptedTakeOver(t *testing.T) {
+	tier.Soak(t, "releases")
 	t.Parallel()
-	tier.Soak(t, "long")
 	h := takenOverByRelease(t)
 	h.interrupt(0, "won")
 	h.interrupt(2, "sealed")
@@ -144,8 +144,8 @@ func TestUpgradeContinuesAnInterruptedTakeOver(t *testing.T) {
 }
 
 func TestUpgradeKeepsANodeHandedBack(t *testing.T) {
+	tier.Soak(t, "releases")
 	t.Parallel()
-	tier.Soak(t, "long")
 	y := harness.StartYakt(t)
 	y.Stop(t)
 	y.Program = harness.BinaryOf(t, withNotes)

@@ -14,8 +14,8 @@ import (
 // TestTLSIsTurnedOnAndOffUnderLoad restarts one node at a time, first with TLS beside plain text
 // and then with TLS alone. The same steps lead back.
 func TestTLSIsTurnedOnAndOffUnderLoad(t *testing.T) {
+	tier.Soak(t, "quorum")
 	t.Parallel()
-	tier.Soak(t, "long")
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)
 	register(t, q, q.Leader(t), 101)

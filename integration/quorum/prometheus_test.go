@@ -1,13 +1,13 @@
 package quorum
 
-// These tests run the shipped alert rules, unchanged and in real time, in the Prometheus that YAKT_PROMETHEUS names.
+// These tests run the shipped alert rules, unchanged and in real time, in the Prometheus on the PATH.
 
 import (
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"os"
+	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // monitored is a quorum that Prometheus scrapes. Its brokers 101 to 103 have no process. Its topic orders has one
@@ -27,9 +28,9 @@ type monitored struct {
 }
 
 func startMonitored(t *testing.T) monitored {
-	program := os.Getenv("YAKT_PROMETHEUS")
-	if program == "" {
-		t.Skip("set YAKT_PROMETHEUS to the path of prometheus")
+	program, err := exec.LookPath("prometheus")
+	if err != nil {
+		tier.Lacks(t, tier.Program, "put prometheus on the PATH: %v", err)
 	}
 	t.Parallel()
 
@@ -119,6 +120,7 @@ func (m monitored) bringBack(t *testing.T, broker int32) {
 }
 
 func TestPrometheusPagesWhileProducersFail(t *testing.T) {
+	tier.Soak(t, "alerts")
 	m := startMonitored(t)
 	m.setFenced(t, 101, true)
 	m.setFenced(t, 102, true)
@@ -134,6 +136,7 @@ func TestPrometheusPagesWhileProducersFail(t *testing.T) {
 }
 
 func TestPrometheusPagesWithoutAMajority(t *testing.T) {
+	tier.Soak(t, "alerts")
 	m := startMonitored(t)
 	log := m.Nodes[0].Process().Output()
 	before := log.Len()
@@ -153,6 +156,7 @@ func TestPrometheusPagesWithoutAMajority(t *testing.T) {
 
 // The only node that runs has an empty volume. It waits for a quorum, so it has no report.
 func TestPrometheusPagesWhileAllNodesWait(t *testing.T) {
+	tier.Soak(t, "alerts")
 	m := startMonitored(t)
 	for _, y := range m.Nodes {
 		y.Kill()
@@ -164,6 +168,7 @@ func TestPrometheusPagesWhileAllNodesWait(t *testing.T) {
 
 // All controllers start on empty volumes, while a broker keeps fetching. Then they get their own volumes back.
 func TestPrometheusPagesForLostMetadata(t *testing.T) {
+	tier.Soak(t, "alerts")
 	m := startMonitored(t)
 	known := m.leader(t).MustMetadata(t)
 	fetch := harness.FetchMetadata(m.Nodes[0].ClusterID, 101, known.Epoch, known.Offset, known.Epoch)
@@ -197,6 +202,7 @@ func TestPrometheusPagesForLostMetadata(t *testing.T) {
 
 // The restart goes from node to node without a break, and lasts longer than any critical rule waits.
 func TestPrometheusPagesNobodyInARollingRestart(t *testing.T) {
+	tier.Soak(t, "alerts")
 	const downtime = 20 * time.Second
 	m := startMonitored(t)
 	for _, y := range m.Nodes {

@@ -15,8 +15,8 @@ import (
 // TestUpgradeKeepsAPasswordOutsideASCII upgrades a quorum whose nodes read their files as UTF-8. Old
 // and new nodes must authenticate at each other, and commands at both.
 func TestUpgradeKeepsAPasswordOutsideASCII(t *testing.T) {
+	tier.Soak(t, "releases")
 	t.Parallel()
-	tier.Soak(t, "long")
 	before, after := harness.BinaryOf(t, "4080192"), harness.Binary(t)
 	for encoding, password := range map[string]string{"UTF-8": "pässe", "ISO 8859-1": "p\xe4sse"} {
 		t.Run(encoding, func(t *testing.T) {

@@ -24,7 +24,7 @@ const (
 // TestUpgradeCompletesDuringASnapshot upgrades a quorum with TLS in which one node lags, behind a link that is too slow for
 // the old release. Each node is restarted while the lagging one receives a snapshot, or after it has caught up.
 func TestUpgradeCompletesDuringASnapshot(t *testing.T) {
-	tier.Soak(t, "long")
+	tier.Soak(t, "releases")
 	before, after := harness.BinaryOf(t, cutsOffSnapshots), harness.Binary(t)
 
 	t.Run("lagging node first", func(t *testing.T) {

@@ -269,8 +269,8 @@ func TestWinnerIsFoundAfterARestart(t *testing.T) {
 
 // TestTakeOverSurvivesKills starts all nodes at once, and kills them at random moments.
 func TestTakeOverSurvivesKills(t *testing.T) {
+	tier.Gate(t)
 	t.Parallel()
-	tier.Soak(t, "long")
 	random := testenv.Rand()
 	for round := range 6 {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {

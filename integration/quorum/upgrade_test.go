@@ -84,8 +84,8 @@ func (u *upgrade) lead(node int) {
 // between, old and new nodes lead each other and move to other addresses, and one node returns to
 // the old build.
 func TestRollingUpgradeLosesNothing(t *testing.T) {
+	tier.Gate(t)
 	t.Parallel()
-	tier.Soak(t, "long")
 	for _, commit := range harness.ReleasesToRun(harness.FirstRelease()) {
 		t.Run(commit, func(t *testing.T) { upgradeNodeByNode(t, harness.BinaryOf(t, commit), harness.Binary(t)) })
 	}

@@ -2,7 +2,6 @@ package replay
 
 import (
 	"bytes"
-	"flag"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/integration/harness"
 	"yakt/integration/harness/generator"
+	"yakt/integration/harness/tier"
 )
 
 // faultyRelease can commit a change of replicas that brokers cannot replay.
@@ -21,8 +21,6 @@ const faultyRelease = "4171c717"
 
 // unreplayable is part of Kafka's exception for that change.
 const unreplayable = "lengths for replicas and directories do not match"
-
-var commitFlag = flag.String("commit", faultyRelease, "the commit whose program TestGeneratorFindsUnreplayableRecord runs")
 
 // changingAPIs has the requests that change metadata.
 var changingAPIs = []kmsg.Key{
@@ -35,9 +33,10 @@ var changingAPIs = []kmsg.Key{
 // TestGeneratorFindsUnreplayableRecord shows that generator and replay find a real fault, of which
 // neither knows. It then follows the manual with the log that has the record.
 func TestGeneratorFindsUnreplayableRecord(t *testing.T) {
+	tier.Soak(t, "releases")
 	const maxClusters = 60
 	jvm := Start(t)
-	program := harness.BinaryOf(t, *commitFlag)
+	program := harness.BinaryOf(t, faultyRelease)
 
 	for seed := range uint64(maxClusters) {
 		y := startProgram(t, program)
@@ -52,7 +51,7 @@ func TestGeneratorFindsUnreplayableRecord(t *testing.T) {
 			return
 		}
 	}
-	t.Errorf("the logs of %d clusters of commit %s have no such record", maxClusters, *commitFlag)
+	t.Errorf("the logs of %d clusters of commit %s have no such record", maxClusters, faultyRelease)
 }
 
 // checkUpgradeHeals starts the current program on a log with a record that brokers cannot replay. The
