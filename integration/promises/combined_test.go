@@ -70,11 +70,15 @@ func startBeside(t *testing.T, s sample, p program, log ...records.Batch) *harne
 func awaitCopy(t *testing.T, s sample, want ...records.Batch) {
 	t.Helper()
 	harness.Eventually(t, patience, "the copy of the log", func() error {
-		copied, err := os.ReadFile(s.path("node", ".yakt-copy", firstSegment))
-		if !bytes.Equal(copied, slices.Concat(want...)) {
-			return fmt.Errorf("it has the bytes %x (error: %v)", copied, err)
+		var copied []byte
+		for _, segment := range sourceFiles(t, s.node(), ".yakt-copy", "__cluster_metadata-0", "*.log") {
+			batches, _ := os.ReadFile(segment) // The node may just have deleted it.
+			copied = append(copied, batches...)
 		}
-		_, err = os.Stat(s.path("node", ".yakt-copy", "voters.json"))
+		if !bytes.Equal(copied, slices.Concat(want...)) {
+			return fmt.Errorf("it has the bytes %x", copied)
+		}
+		_, err := os.Stat(s.path("node", ".yakt-copy", "voters.json"))
 		return err
 	})
 }

@@ -10,9 +10,6 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-// firstSegment is the file with a short log in Apache's layout.
-const firstSegment = "__cluster_metadata-0/00000000000000000000.log"
-
 // TestTakeOverOfTheReleaseContinues has one node. The package integration/quorum mixes releases within a take-over.
 func TestTakeOverOfTheReleaseContinues(t *testing.T) {
 	tier.Soak(t, "releases")
@@ -67,7 +64,7 @@ func writeRollback(t *testing.T, s sample) {
 }
 
 func checkRollback(t *testing.T, s sample) {
-	segment := filepath.Join(s.node(), firstSegment)
+	segment := filepath.Join(s.node(), "__cluster_metadata-0", "00000000000000000000.log")
 	before, addr := readFile(t, segment), s.addr(t, "node")
 	y := harness.Login{}.Adopt(t, todaysProgram(t).launch(t, "-a", addr, "-d", s.node()), addr, s.node())
 	awaitLog(t, y, "rolled back to Apache's controller")
