@@ -46,7 +46,7 @@ var orders = records.UUID{7}
 
 // TestEachPartOfTheBrokerReportsItsFindings shows that no check of the replay is blind.
 func TestEachPartOfTheBrokerReportsItsFindings(t *testing.T) {
-	tier.Soak(t, "requests")
+	tier.Soak(t, "oracles")
 	config := func(kind int8, resource, key, value string) records.Record {
 		return &records.Config{ResourceType: kind, ResourceName: resource, Name: key, Value: &value}
 	}
@@ -100,7 +100,7 @@ func TestEachPartOfTheBrokerReportsItsFindings(t *testing.T) {
 
 // TestLogThatBeginsWithASnapshotIsReplayed also reads the log of a real server.
 func TestLogThatBeginsWithASnapshotIsReplayed(t *testing.T) {
-	tier.Soak(t, "requests")
+	tier.Soak(t, "oracles")
 	jvm := Start(t)
 	y := harness.StartYakt(t, "--override", "metadata.log.max.record.bytes.between.snapshots=1")
 	harness.StartFakeBroker(t, y, 101)
