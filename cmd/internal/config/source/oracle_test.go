@@ -50,7 +50,7 @@ func TestApacheReadsTheSame(t *testing.T) {
 		got, err := properties.Parse([]byte(file), properties.Latin1)
 		same := func(a, b properties.Property) bool { return a.Key == b.Key && a.Value == b.Value }
 		if ok != (err == nil) || !slices.EqualFunc(got, want, same) {
-			t.Fatalf("seed %d, file %q:\ngot  %#v, %v\nwant %#v", *seed, file, got, err, want)
+			t.Fatalf("seed %d, file %q:\ngot  %#v, %v\nwant %#v", testenv.Seed(), file, got, err, want)
 		}
 		if keys[0] += len(got); !ok {
 			refused[0]++
@@ -65,7 +65,7 @@ func TestApacheReadsTheSame(t *testing.T) {
 		}
 		l, err := Read(Input{File: path, Environ: environ, Variables: true})
 		if ok != (err == nil) || ok && !maps.Equal(texts(l), want) {
-			t.Fatalf("seed %d, variables %q:\ngot  %q, %v\nwant %q", *seed, environ, texts(l), err, want)
+			t.Fatalf("seed %d, variables %q:\ngot  %q, %v\nwant %q", testenv.Seed(), environ, texts(l), err, want)
 		}
 		if keys[1] += len(want); !ok {
 			refused[1]++
