@@ -37,6 +37,8 @@ type moveProgress struct {
 	targetServedAt time.Time
 	// needsFullRate says that the move has fallen behind while it shared the rate. Its target then gets no other move.
 	needsFullRate bool
+	// lacksLeader says that the partition has no live leader, so the move copies nothing.
+	lacksLeader bool
 	// stuckSince is since when an automatic move has been known not to get on. It is zero for any other.
 	stuckSince time.Time
 
@@ -103,8 +105,9 @@ func (r *round) measure(p partition, m goals.Move, progress *moveProgress) {
 	}
 
 	// A time in which nothing could be copied says nothing about the pace.
+	progress.lacksLeader = !r.cluster.Live(p.Leader)
 	sample, sampled := r.sizes.Sample(p.at, m.Add)
-	if !sampled || !targetServes || !r.cluster.Live(p.Leader) {
+	if !sampled || !targetServes || progress.lacksLeader {
 		progress.window.start = time.Time{}
 		progress.lastPace = nil
 		return
@@ -157,10 +160,10 @@ func (m *moveProgress) endWindow(last brokerinfo.Sample, elapsed time.Duration) 
 }
 
 // intake returns the bytes a second that a broker has gained in all its moves. known is false while one
-// of them has no pace yet.
+// of them has no pace yet. A move without a leader may never get one, and must not hide that the others are stuck.
 func (r *round) intake(broker int32) (bytes int64, known bool) {
 	for newReplica, progress := range r.balancer.copying {
-		if newReplica.Broker != broker {
+		if newReplica.Broker != broker || progress.lacksLeader {
 			continue
 		}
 		if progress.lastPace == nil {

@@ -52,6 +52,17 @@ func TestTargetThatGainsNothingIsNotBlamedOnTheRate(t *testing.T) {
 	}
 }
 
+func TestMoveWithoutALeaderDoesNotHideThatAnotherOneCannotCatchUp(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("busy", 500*mib, []int32{1})
+	w.topic("offline", 500*mib, []int32{2})
+	w.store(add(drain(1), drain(2)))
+	w.untilMoving(2)
+	w.kill(2)
+	w.inflow["busy"] = 20 * mib // The rate is 10.
+	w.wantBlocked("busy", "cannot catch up at this throttle rate")
+}
+
 func TestThrottleOfTheLeaderIsNamed(t *testing.T) {
 	for _, inflow := range []int64{0, mib} {
 		w := newWorld(t, brokers(2)...)
