@@ -211,7 +211,7 @@ func (b *broker) fetchLimit(r, from *replica) int {
 	if r.state.InISR(b.id) {
 		return wireRecords
 	}
-	receives := func(r *replica) bool { return !r.state.InISR(b.id) }
+	receives := func(r *replica) bool { return r.state.HasLeader() && !r.state.InISR(b.id) }
 	leader := b.w.broker(r.state.Leader)
 	sends := func(r *replica) bool { return r.state.Leader == leader.id && len(r.state.ISR) < len(r.state.Replicas) }
 	return min(wireRecords, b.share("follower", r, receives), leader.share("leader", from, sends))

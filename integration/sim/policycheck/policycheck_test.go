@@ -126,6 +126,20 @@ func TestStuckMoveMayStayOnlyIfItMayHaveTheSecondCopy(t *testing.T) {
 	}
 }
 
+func TestMoveIsOwedOnlyIfItFitsBesideTheCopiesToADiskThatLooksTheSame(t *testing.T) {
+	for usedBeside, isOwed := range map[int]bool{500: false, 400: true} {
+		c := newCluster()
+		kill(2)(c)
+		*c.broker(1).Disk = Disk{Total: 1000, Used: usedBeside, Incoming: 250}
+		*c.broker(3).Disk = Disk{Total: 1000, Used: 900}
+		*c.broker(4).Disk = Disk{Total: 1000, Used: 500}
+
+		if move := New().safeMove(c, c.broker(2)); (move != "") != isOwed {
+			t.Errorf("beside a disk with %d used, the safe move is %q, expected one: %v", usedBeside, move, isOwed)
+		}
+	}
+}
+
 func TestOnlyServingForLongResetsTheClockOfARepair(t *testing.T) {
 	for serves, broken := range map[time.Duration]string{5 * time.Second: repair.invariant, returnTime: ""} {
 		c := newCluster()

@@ -48,6 +48,7 @@ func (k *Checker) safeMove(c *Cluster, source *Broker) string {
 			if moving && target.ID == move.target {
 				size = 0 // Its disk has counted this replica already.
 			}
+			size += c.incomingBeside(target.Disk)
 			if target.Disk.fits(size, diskLimit-slack) && c.mayTake(&p, source, target) {
 				return fmt.Sprintf("%v could move to broker %d", p, target.ID)
 			}
@@ -91,6 +92,19 @@ func (c *Cluster) mayTake(p *Partition, source, target *Broker) bool {
 		return false
 	}
 	return !c.spreadsWorse(p.Replicas, append(without(p.Replicas, source.ID), target.ID))
+}
+
+// incomingBeside returns what is on its way to the other disks that look like one. No broker tells whether they are the same
+// file system, so a move is safe beyond doubt only if that fits too.
+func (c *Cluster) incomingBeside(d *Disk) (size int) {
+	counted := map[*Disk]bool{d: true}
+	for _, b := range c.Brokers {
+		if b.serves() && !counted[b.Disk] && looksShared(d, b.Disk) {
+			counted[b.Disk] = true
+			size += b.Disk.Incoming
+		}
+	}
+	return size
 }
 
 // looksShared reports whether two disks have about the same free space. A relief moves nothing between those, because it
