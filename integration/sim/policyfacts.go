@@ -139,8 +139,15 @@ func (w *world) describeCluster(img *image.Image) *policycheck.Cluster {
 		facts := w.factsOfPartition(img, t, id, partition)
 		c.Partitions = append(c.Partitions, facts)
 		for _, broker := range partition.Replicas {
-			if b := w.broker(broker); b.serves() && !partition.InISR(broker) {
-				disks[p.disks[broker]].Incoming += max(facts.Size-b.sizeOf(partitionKey{t.ID, id}), 0)
+			b := w.broker(broker)
+			if !b.serves() || partition.InISR(broker) {
+				continue
+			}
+			lacks := max(facts.Size-b.sizeOf(partitionKey{t.ID, id}), 0)
+			if disk := disks[p.disks[broker]]; partition.HasLeader() {
+				disk.Incoming += lacks
+			} else {
+				disk.Dormant += lacks
 			}
 		}
 		return true

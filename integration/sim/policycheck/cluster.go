@@ -69,8 +69,11 @@ type Disk struct {
 	Total int
 	// Used includes other files, and replicas that are not deleted yet.
 	Used int
-	// Incoming is what the replicas on it have yet to copy.
+	// Incoming is what the replicas on it have yet to copy from their leaders.
 	Incoming int
+	// Dormant is what its replicas of offline partitions lack. That fills no disk while the best copy is down, and only a
+	// controller that has seen that copy knows the amount. So a policy may reserve the room, but need not.
+	Dormant int
 	// LaggedAt is when a replica on it was last behind although it was in the ISR. That happens below
 	// min.insync.replicas, and the controller cannot tell such a replica from one that is compacted.
 	LaggedAt time.Duration

@@ -48,7 +48,7 @@ func (k *Checker) safeMove(c *Cluster, source *Broker) string {
 			if moving && target.ID == move.target {
 				size = 0 // Its disk has counted this replica already.
 			}
-			size += c.incomingBeside(target.Disk)
+			size += target.Disk.Dormant + c.incomingBeside(target.Disk)
 			if target.Disk.fits(size, diskLimit-slack) && c.mayTake(&p, source, target) {
 				return fmt.Sprintf("%v could move to broker %d", p, target.ID)
 			}
@@ -101,7 +101,7 @@ func (c *Cluster) incomingBeside(d *Disk) (size int) {
 	for _, b := range c.Brokers {
 		if b.serves() && !counted[b.Disk] && looksShared(d, b.Disk) {
 			counted[b.Disk] = true
-			size += b.Disk.Incoming
+			size += b.Disk.Incoming + b.Disk.Dormant
 		}
 	}
 	return size
