@@ -257,10 +257,8 @@ func (w *world) missingRest() string {
 	needy := slices.DeleteFunc(slices.Clone(w.brokers), func(b *broker) bool {
 		total, free := b.space()
 		replicas, _ := img.NumReplicas(b.id)
-		if b.serves() {
-			return free*100 >= total*13
-		}
-		return replicas == 0
+		isWell := b.serves() && free*100 >= total*13
+		return isWell || replicas == 0 // No move can help a broker without replicas.
 	})
 	throttling := query.Throttling(img)
 	if len(needy) == 0 && !throttling {
