@@ -174,6 +174,7 @@ func New(cfg Config) *Controller {
 	c.referrals = c.newReferrals(&cfg)
 	c.dummyHost = dummyHost{count: cfg.DummyBrokers, catchUp: cfg.DummyCatchUp, self: cfg.Settings.Self, quorum: c.quorum}
 	c.dummyClients.call = cfg.CallController
+	c.dummyClients.logins = newSharedCatchUps()
 	c.producerIDs = producerIDs{nodeID: cfg.NodeID, writer: c.writer, activeTerm: &c.activeTerm}
 
 	if c.settings.ControllerIDs == nil {

@@ -41,6 +41,8 @@ type dummyClients struct {
 	held atomic.Int32
 	// timedOutIn is the epoch of the image when such a wait last timed out. It is 0 after a success.
 	timedOutIn atomic.Int32
+	// logins has the catch-ups of the clients that have not logged in yet.
+	logins *sharedCatchUps
 }
 
 // hold counts a request until release is called or its context ends. The server never finishes the request of a revoked login.
@@ -83,7 +85,7 @@ func (c *Controller) holdsForDummy(from access.Caller, req kmsg.Request) bool {
 }
 
 // isForThisNode reports whether a request sets up a connection, or comes from a node or from one of YAKt's commands.
-// These want this node's own view, most of all while there is no quorum.
+// These want this node's own view, most of all while there is no quorum. A client's login waits in dummylogins.go instead.
 func isForThisNode(from access.Caller, req kmsg.Request) bool {
 	switch kmsg.Key(req.Key()) {
 	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate:

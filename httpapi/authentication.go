@@ -60,6 +60,10 @@ func (s *Server) requireAuthentication(next http.Handler) http.Handler {
 		outdated := !public && s.isOutdated()
 
 		if needsLogin {
+			if _, _, hasPassword := r.BasicAuth(); hasPassword && s.config.BeforeLogin != nil {
+				s.config.BeforeLogin(r.Context(), r.UserAgent())
+			}
+
 			principal, err := s.authenticate(r, logins)
 			if err != nil {
 				logins.addChallenges(w.Header())

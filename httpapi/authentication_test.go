@@ -103,6 +103,27 @@ func TestEachRequestNeedsALogin(t *testing.T) {
 }
 
 // TestPasswordsNeedEncryption has a client from another machine, without TLS.
+func TestPasswordIsCheckedAfterBeforeLogin(t *testing.T) {
+	var steps []string
+	s := testServer(func(c *Config) {
+		c.BeforeLogin = func(_ context.Context, clientID string) { steps = append(steps, "wait for "+clientID) }
+	})
+	logins := someLogins()
+	logins.Password = func(context.Context, string, string) (string, error) {
+		steps = append(steps, "check")
+		return "User:alice", nil
+	}
+
+	for _, authorization := range []string{"", "Bearer good", basic("alice:secret")} {
+		r := from(Sender{Logins: logins}, "GET", "/get_all_brokers", authorization)
+		r.Header.Set("User-Agent", "curl")
+		s.ServeHTTP(httptest.NewRecorder(), r)
+	}
+	if got, want := strings.Join(steps, ", "), "wait for curl, check"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestPasswordsNeedEncryption(t *testing.T) {
 	s := testServer(nil)
 	for _, test := range []struct {

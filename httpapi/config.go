@@ -74,6 +74,9 @@ type Config struct {
 	// Outdated reports whether the users and ACLs of this node may be long out of date. If it is nil,
 	// they never are.
 	Outdated func() bool
+	// BeforeLogin is called before the password of a request is checked, with the request's User-Agent as the client id.
+	// It may wait for recent changes of the users. It is optional.
+	BeforeLogin func(ctx context.Context, clientID string)
 	// Facts asks the members of the quorum about themselves. If it is nil, /v1/health, /v1/why and
 	// /v1/can-stop fail.
 	Facts func(context.Context) (Facts, error)

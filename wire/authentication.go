@@ -69,6 +69,12 @@ func isSASL(key int16) bool {
 	return key == int16(kmsg.SASLHandshake) || key == int16(kmsg.SASLAuthenticate)
 }
 
+// beginsSCRAM reports whether a request is the SaslHandshake of SCRAM, the only mechanism whose users can change.
+func beginsSCRAM(req kmsg.Request) bool {
+	handshake, ok := req.(*kmsg.SASLHandshakeRequest)
+	return ok && (handshake.Mechanism == sasl.ScramSHA256 || handshake.Mechanism == sasl.ScramSHA512)
+}
+
 // allowedBeforeAuth reports whether a client may send a request while it is unauthenticated.
 func allowedBeforeAuth(key int16) bool {
 	return key == keyAPIVersions || isSASL(key)
@@ -272,6 +278,9 @@ func (c *conn) answerSASL(next call, req kmsg.Request) {
 		resp, err := c.session.answer(c.ctx, req)
 		if isAuthFailure(err) {
 			c.setCloseReason(err) // The client still gets its response, and the log tells of the failure.
+		}
+		if before := c.server.config.BeforeLogin; before != nil && err == nil && beginsSCRAM(req) && !c.kafkaNode {
+			before(c.ctx, c.caller.ClientID)
 		}
 		return resp, err
 	}

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"yakt/cmd/internal/dialer"
 	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
@@ -116,7 +117,7 @@ func (c *Client) do(
 	}
 	req.Host = addr
 	req.Close = true
-	req.Header.Set("User-Agent", "yakt")
+	req.Header.Set("User-Agent", dialer.ClientID)
 	if c.ReadFromLeader {
 		req.Header.Set("Yakt-Read-From", "leader")
 	}

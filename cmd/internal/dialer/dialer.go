@@ -16,6 +16,10 @@ import (
 	"yakt/wire/ssl"
 )
 
+// ClientID is the client id of a Dialer's logins, and the User-Agent of the commands. A node lets such a login skip the wait
+// for the active controller.
+const ClientID = "yakt"
+
 // A Dialer opens connections for Kafka's protocol. The zero value uses plain text, and does not log in.
 type Dialer struct {
 	// TLS secures the connections. It is nil for plain text.
@@ -55,7 +59,7 @@ func LogIn(ctx context.Context, open func() (net.Conn, error), login *security.L
 
 		_, err = conn.Write([]byte(prefix))
 		if err == nil {
-			err = wire.LogIn(ctx, conn, "yakt", reading)
+			err = wire.LogIn(ctx, conn, ClientID, reading)
 		}
 		if err != nil {
 			conn.Close()

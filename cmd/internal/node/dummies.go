@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 
+	"yakt/cmd/internal/dialer"
 	"yakt/cmd/internal/peers"
 	"yakt/records"
 )
@@ -20,6 +21,15 @@ func (n *Node) callController(ctx context.Context, id int32, request []byte) ([]
 	}
 	hello := peers.Hello(n.log.ClusterID(), n.settings.NodeID, n.log.DirectoryID().String())
 	return n.standbyClient.Call(ctx, hello, addr, request)
+}
+
+// catchUpForLogin lets the login of a client of dummy brokers see each acknowledged change of a user. Commands and other
+// nodes never wait, because they must get in while the active controller hangs.
+func (n *Node) catchUpForLogin(ctx context.Context, clientID string) {
+	if clientID == dialer.ClientID || clientID == peers.ClientID || n.whyNoLog() != nil {
+		return
+	}
+	n.controller.CatchUpForLogin(ctx)
 }
 
 // answersStandbys reports whether this node serves such calls. It gets RPCs even before it has a log.

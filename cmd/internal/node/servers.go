@@ -34,7 +34,7 @@ func (n *Node) openServers() {
 		n.mux.Add(n.ports.others[i], listenerConfig(settings, listener))
 	}
 
-	n.kafkaServer = newKafkaServer(*settings, n.refusals.Watch(Handler(n)), n.logger, n.panics)
+	n.kafkaServer = newKafkaServer(n.kafkaServerConfig(n.refusals.Watch(Handler(n))), n.panics)
 	n.serveKafka = sync.OnceFunc(func() {
 		go func() { n.failed <- n.kafkaServer.Serve(n.mux.Kafka()) }()
 	})
@@ -85,15 +85,20 @@ func muxConfig(
 }
 
 // newKafkaServer returns a server for Kafka's protocol that does not serve yet.
-func newKafkaServer(
-	settings config.Settings, handler wire.Handler, logger *slog.Logger, panics *panicRecorder,
-) *wire.Server {
-	server := wire.NewServer(kafkaConfig(settings, handler, logger))
+func newKafkaServer(cfg wire.Config, panics *panicRecorder) *wire.Server {
+	server := wire.NewServer(cfg)
 	server.CatchPanics(panics.record)
 	return server
 }
 
-// kafkaConfig returns the config of the server for Kafka's protocol.
+// kafkaServerConfig returns the config of a node's server for Kafka's protocol.
+func (n *Node) kafkaServerConfig(handler wire.Handler) wire.Config {
+	cfg := kafkaConfig(n.settings, handler, n.logger)
+	cfg.BeforeLogin = n.catchUpForLogin
+	return cfg
+}
+
+// kafkaConfig returns the part of that config which a signpost has too.
 func kafkaConfig(settings config.Settings, handler wire.Handler, logger *slog.Logger) wire.Config {
 	return wire.Config{
 		Handler:        handler,
@@ -126,6 +131,7 @@ func (n *Node) httpConfig() httpapi.Config {
 		Logger:     n.logger,
 		OnPanic:    n.panics.record,
 
+		BeforeLogin: n.catchUpForLogin,
 		KnownLogins: n.knownLogins,
 	}
 }
@@ -167,7 +173,7 @@ func StandIn(
 	mux.Raft().Close()
 
 	const survivePanics = true
-	server := newKafkaServer(settings, handler, logger, newPanicRecorder(logger, survivePanics))
+	server := newKafkaServer(kafkaConfig(settings, handler, logger), newPanicRecorder(logger, survivePanics))
 	whileServing, fail := context.WithCancelCause(ctx)
 	go func() { fail(server.Serve(mux.Kafka())) }()
 
