@@ -47,10 +47,10 @@ func apiVersions(q *query.Context, req *kmsg.ApiVersionsRequest) kmsg.Response {
 
 // answerForBroker answers a request that only brokers serve.
 func (c *Controller) answerForBroker(from access.Caller, req kmsg.Request) (answer, error) {
+	resp, err := c.askerOf(from).Answer(req)
 	if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.Acks == 0 {
 		return answer{}, errNoAcks
 	}
-	resp, err := c.askerOf(from).Answer(req)
 	return answer{response: resp}, err
 }
 
@@ -60,7 +60,8 @@ func (c *Controller) askerOf(from access.Caller) brokerapis.Asker {
 	mayDescribe := func(topic string) bool {
 		return c.settings.Authorizer.Allowed(img, from, access.Describe, access.Topic(topic))
 	}
-	return brokerapis.Asker{Image: img, Place: c.placeFor(from), MayDescribe: mayDescribe}
+	onRefusal := func(key int16) { c.explainRefusalByDummy(from, key) }
+	return brokerapis.Asker{Image: img, Place: c.placeFor(from), MayDescribe: mayDescribe, OnRefusal: onRefusal}
 }
 
 // listsController reports whether a caller that asks for the brokers is told of the active controller too. It may wait for

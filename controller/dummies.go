@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -45,6 +46,8 @@ type dummyHost struct {
 	quorum *membership.Quorum
 	// placedIn is the latest term whose first registration of the dummies has ended.
 	placedIn atomic.Int32
+	// explained has the API keys whose refusal by a dummy is in the log.
+	explained sync.Map
 }
 
 // hostDummies is the name of the operation that registers dummies.
@@ -252,6 +255,16 @@ func (c *Controller) beginFetchFromDummy(ctx context.Context, from access.Caller
 		}
 		return answer{response: resp}, nil
 	}
+}
+
+// explainRefusalByDummy logs the first refusal of each kind of request that needs a real broker. Most clients drop the text of
+// the response, and show only "Policy violation". Package yakttest recognizes the line by its beginning.
+func (c *Controller) explainRefusalByDummy(from access.Caller, key int16) {
+	if _, logged := c.dummyHost.explained.LoadOrStore(key, true); logged {
+		return
+	}
+	c.logger.Warn("a dummy broker has refused a request with POLICY_VIOLATION, because it stores no messages and runs no groups or transactions",
+		"request", kmsg.NameForKey(key), "host", from.Host, "advice", "use a real broker to produce or consume")
 }
 
 // placeFor returns this node as a caller sees it.

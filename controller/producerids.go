@@ -123,6 +123,7 @@ func (c *Controller) checkInitProducerID(from access.Caller, req *kmsg.InitProdu
 
 	// A transactional producer must ask the coordinator of its id, which is a broker. For a dummy, it would only come back.
 	if _, onlyDummies := c.placeFor(from).Coordinator(c.Image()); onlyDummies {
+		c.explainRefusalByDummy(from, req.Key())
 		return kerr.PolicyViolation
 	}
 	return kerr.NotCoordinator

@@ -58,6 +58,9 @@ func (c *Controller) runQuery(
 	resp := respond(q)
 
 	writer.LogDenial(c.logger, from, kmsg.NameForKey(resp.Key()), q.Denied)
+	if q.RefusedByDummy {
+		c.explainRefusalByDummy(from, resp.Key())
+	}
 	if !q.Exceeded() {
 		return resp
 	}

@@ -25,6 +25,7 @@ func ConsumerGroupHeartbeat(q *Context, req *kmsg.ConsumerGroupHeartbeatRequest)
 	message := "This node is a controller; send this request to the group's coordinator, which FindCoordinator returns."
 	resp.ErrorCode = kerr.NotCoordinator.Code
 	if _, onlyDummies := q.place().Coordinator(q.Image); onlyDummies {
+		q.RefusedByDummy = true
 		message = dummies.NoMessages
 		resp.ErrorCode = kerr.PolicyViolation.Code // The client would only come back to this address.
 	}

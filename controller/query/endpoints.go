@@ -75,6 +75,11 @@ func (q *Context) advertisesLoopback() bool {
 	return found && dummies.IsLoopback(own.Host)
 }
 
+// isOwnAddress reports whether an endpoint has a host and port that this node advertises.
+func (q *Context) isOwnAddress(e records.Endpoint) bool {
+	return slices.ContainsFunc(q.OwnEndpoints, func(own records.VoterEndpoint) bool { return own.Port == e.Port && own.Host == e.Host })
+}
+
 // place returns this node as the caller sees it.
 func (q *Context) place() dummies.Place {
 	return dummies.Place{Endpoints: q.OwnEndpoints, Client: q.Caller.Host}

@@ -22,6 +22,8 @@ type node struct {
 	listener string
 	// dummy says that the broker has no process.
 	dummy bool
+	// here says that the broker has the address of this node.
+	here bool
 	// serves says that the caller can use the broker, as far as the metadata shows.
 	serves bool
 }
@@ -57,7 +59,7 @@ func (q *Context) brokers(withFenced bool) []node {
 
 		nodes = append(nodes, node{
 			id: b.ID, host: e.Host, port: int32(e.Port), rack: b.Rack, fenced: b.Fenced,
-			listener: e.Name, dummy: b.Manual(), serves: q.canServe(b, e),
+			listener: e.Name, dummy: b.Manual(), here: q.isOwnAddress(e), serves: q.canServe(b, e),
 		})
 	}
 	return nodes
@@ -66,13 +68,16 @@ func (q *Context) brokers(withFenced bool) []node {
 // standIn returns the broker that plays the controller for the caller, and forwards the requests that it gets in that role.
 // It returns false if no broker can serve the caller. A real broker comes before a dummy. Among equals the caller's port
 // chooses, so that a client which connects again gets past a broker that is dead, and not fenced yet.
+//
+// Among dummies, one at this node comes first. Another may have just died with its controller, and librdkafka asks only
+// once after it has lost a connection. It would wait for that dummy at the dead address until its call times out.
 func (q *Context) standIn(brokers []node) (standIn *node, found bool) {
 	for i := range brokers {
 		b := &brokers[(i+int(q.Caller.Port))%len(brokers)]
 		switch {
 		case b.serves && !b.dummy:
 			return b, true
-		case b.serves && !found:
+		case b.serves && (!found || b.here && !standIn.here):
 			standIn, found = b, true
 		}
 	}

@@ -32,6 +32,8 @@ type Context struct {
 	Authorizer *access.Authorizer
 	// Denied is the first permission that the caller lacked. A query sets it, for the log.
 	Denied access.Denial
+	// RefusedByDummy says that the request has come for a dummy broker, and needs a real one. A query sets it, for the log.
+	RefusedByDummy bool
 	// Image is the metadata from which the query answers.
 	Image     *image.Image
 	ClusterID string

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os/exec"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -113,6 +114,42 @@ func TestMessagesFailAtDummyBrokers(t *testing.T) {
 	fetched := resp.(*kmsg.FetchResponse)
 	if len(fetched.Topics) != 1 || fetched.Topics[0].Partitions[0].ErrorCode == 0 || fetched.Topics[0].Partitions[0].RecordBatches == nil {
 		t.Errorf("a follower got %+v", fetched)
+	}
+}
+
+func TestFirstRefusalOfEachKindIsExplainedInTheLog(t *testing.T) {
+	t.Parallel()
+	y := harness.StartYakt(t, "--dummy-brokers", "1")
+	y.Send(t, "POST", "/create_topic", `{"name": "orders"}`)
+	produceTo := func(topic string, acks int16) kmsg.Request {
+		return &kmsg.ProduceRequest{Version: 9, Acks: acks, Topics: []kmsg.ProduceRequestTopic{
+			{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{}}},
+		}}
+	}
+
+	for _, req := range []kmsg.Request{
+		produceTo("missing", 1),
+		&kmsg.DescribeGroupsRequest{Groups: []string{"readers"}},
+		&kmsg.JoinGroupRequest{Group: "readers"},
+		produceTo("orders", 0),
+		&kmsg.JoinGroupRequest{Group: "readers"},
+		&kmsg.ConsumerGroupHeartbeatRequest{Group: "readers"},
+		&kmsg.InitProducerIDRequest{TransactionalID: new("writer")},
+		&kmsg.FetchRequest{Version: 11, ReplicaID: -1, Topics: []kmsg.FetchRequestTopic{
+			{Topic: "orders", Partitions: []kmsg.FetchRequestTopicPartition{{}}},
+		}},
+	} {
+		askAsClient(t, y, req) // With acks=0, the connection ends without a response.
+	}
+	y.Stop(t)
+
+	var explained []string
+	explanation := regexp.MustCompile(`level=WARN .*stores no messages.* request=(\w+)`)
+	for _, match := range explanation.FindAllStringSubmatch(y.Process().Output().String(), -1) {
+		explained = append(explained, match[1])
+	}
+	if want := []string{"JoinGroup", "Produce", "ConsumerGroupHeartbeat", "InitProducerID", "Fetch"}; !slices.Equal(explained, want) {
+		t.Errorf("the log explains %q, want %q", explained, want)
 	}
 }
 

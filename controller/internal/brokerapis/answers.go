@@ -25,6 +25,8 @@ type Asker struct {
 	Place dummies.Place
 	// MayDescribe reports whether the client may know of a topic.
 	MayDescribe func(topic string) bool
+	// OnRefusal is called if a dummy refuses a request because it needs a real broker. It is optional.
+	OnRefusal func(key int16)
 }
 
 // Answer returns the response to a request for which Has is true.
@@ -46,6 +48,7 @@ func (a Asker) Answer(req kmsg.Request) (kmsg.Response, error) {
 				if p := &topic.Partitions[i]; a.isLedHere(topic.Topic, topic.TopicID, p.Partition) {
 					p.ErrorCode = ofDummy.code
 					p.ErrorMessage = ofDummy.message
+					a.reportRefusal(req)
 				}
 			}
 		}
@@ -65,6 +68,9 @@ func (a Asker) Answer(req kmsg.Request) (kmsg.Response, error) {
 	}
 
 	if _, onlyDummies := a.Place.Coordinator(a.Image); onlyDummies {
+		if row.ofDummy == impossible {
+			a.reportRefusal(req)
+		}
 		return ofDummy.respondTo(req), nil
 	}
 	return elsewhere.respondTo(req), nil
@@ -83,6 +89,7 @@ func (a Asker) AnswerFetch(req *kmsg.FetchRequest) (*kmsg.FetchResponse, bool) {
 		return nil, false
 	}
 
+	a.reportRefusal(req)
 	resp := newFailure(impossible, dummies.NoMessages).respondTo(req).(*kmsg.FetchResponse)
 	resp.ErrorCode = 0 // Clients pass on the errors of partitions, and silently retry after this one.
 	for _, topic := range resp.Topics {
@@ -91,6 +98,12 @@ func (a Asker) AnswerFetch(req *kmsg.FetchRequest) (*kmsg.FetchResponse, bool) {
 		}
 	}
 	return resp, true
+}
+
+func (a Asker) reportRefusal(req kmsg.Request) {
+	if a.OnRefusal != nil {
+		a.OnRefusal(req.Key())
+	}
 }
 
 // isLedHere reports whether a dummy at this address leads a partition that the client may know of. Depending on its version,

@@ -3,7 +3,7 @@ const readline = require('node:readline')
 const { Kafka } = require('kafkajs')
 
 const [bootstrap, name] = process.argv.slice(2)
-const kafka = new Kafka({ brokers: [bootstrap] })
+const kafka = new Kafka({ brokers: bootstrap.split(',') })
 const admin = kafka.admin()
 const producer = kafka.producer()
 const consumer = kafka.consumer({ groupId: name })

@@ -10,17 +10,18 @@ import (
 )
 
 type franzGo struct {
-	bootstrap, name string
-	admin           *kadm.Client
-	producer        *kgo.Client
+	bootstrap []string
+	name      string
+	admin     *kadm.Client
+	producer  *kgo.Client
 }
 
-func newFranzGo(bootstrap, name string) (application, error) {
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(bootstrap))
+func newFranzGo(bootstrap []string, name string) (application, error) {
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(bootstrap...))
 	if err != nil {
 		return nil, err
 	}
-	producer, err := kgo.NewClient(kgo.SeedBrokers(bootstrap))
+	producer, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...))
 	return &franzGo{bootstrap: bootstrap, name: name, admin: admin, producer: producer}, err
 }
 
@@ -53,7 +54,7 @@ func (a *franzGo) produce(value string) error {
 }
 
 func (a *franzGo) subscribe() error {
-	consumer, err := kgo.NewClient(kgo.SeedBrokers(a.bootstrap), kgo.ConsumerGroup(a.name), kgo.ConsumeTopics(a.name))
+	consumer, err := kgo.NewClient(kgo.SeedBrokers(a.bootstrap...), kgo.ConsumerGroup(a.name), kgo.ConsumeTopics(a.name))
 	if err != nil {
 		return err
 	}

@@ -9,13 +9,14 @@ import (
 )
 
 type kafkaGo struct {
-	bootstrap, name string
-	admin           *kafka.Client
-	producer        *kafka.Writer
+	bootstrap []string
+	name      string
+	admin     *kafka.Client
+	producer  *kafka.Writer
 }
 
-func newKafkaGo(bootstrap, name string) (application, error) {
-	addr := kafka.TCP(bootstrap)
+func newKafkaGo(bootstrap []string, name string) (application, error) {
+	addr := kafka.TCP(bootstrap...)
 	producer := &kafka.Writer{
 		Addr: addr, Topic: name, RequiredAcks: kafka.RequireAll,
 		BatchSize: 1, // otherwise each record waits a second for others
@@ -62,7 +63,7 @@ func (a *kafkaGo) produce(value string) error {
 }
 
 func (a *kafkaGo) subscribe() error {
-	consumer := kafka.NewReader(kafka.ReaderConfig{Brokers: []string{a.bootstrap}, GroupID: a.name, Topic: a.name})
+	consumer := kafka.NewReader(kafka.ReaderConfig{Brokers: a.bootstrap, GroupID: a.name, Topic: a.name})
 	go func() {
 		for {
 			// Unlike ReadMessage, this returns the record even if the commit fails.

@@ -1,4 +1,4 @@
-// This is the application of ../README.md with three libraries. Arguments: library, bootstrap address, name.
+// This is the application of ../README.md with three libraries. Arguments: library, bootstrap addresses, name.
 package main
 
 import (
@@ -25,14 +25,14 @@ type application interface {
 	subscribe() error
 }
 
-var libraries = map[string]func(bootstrap, name string) (application, error){
+var libraries = map[string]func(bootstrap []string, name string) (application, error){
 	"franz-go": newFranzGo,
 	"sarama":   newSarama,
 	"kafka-go": newKafkaGo,
 }
 
 func main() {
-	library, bootstrap, name := os.Args[1], os.Args[2], os.Args[3]
+	library, bootstrap, name := os.Args[1], strings.Split(os.Args[2], ","), os.Args[3]
 	app, err := libraries[library](bootstrap, name)
 	if err != nil {
 		log.Fatal(err)

@@ -16,22 +16,21 @@ type saramaClients struct {
 	group    sarama.ConsumerGroup
 }
 
-func newSarama(bootstrap, name string) (application, error) {
+func newSarama(bootstrap []string, name string) (application, error) {
 	config := sarama.NewConfig()
 	config.Producer.RequiredAcks = sarama.WaitForAll
 	config.Producer.Return.Successes = true // a SyncProducer needs this
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
-	addrs := []string{bootstrap}
 
-	admin, err := sarama.NewClusterAdmin(addrs, config)
+	admin, err := sarama.NewClusterAdmin(bootstrap, config)
 	if err != nil {
 		return nil, err
 	}
-	producer, err := sarama.NewSyncProducer(addrs, config)
+	producer, err := sarama.NewSyncProducer(bootstrap, config)
 	if err != nil {
 		return nil, err
 	}
-	group, err := sarama.NewConsumerGroup(addrs, name, config)
+	group, err := sarama.NewConsumerGroup(bootstrap, name, config)
 	return &saramaClients{name: name, admin: admin, producer: producer, group: group}, err
 }
 
