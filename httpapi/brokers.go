@@ -144,35 +144,6 @@ type brokerResult struct {
 	Offset      int64 `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
 
-// registerBrokerBody is the body of POST /register_broker.
-type registerBrokerBody struct {
-	BrokerID         int32             `json:"brokerId"`
-	BrokerHost       string            `json:"brokerHost" doc:"The host that clients are told to connect to."`
-	BrokerPort       uint16            `json:"brokerPort" doc:"The port that clients are told to connect to."`
-	SecurityProtocol *securityProtocol `json:"securityProtocol" doc:"The security protocol of the broker's only listener, which is also the listener's name. The default is PLAINTEXT."`
-	RackID           *string           `json:"rackId" doc:"The broker's rack. By default it has none."`
-}
-
-// registerBroker registers a broker that sends no heartbeats. It stays unfenced until a request
-// changes or deletes it.
-func (s *Server) registerBroker(r *changeRequest, body registerBrokerBody) (brokerResult, error) {
-	broker := plan.ManualBroker{
-		BrokerID: body.BrokerID,
-		Host:     body.BrokerHost,
-		Port:     body.BrokerPort,
-		Rack:     body.RackID,
-	}
-	if body.SecurityProtocol != nil {
-		broker.SecurityProtocol = int16(*body.SecurityProtocol)
-	}
-
-	response, err := s.config.Controller.RegisterManually(r.ctx, r.caller, broker)
-	if err := manualError(response, err); err != nil {
-		return brokerResult{}, err
-	}
-	return brokerResult{BrokerID: body.BrokerID, BrokerEpoch: response.BrokerEpoch, Offset: response.Offset}, nil
-}
-
 // deletedBrokerJSON is the response to PUT /delete_broker.
 type deletedBrokerJSON struct {
 	BrokerID int32 `json:"brokerId"`

@@ -135,8 +135,22 @@ func (s *Server) changesSince(r *http.Request) (controller.Changes, error) {
 // originalTimeLayout is how clients of the original YAKt write a time, as in 2026-07-01_12:00:00. It is local time.
 const originalTimeLayout = "2006-1-2_15:4:5"
 
-// parseTimestamp returns milliseconds since 1970. text contains them, or a time as in RFC 3339 or originalTimeLayout.
+// A number from minSeconds to maxSeconds is plainly a time in seconds, from the year 2001 to 5138. As milliseconds, it would be
+// before 1974.
+const (
+	minSeconds = 1_000_000_000
+	maxSeconds = 99_999_999_999
+)
+
+// parseTimestamp returns milliseconds since 1970. text contains them, or seconds, or a time as in RFC 3339 or
+// originalTimeLayout.
 func parseTimestamp(text string) (int64, *problem) {
+	// Python's time.time() has a fraction. The client has not seen the records of exactly that time, so they are included.
+	seconds, err := strconv.ParseFloat(text, 64)
+	if err == nil && minSeconds <= seconds && seconds <= maxSeconds {
+		return int64(seconds*1000) - 1, nil
+	}
+
 	milliseconds, err := strconv.ParseInt(text, 10, 64)
 	if err == nil && milliseconds >= 0 {
 		return milliseconds, nil
@@ -154,7 +168,7 @@ func parseTimestamp(text string) (int64, *problem) {
 	}
 
 	return 0, badRequest(
-		"%s is not a timestamp; use milliseconds since 1970 or a time such as 2026-07-01T12:00:00Z.", quoted(text))
+		"%s is not a timestamp; use milliseconds or seconds since 1970, or a time such as 2026-07-01T12:00:00Z.", quoted(text))
 }
 
 // parseChangesLimit returns how many changes a request asks for. The default is the most that it may ask for.

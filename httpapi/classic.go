@@ -2,7 +2,7 @@ package httpapi
 
 // This file lists the fourteen routes outside /v1. Their paths name a verb or a role instead of a resource, and their
 // fields are named as in Kafka's metadata records. The handlers are in the file of each resource: cluster.go,
-// brokers.go, topics.go, producers.go and changes.go.
+// brokers.go, registration.go, topics.go, producers.go and changes.go.
 //
 // The changes also accept the bodies of the original YAKt, see envelope.go. Their rows list the fields that they ignore.
 
@@ -92,7 +92,8 @@ func (s *Server) classicChanges() []route {
 		method:  "POST",
 		pattern: "/register_broker",
 		summary: "Register a dummy broker, which exists only in the metadata",
-		description: "It is safe to repeat. A real broker with the same id replaces this dummy broker. " +
+		description: "It is safe to repeat, and accepts what `/get_broker` returns. Use this controller's address, or clients fail " +
+			"to connect to the dummy broker. A real broker with the same id replaces it. " +
 			envelopeDescription("RegisterBrokerRecord"),
 		change: changeOrEnvelopeBy(s.registerBroker, s.registerBrokerByRecord, "internalUUID", "epoch"),
 	}, {
@@ -120,7 +121,7 @@ func (s *Server) classicChanges() []route {
 		method:      "POST",
 		pattern:     "/create_partition",
 		summary:     "Add the next partition to a topic",
-		description: envelopeDescription("PartitionRecord"),
+		description: "It accepts an entry of `/get_partitions`. " + envelopeDescription("PartitionRecord"),
 		change: changeOrEnvelopeBy(s.createPartition, s.createPartitionByRecord,
 			"ISR", "leader", "addingReplicas", "removingReplicas", "partitionEpoch"),
 		status: http.StatusCreated,
@@ -148,6 +149,8 @@ const changesDescription = "Start with 0, and then pass each response's `timesta
 // changesParameters describes the parameters of /broker_mgmt and /client_mgmt.
 func changesParameters() []param {
 	milliseconds := integerIn(0, math.MaxInt64)
+	seconds := integerIn(minSeconds, maxSeconds)
+	seconds.Type = jsonTypes{"number"}
 	timeFrom1970 := schema{
 		Type:    jsonTypes{"string"},
 		Format:  "date-time",
@@ -159,8 +162,8 @@ func changesParameters() []param {
 	return []param{{
 		name: "timestamp",
 		description: "Milliseconds since 1970, a time as in RFC 3339, or one such as 2026-07-01_12:00:00 in the " +
-			"controller's time zone. Start with 0.",
-		schema: schema{AnyOf: []schema{milliseconds, timeFrom1970, originalTime}},
+			"controller's time zone. A number with 10 or 11 digits is read as seconds. Start with 0.",
+		schema: schema{AnyOf: []schema{milliseconds, seconds, timeFrom1970, originalTime}},
 	}, {
 		name:        "limit",
 		description: "About how many changes to return. The default is the maximum.",

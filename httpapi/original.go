@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -74,24 +73,14 @@ func (s *Server) registerBrokerByRecord(r *changeRequest, record registerBrokerR
 		rack = &name
 	}
 
-	registered, err := s.registerBroker(r, registerBrokerBody{
+	return s.registerBroker(r, registerBrokerBody{
 		BrokerID:         record.BrokerID,
-		BrokerHost:       record.BrokerHost,
-		BrokerPort:       record.BrokerPort,
+		BrokerHost:       &record.BrokerHost,
+		BrokerPort:       &record.BrokerPort,
 		SecurityProtocol: record.SecurityProtocol,
 		RackID:           rack,
+		Fenced:           new(valueOr(record.BrokerStatus, "").fenced()),
 	})
-	if err != nil || !valueOr(record.BrokerStatus, "").fenced() {
-		return registered, err
-	}
-
-	fenced, err := s.changeRegistration(r, registrationChangeBody{BrokerID: record.BrokerID, Fenced: new(true)})
-	if err != nil {
-		// The status of this error could promise that nothing was changed.
-		return brokerResult{}, newProblem(http.StatusGatewayTimeout,
-			"Broker %d was registered, but the requested fencing may not have been applied; repeat the request.", record.BrokerID)
-	}
-	return fenced, nil
 }
 
 // registrationChangeRecord has the fields of the original's RegistrationChangeBrokerRecord.
@@ -185,31 +174,11 @@ type partitionRecord struct {
 	Replicas    idList       `json:"replicas"`
 }
 
-// createPartitionByRecord adds the next partition to a topic. It also succeeds if the partition exists as the record
-// describes it: the original's topics start without partitions, so its clients create partition 0 themselves.
+// createPartitionByRecord adds the next partition to a topic. The original's topics start without partitions, so its clients
+// create partition 0 themselves.
 func (s *Server) createPartitionByRecord(r *changeRequest, record partitionRecord) (createdPartitionJSON, error) {
 	if record.TopicUUID == records.ZeroUUID {
 		return createdPartitionJSON{}, badRequest("The field topicUUID is zero, which no topic has; correct it.")
 	}
-	body := createPartitionBody{TopicID: &record.TopicUUID, PartitionID: record.PartitionID, Replicas: record.Replicas}
-	created, err := s.createPartition(r, body)
-
-	// The controller refuses a wrong partition id only after it has checked the permission.
-	p, refused := errors.AsType[*problem](err)
-	isNotTheNext := refused && p.Name == kerr.InvalidUpdateVersion.Message
-	img := s.config.Controller.Image()
-	if isNotTheNext && record.existsIn(img) {
-		return createdPartitionJSON{TopicID: record.TopicUUID, PartitionID: *record.PartitionID, Offset: img.EndOffset()}, nil
-	}
-	return created, err
-}
-
-// existsIn reports whether an image has the partition, with the record's replicas if it names any.
-func (record partitionRecord) existsIn(img *image.Image) bool {
-	topic, ok := img.Topic(record.TopicUUID)
-	if !ok || record.PartitionID == nil {
-		return false
-	}
-	partition, ok := topic.Partition(*record.PartitionID)
-	return ok && (record.Replicas == nil || slices.Equal(record.Replicas, partition.Replicas))
+	return s.ensurePartition(r, createPartitionBody{TopicID: &record.TopicUUID, PartitionID: record.PartitionID, Replicas: record.Replicas})
 }

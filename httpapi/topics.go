@@ -7,6 +7,7 @@ package httpapi
 // node's metadata contains it.
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -251,6 +252,18 @@ type createPartitionBody struct {
 	TopicID     *records.UUID `json:"topicId"`
 	PartitionID *int32        `json:"partitionId" doc:"The id that the new partition is expected to get. It makes a retry safe."`
 	Replicas    idList        `json:"replicas" doc:"The brokers of the new partition, the preferred leader first. By default the controller chooses them."`
+
+	// The other fields of partitionJSON are the controller's decisions.
+	ISR                    ignoredValue `json:"isr" doc:"Its value is ignored. With this field, the request also succeeds if the partition exists with these replicas."`
+	Leader                 ignoredValue `json:"leader" doc:"It is ignored. The first active replica leads."`
+	LeaderEpoch            ignoredValue `json:"leaderEpoch" doc:"It is ignored."`
+	PartitionEpoch         ignoredValue `json:"partitionEpoch" doc:"It is ignored."`
+	AddingReplicas         ignoredValue `json:"addingReplicas" doc:"It is ignored."`
+	RemovingReplicas       ignoredValue `json:"removingReplicas" doc:"It is ignored."`
+	LeaderRecoveryState    ignoredValue `json:"leaderRecoveryState" doc:"It is ignored."`
+	Directories            ignoredValue `json:"directories" doc:"It is ignored."`
+	EligibleLeaderReplicas ignoredValue `json:"eligibleLeaderReplicas" doc:"It is ignored."`
+	LastKnownELR           ignoredValue `json:"lastKnownElr" doc:"It is ignored."`
 }
 
 // refine says in /openapi.json that the body must name a topic.
@@ -263,8 +276,45 @@ type createdPartitionJSON struct {
 	Offset      int64        `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
 
-// createPartition adds the next partition to a topic.
+// createPartition serves POST /create_partition. A body with an ISR is a partition as a route has returned it, so it may exist.
 func (s *Server) createPartition(r *changeRequest, body createPartitionBody) (createdPartitionJSON, error) {
+	if body.ISR != nil {
+		return s.ensurePartition(r, body)
+	}
+	return s.addPartition(r, body)
+}
+
+// ensurePartition is addPartition, but also succeeds if the partition exists as the body describes it.
+func (s *Server) ensurePartition(r *changeRequest, body createPartitionBody) (createdPartitionJSON, error) {
+	created, err := s.addPartition(r, body)
+
+	// The controller refuses a wrong partition id only after it has checked the permission.
+	p, refused := errors.AsType[*problem](err)
+	if !refused || p.Name != kerr.InvalidUpdateVersion.Message {
+		return created, err
+	}
+	img := s.config.Controller.Image()
+	if topic, exists := body.findIn(img); exists {
+		return createdPartitionJSON{TopicID: topic.ID, PartitionID: *body.PartitionID, Offset: img.EndOffset()}, nil
+	}
+	return created, err
+}
+
+// findIn returns the topic of an image that has the body's partition, with the body's replicas if it names any.
+func (body createPartitionBody) findIn(img *image.Image) (*image.Topic, bool) {
+	topic, exists := img.TopicByName(valueOr(body.TopicName, ""))
+	if body.TopicID != nil {
+		topic, exists = img.Topic(*body.TopicID)
+	}
+	if !exists || body.PartitionID == nil {
+		return nil, false
+	}
+	partition, exists := topic.Partition(*body.PartitionID)
+	return topic, exists && (body.Replicas == nil || slices.Equal(body.Replicas, partition.Replicas))
+}
+
+// addPartition adds the next partition to a topic.
+func (s *Server) addPartition(r *changeRequest, body createPartitionBody) (createdPartitionJSON, error) {
 	// To the controller, a zero id would look as if the field were missing.
 	if body.TopicID != nil && *body.TopicID == records.ZeroUUID {
 		return createdPartitionJSON{}, badRequest("The field topicId is zero, which no topic has; correct or omit it.")

@@ -42,6 +42,19 @@ func (*stringList) expected() string { return "a list of strings" }
 // UnmarshalJSON implements json.Unmarshaler.
 func (l *stringList) UnmarshalJSON(text []byte) error { return unmarshalList(text, (*[]string)(l)) }
 
+// ignoredValue is a field that a body may have only because a response has it. It takes any value.
+type ignoredValue []byte
+
+func (*ignoredValue) expected() string { return "any value" }
+
+func (*ignoredValue) schema() schema { return schema{} }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (i *ignoredValue) UnmarshalJSON(text []byte) error {
+	*i = slices.Clone(text)
+	return nil
+}
+
 // unmarshalList parses a JSON array in which no element may be null.
 func unmarshalList[T any](text []byte, into *[]T) error {
 	var elements []*T // With pointers, a null shows as nil.

@@ -11,6 +11,7 @@
 //	access_test.go   each API and each route with each kind of credential
 //	issuer_test.go   tokens for it
 //	original_test.go the requests of the original Python YAKt
+//	roundtrip_test.go brokers and partitions that are sent back as a route has returned them
 //	interop_test.go  changes by HTTP are visible to Kafka clients at once, and the reverse
 //	changes_test.go  replaying broker_mgmt and client_mgmt gives the state of get_metadata
 //	replica_test.go  the client that replays these changes
