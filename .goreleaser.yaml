@@ -41,6 +41,8 @@ archives:
       - {src: dist/THIRD-PARTY.txt, strip_parent: true, info: *archived}
       - {src: dist/yakt.1, dst: man, strip_parent: true, info: *archived}
       - {src: cmd/internal/cli/completion/scripts/*, dst: completion, strip_parent: true, info: *archived}
+      # Users copy this folder into their own modules.
+      - {src: integration/yakttest/*.go, dst: yakttest, strip_parent: true, info: *archived}
       - src: dist/java-home/bin/java
         dst: java-home/bin
         strip_parent: true

@@ -64,6 +64,11 @@ func TestArchiveHasAStaticProgramAndItsLicenses(t *testing.T) {
 	}
 }
 
+func TestArchiveHasTheFolderYakttest(t *testing.T) {
+	tier.Soak(t, "packages")
+	run(t, "", "diff", "--recursive", filepath.Join(release(t), "integration", "yakttest"), filepath.Join(unpack(t), "yakttest"))
+}
+
 func TestLinksResolveInTheArchive(t *testing.T) {
 	tier.Soak(t, "packages")
 	checkLinks(t, unpack(t))

@@ -31,15 +31,16 @@ func findBinary(chosen string) (string, error) {
 
 	path, err := buildOnce()
 	if err != nil {
-		return "", fmt.Errorf("yakt is not on the PATH, and cannot be built; set YAKT_BINARY to its path: %w", err)
+		return "", fmt.Errorf("the program yakt is not on the PATH; install it, or set YAKT_BINARY to its path\n"+
+			"It cannot be built from source either: %w", err)
 	}
 	return path, nil
 }
 
 var buildOnce = sync.OnceValues(build)
 
-// build compiles the program from the source that has this package. The program stays in the user's cache directory, where
-// Go replaces it only if the source has changed.
+// build compiles the program from the module yakt, which a copy of this folder lacks. The program stays in the user's cache
+// directory, where Go replaces it only if the source has changed.
 func build() (string, error) {
 	source, err := sourceDir()
 	if err != nil {

@@ -28,33 +28,33 @@ type brokerList struct {
 
 // awaitDummies waits for a quorum, and until the dummies have moved to its standbys. A client that connected earlier would
 // know them only at the active controller, and lose them all in a failover.
-func (c *Cluster) awaitDummies() {
-	c.t.Helper()
-	leader := c.awaitQuorum()
-	if !c.spreadsDummies(leader) {
-		return
+func (n *nodes) awaitDummies(logf logFunc) error {
+	leader, err := n.awaitQuorum()
+	if err != nil || !n.spreadsDummies(leader) {
+		return err
 	}
 
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
 	for deadline := time.Now().Add(spreadLimit); time.Now().Before(deadline); <-poll.C {
 		var list brokerList
-		if c.request(leader, "GET", "/v1/brokers?limit=1000", nil, &list) == nil && c.areSpread(list, leader) {
-			return
+		if n.request(leader, "GET", "/v1/brokers?limit=1000", nil, &list) == nil && n.areSpread(list, leader) {
+			return nil
 		}
 	}
-	c.t.Logf("yakttest: the dummy brokers are not spread over the controllers after %v, so a failover may fail a client's call", spreadLimit)
+	logf("yakttest: the dummy brokers are not spread over the controllers after %v, so a failover may fail a client's call", spreadLimit)
+	return nil
 }
 
 // spreadsDummies reports whether the cluster's metadata.version lets dummies move to standbys, or is unknown.
-func (c *Cluster) spreadsDummies(leader *controller) bool {
+func (n *nodes) spreadsDummies(leader *controller) bool {
 	var list struct {
 		Features []struct {
 			Name  string `json:"name"`
 			Level int    `json:"level"`
 		} `json:"features"`
 	}
-	if c.request(leader, "GET", "/v1/features", nil, &list) != nil {
+	if n.request(leader, "GET", "/v1/features", nil, &list) != nil {
 		return true
 	}
 	for _, feature := range list.Features {
@@ -66,7 +66,7 @@ func (c *Cluster) spreadsDummies(leader *controller) bool {
 }
 
 // areSpread reports whether as many running standbys as possible have a dummy, and no killed controller has one.
-func (c *Cluster) areSpread(list brokerList, leader *controller) bool {
+func (n *nodes) areSpread(list brokerList, leader *controller) bool {
 	dummiesAt := map[string]int{}
 	for _, broker := range list.Brokers {
 		if !broker.Dummy {
@@ -80,7 +80,7 @@ func (c *Cluster) areSpread(list brokerList, leader *controller) bool {
 	}
 
 	dummies, hostingStandbys := 0, 0
-	for _, controller := range c.controllers {
+	for _, controller := range n.controllers {
 		hosted := dummiesAt[controller.addr]
 		if hosted > 0 && controller.killed() {
 			return false
@@ -90,15 +90,18 @@ func (c *Cluster) areSpread(list brokerList, leader *controller) bool {
 		}
 		dummies += hosted
 	}
-	return hostingStandbys == min(dummies, len(c.running())-1)
+	return hostingStandbys == min(dummies, len(n.running())-1)
 }
 
 // setFenced fences or unfences a dummy broker.
-func (c *Cluster) setFenced(id int32, fenced bool) {
-	c.t.Helper()
-	body := map[string]any{"brokerId": id, "fenced": fenced}
-	if err := c.request(c.awaitQuorum(), "PUT", "/broker_registration_change", body, nil); err != nil {
-		c.t.Fatalf("yakttest: node %d is no controller, and cannot be stopped or started as a broker: %v", id, err)
+func (n *nodes) setFenced(id int32, fenced bool, logf logFunc) error {
+	leader, err := n.awaitQuorum()
+	if err != nil {
+		return err
 	}
-	c.awaitDummies()
+	body := map[string]any{"brokerId": id, "fenced": fenced}
+	if err := n.request(leader, "PUT", "/broker_registration_change", body, nil); err != nil {
+		return fmt.Errorf("node %d is no controller, and cannot be stopped or started as a broker: %w", id, err)
+	}
+	return n.awaitDummies(logf)
 }

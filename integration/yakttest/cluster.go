@@ -7,19 +7,18 @@
 //	...
 //	cluster.Kill(cluster.Leader())
 //
-// The package imports only the standard library. Unlike the rest of the folder integration, its exported names keep working
-// in later releases. docs/testing.md shows how to import it.
+// Copy this folder into your own module, and put the program yakt on the PATH. The folder needs only Go 1.23 and the standard
+// library, and its exported names keep working in later releases. YAKt's docs/testing.md has the steps.
+//
+// The folder contains no tests, whose imports would break your module. YAKt has them in integration/testcluster.
 package yakttest
 
 import (
-	"cmp"
-	"crypto/rand"
-	"fmt"
-	"net/http"
-	"path/filepath"
-	"strconv"
-	"strings"
+	"context"
+	"maps"
+	"slices"
 	"testing"
+	"time"
 )
 
 // Options describe a cluster. The zero value is one controller with three dummy brokers.
@@ -27,13 +26,13 @@ type Options struct {
 	// Controllers is the size of the quorum: 1 or 3. Their node ids start at 1. The default is 1.
 	Controllers int
 	// Brokers is the number of dummy brokers, at most 1,000. Their node ids start at 101. The default is 3.
-	// With more than nine, franz-go can run out of attempts when a controller is killed.
+	// Use at most six if the test kills controllers, or call Refresh after each Kill and Restart.
 	Brokers int
 	// Args are further arguments for each `yakt server`, such as "--override", "num.partitions=3". This package needs
 	// the HTTP API, so they must not turn it off, or demand TLS or a login. Use Users for logins.
 	Args []string
 	// Binary is the path of the yakt program. By default, Start uses the program that the environment variable
-	// YAKT_BINARY names, or else the one on the PATH. Otherwise it builds the program from the module yakt.
+	// YAKT_BINARY names, or else the one on the PATH. Otherwise it builds the program, if your module requires the module yakt.
 	Binary string
 
 	// Users has the password of each user by name. If there are any, clients must log in with SCRAM-SHA-256 or
@@ -45,91 +44,46 @@ type Options struct {
 	ACLs []ACL
 }
 
-const (
-	defaultBrokers = 3
-	// dummyCatchUp is how long a replica on a dummy broker takes to join the ISR.
-	dummyCatchUp = "50ms"
-)
-
 // A Cluster is a running cluster. Its methods end the test if they fail, so call them from the test's own goroutine.
 type Cluster struct {
-	t testing.TB
-	// controllers are sorted by id.
-	controllers []*controller
-	http        *http.Client
-	// password is that of ownUser. It is empty if the cluster has no users.
-	password string
+	t     testing.TB
+	nodes *nodes
+	// killed has the ids of the nodes that this test has killed, and not restarted.
+	killed map[int32]bool
+}
+
+func newCluster(t testing.TB, n *nodes) *Cluster {
+	return &Cluster{t: t, nodes: n, killed: map[int32]bool{}}
 }
 
 // Start starts a cluster on free ports of 127.0.0.1, and returns when it accepts changes. When the test ends, the processes
 // are killed and their files are deleted. If the test has failed, the ends of their logs are printed.
 func Start(t testing.TB, options Options) *Cluster {
 	t.Helper()
-	size := cmp.Or(options.Controllers, 1)
-	if size != 1 && size != 3 {
-		t.Fatalf("yakttest: Options.Controllers is %d; use 1 or 3", size)
-	}
-	if options.Brokers < 0 {
-		t.Fatalf("yakttest: Options.Brokers is %d; use a positive number", options.Brokers)
-	}
-	if err := options.checkSecurity(); err != nil {
-		t.Fatalf("yakttest: %v", err)
-	}
-	binary, err := findBinary(options.Binary)
-	if err != nil {
-		t.Fatalf("yakttest: %v", err)
-	}
-
-	c := &Cluster{t: t, http: newHTTPClient()}
+	c := newCluster(t, newNodes())
 	dir := t.TempDir()
-	t.Cleanup(c.stop) // It runs before the directory is deleted.
 
-	args := []string{"--dummy-brokers", strconv.Itoa(cmp.Or(options.Brokers, defaultBrokers)), "--dummy-catch-up", dummyCatchUp}
-	if len(options.Users) > 0 {
-		c.password = rand.Text()
-		args = append(args, options.securityArgs(c.password)...)
-	}
-	args = append(args, options.Args...)
-	for id := int32(1); id <= int32(size); id++ {
-		// The first controller creates the cluster, and each further one joins those before it.
-		added := newController(id, binary, filepath.Join(dir, fmt.Sprint(id)), append(c.peersArgs(), args...))
-		c.controllers = append(c.controllers, added)
-		c.check(added.start())
-		c.awaitQuorum()
-		if id == 1 {
-			c.check(c.createUsersAndACLs(added, options)) // The others then have them as soon as they have joined.
-		}
-	}
-	c.awaitDummies()
+	// Cleanups run in reverse: the processes end, their complete logs are printed, and the directory is deleted.
+	t.Cleanup(c.printLogsIfFailed)
+	t.Cleanup(c.nodes.stop)
+
+	c.do(func() error { return c.nodes.start(options, dir, t.Logf) })
 	return c
-}
-
-// peersArgs returns the arguments with which a new controller joins the existing ones.
-func (c *Cluster) peersArgs() []string {
-	if len(c.controllers) == 0 {
-		return nil
-	}
-	var peers []string
-	for _, peer := range c.controllers {
-		peers = append(peers, fmt.Sprintf("%d/%s", peer.id, peer.addr))
-	}
-	return []string{"--peers", strings.Join(peers, ",")}
 }
 
 // Addrs returns the HOST:PORT of each controller, in the order of their ids. Use them as a Kafka client's bootstrap
 // servers. They also serve the HTTP API, and do not change when a controller restarts.
-func (c *Cluster) Addrs() []string {
-	var addrs []string
-	for _, controller := range c.controllers {
-		addrs = append(addrs, controller.addr)
-	}
-	return addrs
-}
+func (c *Cluster) Addrs() []string { return c.nodes.addrs() }
 
 // Leader returns the id of the active controller. During a failover, it waits for the new one.
 func (c *Cluster) Leader() int32 {
 	c.t.Helper()
-	return c.awaitQuorum().id
+	var leader *controller
+	c.do(func() (err error) {
+		leader, err = c.nodes.awaitQuorum()
+		return err
+	})
+	return leader.id
 }
 
 // Kill stops a controller or a broker, as a crash would.
@@ -139,17 +93,8 @@ func (c *Cluster) Leader() int32 {
 // A dummy broker is fenced: it leaves the ISRs, and other brokers take over its partitions.
 func (c *Cluster) Kill(id int32) {
 	c.t.Helper()
-	controller := c.controller(id)
-	if controller == nil {
-		c.setFenced(id, true)
-		return
-	}
-
-	wasStandby := c.isStandby(controller)
-	controller.kill()
-	if wasStandby && c.hasMajority() {
-		c.awaitDummies() // Until then, even fresh metadata would send a client to the closed port.
-	}
+	c.do(func() error { return c.nodes.kill(id, c.t.Logf) })
+	c.killed[id] = true
 }
 
 // Restart starts a controller or a broker again. If it is still running, Restart kills it first.
@@ -158,44 +103,64 @@ func (c *Cluster) Kill(id int32) {
 // have all caught up. A dummy broker is unfenced, and rejoins the ISRs shortly after Restart has returned.
 func (c *Cluster) Restart(id int32) {
 	c.t.Helper()
-	controller := c.controller(id)
-	if controller == nil {
-		c.setFenced(id, true)
-		c.setFenced(id, false)
-		return
-	}
-
-	controller.kill()
-	c.check(controller.start())
-	if c.hasMajority() {
-		c.awaitDummies()
-	}
+	c.do(func() error { return c.nodes.restart(id, c.t.Logf) })
+	delete(c.killed, id)
 }
 
-// controller returns the controller with an id, or nil.
-func (c *Cluster) controller(id int32) *controller {
-	if id < 1 || int(id) > len(c.controllers) {
-		return nil
-	}
-	return c.controllers[id-1]
-}
-
-func (c *Cluster) stop() {
+// Refresh gives a client the present addresses of the dummy brokers, which move after Kill and Restart. It waits until they
+// have stopped moving, and then calls fetchMetadata, again if that fails. With franz-go:
+//
+//	cluster.Refresh(func(ctx context.Context) error {
+//		_, err := client.Request(ctx, kmsg.NewPtrMetadataRequest())
+//		return err
+//	})
+//
+// fetchMetadata must wait for the response, which franz-go's ForceMetadataRefresh does not. A client that learns of a move
+// later closes a connection under the test's next request, and repeats a change that may have succeeded.
+func (c *Cluster) Refresh(fetchMetadata func(context.Context) error) {
 	c.t.Helper()
-	for _, controller := range c.controllers {
-		controller.kill()
+	c.do(func() error { return c.nodes.awaitDummies(c.t.Logf) })
+
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
+	defer cancel()
+	var err error
+	for range refreshAttempts {
+		if err = fetchMetadata(ctx); err == nil {
+			return
+		}
+		<-time.After(refreshBackoff)
 	}
-	if !c.t.Failed() {
-		return
-	}
-	for _, controller := range c.controllers {
-		c.t.Logf("yakttest: the log of controller %d ends with:\n%s", controller.id, controller.log.tail())
-	}
+	c.t.Fatalf("yakttest: the client cannot fetch the metadata: %v", err)
 }
 
-func (c *Cluster) check(err error) {
+// A client may try several dummy brokers at a killed controller's address before it finds a running one.
+const (
+	refreshAttempts = 20
+	refreshBackoff  = 100 * time.Millisecond
+)
+
+// do runs an operation on the nodes, and ends the test if it fails.
+func (c *Cluster) do(operation func() error) {
 	c.t.Helper()
-	if err != nil {
+	c.nodes.mu.Lock()
+	defer c.nodes.mu.Unlock()
+	if err := operation(); err != nil {
 		c.t.Fatalf("yakttest: %v", err)
+	}
+}
+
+// restartKilled restarts the nodes that the test has left killed. The controllers have the lowest ids, so the quorum is
+// back before a dummy broker needs it.
+func (c *Cluster) restartKilled() {
+	c.t.Helper()
+	for _, id := range slices.Sorted(maps.Keys(c.killed)) {
+		c.Restart(id)
+	}
+}
+
+func (c *Cluster) printLogsIfFailed() {
+	c.t.Helper()
+	if c.t.Failed() {
+		c.nodes.printLogs(c.t.Logf)
 	}
 }

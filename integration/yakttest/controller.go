@@ -18,7 +18,7 @@ type controller struct {
 	args   []string
 	// addr has port 0 until the first process has chosen a free port.
 	addr string
-	// log is the output of the latest process.
+	// log is the output of its processes.
 	log *processLog
 
 	// process is nil while the controller is killed. exited is closed when that process has ended.
@@ -28,12 +28,12 @@ type controller struct {
 
 func newController(id int32, binary, dataDir string, moreArgs []string) *controller {
 	args := []string{"server", "--node-id", fmt.Sprint(id), "--data-dir", dataDir, "--log-format", "json"}
-	return &controller{id: id, binary: binary, args: append(args, moreArgs...), addr: "127.0.0.1:0"}
+	return &controller{id: id, binary: binary, args: append(args, moreArgs...), addr: "127.0.0.1:0", log: new(processLog)}
 }
 
 // start starts a process, and returns when it listens.
 func (c *controller) start() error {
-	c.log = newProcessLog()
+	address := c.log.nextAddress()
 	cmd := exec.Command(c.binary, slices.Concat(c.args, []string{"--addr", c.addr})...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), configuresAController)
 	cmd.Stdout = c.log
@@ -52,7 +52,7 @@ func (c *controller) start() error {
 	c.exited = exited
 
 	select {
-	case c.addr = <-c.log.address:
+	case c.addr = <-address:
 		return nil
 	case <-exited:
 		return c.unexpectedExit()

@@ -4,25 +4,39 @@ package yakttest
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"sync"
 )
 
-// keptLines is how much of a log a failed test prints.
-const keptLines = 30
+const (
+	// keptLines is how much of a log a failed test prints.
+	keptLines = 30
+	// dummyRefusal begins the message with which a controller explains that a request needs a real broker.
+	dummyRefusal = "a dummy broker has refused"
+)
 
-// A processLog receives the output of a process. It keeps the last lines, and finds the address in them.
+// A processLog receives the output of a controller's processes, one after another. It keeps the last lines, and finds the
+// address in them.
 type processLog struct {
-	// address delivers the address on which the process listens.
+	mu sync.Mutex
+	// address delivers the address on which the latest process listens.
 	address chan string
-
-	mu    sync.Mutex
-	lines []string
+	lines   []string
+	// refusals has the explanations of dummies. They are kept apart, because later lines would push them out.
+	refusals []string
 	// unfinished is the text after the last line break.
 	unfinished string
 }
 
-func newProcessLog() *processLog { return &processLog{address: make(chan string, 1)} }
+// nextAddress prepares for a new process, and returns the channel that delivers its address.
+func (l *processLog) nextAddress() <-chan string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.unfinished = "" // The last process was killed in the middle of that line.
+	l.address = make(chan string, 1)
+	return l.address
+}
 
 // Write implements io.Writer.
 func (l *processLog) Write(output []byte) (int, error) {
@@ -46,14 +60,25 @@ func (l *processLog) add(line string) {
 		l.lines = l.lines[1:]
 	}
 
-	var entry struct{ Msg, Address string }
-	if json.Unmarshal([]byte(line), &entry) != nil || entry.Msg != "listening" {
+	var entry struct{ Msg, Address, Request, Advice string }
+	if json.Unmarshal([]byte(line), &entry) != nil {
 		return
 	}
-	select {
-	case l.address <- entry.Address:
-	default: // The first address has not been read yet, and only that one matters.
+	if strings.HasPrefix(entry.Msg, dummyRefusal) {
+		l.refusals = append(l.refusals, entry.Request+": "+entry.Msg+"; "+entry.Advice)
 	}
+	if entry.Msg == "listening" {
+		select {
+		case l.address <- entry.Address:
+		default: // The first address has not been read yet, and only that one matters.
+		}
+	}
+}
+
+func (l *processLog) dummyRefusals() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.refusals)
 }
 
 func (l *processLog) tail() string {

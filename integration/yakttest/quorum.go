@@ -44,61 +44,63 @@ type member struct {
 }
 
 // running returns the controllers that the test has not killed.
-func (c *Cluster) running() []*controller {
-	return slices.DeleteFunc(slices.Clone(c.controllers), (*controller).killed)
+func (n *nodes) running() []*controller {
+	return slices.DeleteFunc(slices.Clone(n.controllers), (*controller).killed)
 }
 
-func (c *Cluster) hasMajority() bool { return len(c.running()) > len(c.controllers)/2 }
+func (n *nodes) hasMajority() bool { return len(n.running()) > len(n.controllers)/2 }
 
 // awaitQuorum returns the active controller, once all running controllers are voters and have caught up with it. A test can
 // then kill any one of three without losing the quorum.
-func (c *Cluster) awaitQuorum() *controller {
-	c.t.Helper()
-	if !c.hasMajority() {
-		c.t.Fatalf("yakttest: there is no active controller while %d of %d are running; restart one first",
-			len(c.running()), len(c.controllers))
+func (n *nodes) awaitQuorum() (*controller, error) {
+	if !n.hasMajority() {
+		return nil, fmt.Errorf("there is no active controller while %d of %d are running; restart one first",
+			len(n.running()), len(n.controllers))
 	}
 
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
 	unanswered := 0
 	for deadline := time.Now().Add(waitLimit); ; <-poll.C {
-		for _, controller := range c.running() {
-			c.check(controller.unexpectedExit())
+		for _, controller := range n.running() {
+			if err := controller.unexpectedExit(); err != nil {
+				return nil, err
+			}
 		}
-		leader, err := c.checkQuorum()
+		leader, err := n.checkQuorum()
 		if err == nil {
-			return leader
+			return leader, nil
 		}
 
 		unanswered++
-		if _, noResponse := errors.AsType[*url.Error](err); !noResponse {
+		var noResponse *url.Error
+		if !errors.As(err, &noResponse) {
 			unanswered = 0
 		}
 		if errors.Is(err, errRefused) || unanswered > maxUnanswered {
-			c.t.Fatalf("yakttest: cannot use the HTTP API: %v\nOptions.Args must not turn it off, or demand TLS, a login or an ACL; "+
+			return nil, fmt.Errorf("cannot use the HTTP API: %w\nOptions.Args must not turn it off, or demand TLS, a login or an ACL; "+
 				"use Options.Users and Options.ACLs", err)
 		}
 		if time.Now().After(deadline) {
-			c.t.Fatalf("yakttest: the quorum is not ready after %v: %v", waitLimit, err)
+			return nil, fmt.Errorf("the quorum is not ready after %v: %w", waitLimit, err)
 		}
 	}
 }
 
 // checkQuorum returns the active controller, or what awaitQuorum still waits for.
-func (c *Cluster) checkQuorum() (*controller, error) {
-	running := c.running()
+func (n *nodes) checkQuorum() (*controller, error) {
+	running := n.running()
 	for _, controller := range running {
-		if err := c.request(controller, "GET", "/readyz", nil, nil); err != nil {
+		if err := n.request(controller, "GET", "/readyz", nil, nil); err != nil {
 			return nil, err
 		}
 	}
 
 	var report health
-	if err := c.request(running[0], "GET", "/v1/health", nil, &report); err != nil {
+	if err := n.request(running[0], "GET", "/v1/health", nil, &report); err != nil {
 		return nil, err
 	}
-	leader := c.controller(report.LeaderID)
+	leader := n.controller(report.LeaderID)
 	if leader == nil || leader.killed() {
 		return nil, errors.New("no running controller is active")
 	}
@@ -114,17 +116,17 @@ func (c *Cluster) checkQuorum() (*controller, error) {
 }
 
 // isStandby reports whether a running controller names another running one as active.
-func (c *Cluster) isStandby(controller *controller) bool {
+func (n *nodes) isStandby(controller *controller) bool {
 	var report health
-	if controller.killed() || !c.hasMajority() || c.request(controller, "GET", "/v1/health", nil, &report) != nil {
+	if controller.killed() || !n.hasMajority() || n.request(controller, "GET", "/v1/health", nil, &report) != nil {
 		return false
 	}
-	leader := c.controller(report.LeaderID)
+	leader := n.controller(report.LeaderID)
 	return leader != nil && leader != controller && !leader.killed()
 }
 
 // request sends an HTTP request to a controller. body and result are JSON, and each may be nil.
-func (c *Cluster) request(to *controller, method, path string, body, result any) error {
+func (n *nodes) request(to *controller, method, path string, body, result any) error {
 	var encoded []byte
 	if body != nil {
 		encoded, _ = json.Marshal(body) // Plain data cannot fail to encode.
@@ -133,10 +135,10 @@ func (c *Cluster) request(to *controller, method, path string, body, result any)
 	if err != nil {
 		return err
 	}
-	if c.password != "" {
-		request.SetBasicAuth(ownUser, c.password)
+	if n.password != "" {
+		request.SetBasicAuth(ownUser, n.password)
 	}
-	response, err := c.http.Do(request)
+	response, err := n.http.Do(request)
 	if err != nil {
 		return err
 	}

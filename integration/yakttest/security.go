@@ -3,6 +3,8 @@ package yakttest
 // This file gives a cluster its users and ACLs.
 
 import (
+	"crypto/rand"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/url"
@@ -48,6 +50,13 @@ func (o Options) checkSecurity() error {
 	return nil
 }
 
+// randomPassword returns a password for ownUser.
+func randomPassword() (string, error) {
+	random := make([]byte, 16)
+	_, err := rand.Read(random)
+	return hex.EncodeToString(random), err
+}
+
 // securityArgs returns the arguments of a controller that demands a login. password is that of ownUser, who uses PLAIN,
 // because SCRAM needs a quorum first.
 func (o Options) securityArgs(password string) (args []string) {
@@ -72,9 +81,9 @@ func (o Options) securityArgs(password string) (args []string) {
 }
 
 // createUsersAndACLs stores the users and ACLs of the options.
-func (c *Cluster) createUsersAndACLs(leader *controller, o Options) error {
+func (n *nodes) createUsersAndACLs(leader *controller, o Options) error {
 	for name, password := range o.Users {
-		if err := c.request(leader, "PUT", "/v1/users/"+url.PathEscape(name), map[string]string{"password": password}, nil); err != nil {
+		if err := n.request(leader, "PUT", "/v1/users/"+url.PathEscape(name), map[string]string{"password": password}, nil); err != nil {
 			return fmt.Errorf("cannot create the user %q: %w", name, err)
 		}
 	}
@@ -82,7 +91,7 @@ func (c *Cluster) createUsersAndACLs(leader *controller, o Options) error {
 		if acl.PermissionType == "" {
 			acl.PermissionType = "ALLOW"
 		}
-		if err := c.request(leader, "POST", "/v1/acls", acl, nil); err != nil {
+		if err := n.request(leader, "POST", "/v1/acls", acl, nil); err != nil {
 			return fmt.Errorf("cannot create the ACL %+v: %w", acl, err)
 		}
 	}

@@ -1,4 +1,6 @@
-package yakttest_test
+// Package testcluster tests package yakttest. Users copy that folder into their modules, so it must contain no tests, which
+// would import this module.
+package testcluster
 
 import (
 	"fmt"
@@ -170,6 +172,26 @@ func TestUnusableSecurityEndsTheTestWithItsCause(t *testing.T) {
 		if got := fatalMessage(t, func(t testing.TB) { yakttest.Start(t, options) }); !strings.Contains(got, want) {
 			t.Errorf("the test ended with %q, want %q", got, want)
 		}
+	}
+}
+
+func TestFailedTestShowsWhyADummyHasRefusedMessages(t *testing.T) {
+	t.Parallel()
+	log := &logRecorder{isFailed: true}
+	t.Run("the user's test", func(t *testing.T) {
+		log.TB = t
+		cluster := yakttest.Start(log, yakttest.Options{Binary: harness.Binary(t)})
+		if _, err := admin(t, cluster).CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
+			t.Fatal(err)
+		}
+		if err := connect(t, cluster).ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); err == nil {
+			t.Fatal("a dummy has accepted a message")
+		}
+		cluster.Restart(1) // The explanation outlives its process.
+	})
+
+	if last := log.lines[len(log.lines)-1]; !strings.HasPrefix(last, "yakttest: Produce: ") || !strings.Contains(last, "stores no messages") {
+		t.Errorf("the test's output ends with %q", last)
 	}
 }
 

@@ -1,6 +1,7 @@
-package yakttest_test
+package testcluster
 
 import (
+	"context"
 	"testing"
 
 	"yakt/integration/yakttest"
@@ -9,6 +10,8 @@ import (
 // The exported names count as released. These declarations stop compiling if one of them changes.
 var (
 	_ func(testing.TB, yakttest.Options) *yakttest.Cluster = yakttest.Start
+
+	_ func(yakttest.Options) (*yakttest.SharedCluster, error) = yakttest.StartShared
 
 	_ = yakttest.Options{Controllers: int(1), Brokers: int(1), Args: []string{}, Binary: string("")}
 	_ = yakttest.Options{Users: map[string]string{}, SuperUsers: []string{}, ACLs: []yakttest.ACL{
@@ -20,5 +23,12 @@ var (
 		Leader() int32
 		Kill(id int32)
 		Restart(id int32)
+		Refresh(func(context.Context) error)
 	} = (*yakttest.Cluster)(nil)
+
+	_ interface {
+		Addrs() []string
+		Use(testing.TB) *yakttest.Cluster
+		Stop()
+	} = (*yakttest.SharedCluster)(nil)
 )

@@ -1,6 +1,7 @@
-package yakttest_test
+package testcluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -66,6 +67,56 @@ func TestNoCallFailsAfterAFailover(t *testing.T) {
 	}
 }
 
+// refresh is the call of docs/testing.md.
+func refresh(cluster *yakttest.Cluster, client *kgo.Client) {
+	cluster.Refresh(func(ctx context.Context) error {
+		_, err := client.Request(ctx, kmsg.NewPtrMetadataRequest())
+		return err
+	})
+}
+
+// With more than nine dummies, one Metadata request can fail after a kill.
+func TestRefreshedClientKnowsWhereEachDummyIs(t *testing.T) {
+	tier.Gate(t)
+	t.Parallel()
+	cluster := startQuorum(t, yakttest.Options{Brokers: 30})
+	client := connect(t, cluster)
+	check := func(topic string) {
+		refresh(cluster, client)
+
+		// Nothing repeats these requests, and nothing refreshes the metadata before them.
+		for _, dummy := range client.DiscoveredBrokers() {
+			if _, err := dummy.Request(t.Context(), kmsg.NewPtrListGroupsRequest()); err != nil {
+				t.Fatalf("%s: %v", topic, err)
+			}
+		}
+		createListAndDelete(t, kadm.NewClient(client), topic)
+	}
+
+	check("at-the-start")
+	for round := range tier.Size(1, 50) {
+		leader := cluster.Leader()
+		cluster.Kill(leader)
+		check(fmt.Sprint("after-kill-", round))
+		cluster.Restart(leader)
+		check(fmt.Sprint("after-restart-", round))
+	}
+}
+
+func TestRefreshRepeatsAFailedRequest(t *testing.T) {
+	t.Parallel()
+	attempts := 0
+	yakttest.Start(t, yakttest.Options{Binary: harness.Binary(t)}).Refresh(func(context.Context) error {
+		if attempts++; attempts == 1 {
+			return errors.New("connection refused")
+		}
+		return nil
+	})
+	if attempts != 2 {
+		t.Errorf("got %d attempts, want 2", attempts)
+	}
+}
+
 func TestEachDummyAnswersAfterAStandbyIsKilled(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
@@ -94,7 +145,11 @@ func TestDummiesThatCannotSpreadAreNotAwaited(t *testing.T) {
 type logRecorder struct {
 	testing.TB
 	lines []string
+	// isFailed lets the code under test believe that the test has failed.
+	isFailed bool
 }
+
+func (r *logRecorder) Failed() bool { return r.isFailed }
 
 func (r *logRecorder) Logf(format string, args ...any) {
 	r.lines = append(r.lines, fmt.Sprintf(format, args...))
