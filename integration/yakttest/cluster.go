@@ -26,7 +26,7 @@ type Options struct {
 	// Controllers is the size of the quorum: 1 or 3. Their node ids start at 1. The default is 1.
 	Controllers int
 	// Brokers is the number of dummy brokers, at most 1,000. Their node ids start at 101. The default is 3.
-	// Use at most six if the test kills controllers, or call Refresh after each Kill and Restart.
+	// Use at most six in a test that kills a controller without calling Refresh.
 	Brokers int
 	// Args are further arguments for each `yakt server`, such as "--override", "num.partitions=3". This package needs
 	// the HTTP API, so they must not turn it off, or demand TLS or a login. Use Users for logins.
