@@ -30,6 +30,7 @@ func startLoginNode(t *testing.T) *loginStandby {
 		cfg.Settings.Self = &kmsg.ControllerRegistrationRequest{
 			ControllerID: 1,
 			Listeners:    []kmsg.ControllerRegistrationRequestListener{{Name: "CONTROLLER", Host: "localhost", Port: 5010}},
+			Features:     []kmsg.ControllerRegistrationRequestFeature{{Name: DummyHostFeature, MaxSupportedVersion: 1}},
 		}
 		cfg.CallController = s.call
 	})
