@@ -94,7 +94,7 @@ func (a *application) createAfterKill(t *testing.T) {
 	}
 
 	switch a.name {
-	case "java", "franz-go":
+	case "java", "franz-go", "sarama":
 		if err := create(); err != nil {
 			t.Error(err)
 		}

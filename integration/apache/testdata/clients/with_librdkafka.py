@@ -18,7 +18,8 @@ def say(line):
 
 
 def brokers():
-    return " ".join(map(str, admin.list_topics().brokers))
+    # Without a timeout, the call waits for ever if it has chosen a broker that has just crashed.
+    return " ".join(map(str, admin.list_topics(timeout=30).brokers))
 
 
 def create(topic):
