@@ -274,11 +274,18 @@ func (w *world) missingRest() string {
 		return fmt.Sprintf("throttles remain: %+v", *progress)
 	}
 	for _, b := range needy {
-		explains := func(i query.Intent) bool { return i.Broker == b.id && i.Held }
-		if !slices.ContainsFunc(watch.Intents, explains) && progress.State != query.GoalsBlocked {
+		if !statesReason(watch.Intents, progress, b.id) {
 			return fmt.Sprintf("broker %d needs help without a reason: %+v, %+v", b.id, *watch, *progress)
 		}
 		w.count("policies held back")
 	}
 	return ""
+}
+
+// statesReason reports whether an operator can read why replicas stay on a broker: its policy is held, the goals are blocked, or
+// a move off it names a problem.
+func statesReason(intents []query.Intent, progress *query.Progress, broker int32) bool {
+	isHeld := slices.ContainsFunc(intents, func(i query.Intent) bool { return i.Broker == broker && i.Held })
+	hasProblem := slices.ContainsFunc(progress.Running, func(m query.RunningMove) bool { return m.From == broker && m.Problem != "" })
+	return isHeld || hasProblem || progress.State == query.GoalsBlocked
 }
