@@ -76,7 +76,8 @@ func (c *changeCheck) checkOrderOfExpiries(now *image.Image) {
 }
 
 // checkOrderOfDeaths checks a change that takes a broker out of an ISR within its session. One of
-// the brokers that stay must have outlived it.
+// the brokers that stay must have outlived it, or it could have lost acknowledged records. One that
+// died before the partition was created has lost none, because none was acknowledged without it.
 func (c *changeCheck) checkOrderOfDeaths(now *image.Image) {
 	w := c.o.w
 	if c.api != "BrokerCrash" && c.api != "BrokerRegistration" || len(c.isr) == 0 {
@@ -91,15 +92,16 @@ func (c *changeCheck) checkOrderOfDeaths(now *image.Image) {
 		if c.api == "BrokerRegistration" && (l.heartbeat == 0 || w.now-l.heartbeat >= w.pace.session) {
 			continue
 		}
-		hasOutlived := func(stays int32) bool {
+		isHarmless := func(stays int32) bool {
 			successor, ok := now.Broker(stays)
 			if !ok {
 				return false
 			}
 			ended := w.life(successor.IncarnationID).ended
-			return ended == 0 || ended >= l.vanished
+			hasOutlived := ended == 0 || ended >= l.vanished
+			return hasOutlived || ended < c.o.createdAt[c.key()]
 		}
-		if !slices.ContainsFunc(c.isr, hasOutlived) {
+		if !slices.ContainsFunc(c.isr, isHarmless) {
 			c.fail("deaths-keep-their-order",
 				fmt.Sprintf("broker %d stays, because it vanished at %v, after the end of %v", id, l.vanished, c.isr))
 		}

@@ -102,7 +102,8 @@
 // process is killed, they survive, and its connections close. If the machine loses power, they are lost, and the controller
 // sees only silence.
 //
-//   - deaths-keep-their-order: If a broker leaves an ISR before its session ends, one that stays has outlived it.
+//   - deaths-keep-their-order: If a broker leaves an ISR before its session ends, one that stays has outlived it, or died
+//     before the partition was created.
 //   - steps-keep-the-order-of-deaths: Between the steps of a fencing, no broker that died later leaves an ISR to the broker
 //     that is being fenced.
 //   - lost-records-have-an-event: A partitions.unclean event follows each acknowledged record that is lost.

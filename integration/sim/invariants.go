@@ -21,6 +21,7 @@ func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start i
 	}
 	switch r := r.(type) {
 	case *records.Partition:
+		o.createdAt[partitionKey{r.TopicID, r.PartitionID}] = o.w.now
 		if r.LeaderEpoch != 0 || r.PartitionEpoch != 0 {
 			violate("leader-epoch-rule",
 				"partition %d of %v begins with leader epoch %d and partition epoch %d, expected 0 and 0",

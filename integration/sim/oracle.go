@@ -46,6 +46,7 @@ type oracle struct {
 
 	sessionEnds map[registration]time.Duration // of the brokers whose early fencing was proposed
 	crashed     map[int32]crashed
+	createdAt   map[partitionKey]time.Duration
 }
 
 // state is the committed metadata after an operation.
@@ -67,6 +68,7 @@ func newOracle(w *world) *oracle {
 		epochs: map[partitionKey]partitionEpochs{}, changed: map[partitionKey]bool{},
 		blocks: map[int64]int64{}, returned: map[int32]int64{}, mayLackLeader: map[partitionKey]bool{},
 		sessionEnds: map[registration]time.Duration{}, crashed: map[int32]crashed{},
+		createdAt: map[partitionKey]time.Duration{},
 	}
 }
 
