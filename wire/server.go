@@ -144,9 +144,6 @@ type Config struct {
 	Handler Handler
 	// Logger must limit the rate of warnings, because peers can cause them. The default discards everything.
 	Logger *slog.Logger
-	// BeforeLogin is called when a Kafka client begins to log in with SCRAM, before its user is looked up. It may wait for
-	// recent changes of the users. It is not called for Apache's brokers and controllers, or after LoginMagic.
-	BeforeLogin func(ctx context.Context, clientID string)
 
 	// MaxConnections limits the open connections. One more closes the one that has been idle longest, of
 	// the host with the most connections. The default is 4096.
@@ -221,9 +218,11 @@ type Server struct {
 	// versions has the served APIs, by key.
 	versions map[int16]APIVersions
 	// onPanic is the function that CatchPanics has set. With nil, a panic ends the process.
-	onPanic  func(request, principal, host string, value any)
-	counters *counters
-	log      *slog.Logger
+	onPanic func(request, principal, host string, value any)
+	// beforeLogin is nil without BeforeLogin.
+	beforeLogin func(ctx context.Context, clientID string)
+	counters    *counters
+	log         *slog.Logger
 
 	// receivePool applies Config.MaxReceiveBytes.
 	receivePool *shares.Shares

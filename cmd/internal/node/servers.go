@@ -34,7 +34,8 @@ func (n *Node) openServers() {
 		n.mux.Add(n.ports.others[i], listenerConfig(settings, listener))
 	}
 
-	n.kafkaServer = newKafkaServer(n.kafkaServerConfig(n.refusals.Watch(Handler(n))), n.panics)
+	n.kafkaServer = newKafkaServer(*settings, n.refusals.Watch(Handler(n)), n.logger, n.panics)
+	n.kafkaServer.BeforeLogin(n.catchUpForLogin)
 	n.serveKafka = sync.OnceFunc(func() {
 		go func() { n.failed <- n.kafkaServer.Serve(n.mux.Kafka()) }()
 	})
@@ -85,20 +86,15 @@ func muxConfig(
 }
 
 // newKafkaServer returns a server for Kafka's protocol that does not serve yet.
-func newKafkaServer(cfg wire.Config, panics *panicRecorder) *wire.Server {
-	server := wire.NewServer(cfg)
+func newKafkaServer(
+	settings config.Settings, handler wire.Handler, logger *slog.Logger, panics *panicRecorder,
+) *wire.Server {
+	server := wire.NewServer(kafkaConfig(settings, handler, logger))
 	server.CatchPanics(panics.record)
 	return server
 }
 
-// kafkaServerConfig returns the config of a node's server for Kafka's protocol.
-func (n *Node) kafkaServerConfig(handler wire.Handler) wire.Config {
-	cfg := kafkaConfig(n.settings, handler, n.logger)
-	cfg.BeforeLogin = n.catchUpForLogin
-	return cfg
-}
-
-// kafkaConfig returns the part of that config which a signpost has too.
+// kafkaConfig returns the config of the server for Kafka's protocol.
 func kafkaConfig(settings config.Settings, handler wire.Handler, logger *slog.Logger) wire.Config {
 	return wire.Config{
 		Handler:        handler,
@@ -173,7 +169,7 @@ func StandIn(
 	mux.Raft().Close()
 
 	const survivePanics = true
-	server := newKafkaServer(kafkaConfig(settings, handler, logger), newPanicRecorder(logger, survivePanics))
+	server := newKafkaServer(settings, handler, logger, newPanicRecorder(logger, survivePanics))
 	whileServing, fail := context.WithCancelCause(ctx)
 	go func() { fail(server.Serve(mux.Kafka())) }()
 
