@@ -46,24 +46,31 @@ type balancing struct {
 	lastWatch time.Time
 }
 
-// configure prepares the state of a new controller. runInline or runInBackground must follow.
+// configure prepares the state of a new controller. One of the next three methods must follow.
 func (b *balancing) configure(cfg *Config, gate *brokergate.Gate, configs *brokerinfo.ConfigCache) {
 	b.collector.Client = gate.Routine()
 	b.collector.RecoveryClient = gate.Recovery()
 	if cfg.AskConfigs != nil || cfg.AskMinISR != nil {
 		b.collector.Configs = configs
 	}
+	b.collector.Scheduler = cfg.Scheduler
 	b.startQuestion = cfg.StartQuestion
 	b.previewSlot = make(chan struct{}, 1)
 }
 
-// runInline lets the balancer's work run on the goroutine that causes it, so that a simulation can be repeated.
+// runInline lets the balancer's work run on the goroutine that causes it.
 func (b *balancing) runInline() {
 	b.rounds = inlineRunner{}
 	b.collector.Runner = inlineRunner{}
 	if b.startQuestion != nil {
 		b.collector.Runner = simulatedRunner(b.startQuestion)
 	}
+}
+
+// runInSimulation leaves the balancer's work to Config.Scheduler.
+func (b *balancing) runInSimulation() {
+	b.rounds = b.collector.Scheduler
+	b.collector.Runner = simulatedRunner(b.collector.Scheduler.Go)
 }
 
 // runInBackground gives the balancer's work goroutines of its own, whose questions to brokers end with ctx. The rounds
@@ -79,7 +86,7 @@ type inlineRunner struct{}
 func (inlineRunner) Context() context.Context { return context.Background() }
 func (inlineRunner) Go(work func())           { work() }
 
-// simulatedRunner is the brokerinfo.Runner that leaves each function to Config.StartQuestion.
+// simulatedRunner is the brokerinfo.Runner that leaves each function to a simulator.
 type simulatedRunner func(func())
 
 func (simulatedRunner) Context() context.Context { return context.Background() }

@@ -8,6 +8,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokergate"
+	"yakt/controller/internal/scheduler"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 )
@@ -16,6 +17,9 @@ import (
 // broker has just answered, and use the result for the request and its response. That context outlives the caller's timeout:
 // a request that hangs occupies one of the broker's request handlers, and only its response shows that the handler is free.
 func SendingToBroker(ctx context.Context) context.Context { return brokergate.Sending(ctx) }
+
+// Scheduler has the goroutines, timers and waits of all code that queries brokers. See Config.Scheduler.
+type Scheduler = scheduler.Scheduler
 
 // querying has the controller's state for its queries to brokers.
 type querying struct {
@@ -34,8 +38,9 @@ func newGate(cfg *Config) *brokergate.Gate {
 			Configs:  cfg.AskConfigs,
 			Versions: cfg.AskVersions,
 		},
-		Watches: !cfg.NoPeriodicQueries,
-		Logger:  cfg.Logger,
+		Watches:   !cfg.NoPeriodicQueries,
+		Logger:    cfg.Logger,
+		Scheduler: cfg.Scheduler,
 	})
 }
 

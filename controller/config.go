@@ -136,8 +136,11 @@ type Config struct {
 	// CanAsk returns an error if the settings allow no such request to a broker, for example for lack of credentials.
 	// It must not block. Elections do not wait for such a broker. With nil, all brokers are tried.
 	CanAsk func(b *image.Broker) error
-	// StartQuestion lets a simulator decide when the questions to brokers run, so that an answer can take simulated time. It
-	// applies only to a controller that is driven through Attach. With nil, a question ends before its caller goes on.
+	// Scheduler lets a simulator run the queries to brokers, with their limits and timeouts, in simulated time. It is only for a
+	// controller that is driven through Attach. SubmitGoals and HoldElections must then be called in one of its tasks.
+	Scheduler Scheduler
+	// StartQuestion is used if Scheduler is nil. It lets a simulator decide when the questions to brokers run, but leaves out the
+	// limits on them. With nil, a question ends before its caller goes on.
 	StartQuestion func(ask func())
 
 	// RecoveryTimeout is how long an election waits for the replicas' logs, if no replica is known to have all acknowledged

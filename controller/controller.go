@@ -258,7 +258,12 @@ func (c *Controller) Attach(log Log) {
 	c.quorum.Attach(log)
 	c.writer.Attach(log)
 	c.observers.Attach(log)
-	c.balancing.runInline() // Start replaces this.
+	if c.balancing.collector.Scheduler == nil {
+		c.balancing.runInline() // Start replaces this.
+	} else {
+		c.querying.gate.Start(context.Background())
+		c.balancing.runInSimulation()
+	}
 
 	log.Notify(func() { c.writer.Post(c.leadershipChanged) })
 }

@@ -32,7 +32,7 @@ type demoting struct {
 func (d *demoting) beginTerm(liveness demotion.Liveness, shared *brokerinfo.Collector) {
 	var collector *brokerinfo.Collector
 	if d.watchesLinks {
-		collector = &brokerinfo.Collector{Client: shared.Client, Runner: shared.Runner}
+		collector = &brokerinfo.Collector{Client: shared.Client, Runner: shared.Runner, Scheduler: shared.Scheduler}
 	}
 	d.term.Store(demotion.New(liveness, collector))
 }

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,7 +12,6 @@ import (
 
 // Brokers answer the controller's pings, and its questions about their logs. They tell no more than Apache's: no
 // request returns the epoch of the last record, and a broker forgets the epochs of records that retention has deleted.
-// Several goroutines may ask while the simulation waits, so an answer draws nothing, and changes only answerTimes.
 // questions.go has the way of a request to its broker.
 
 // listenDelay is the time from the first unfencing of a process until it opens its listener.
@@ -27,13 +25,10 @@ const (
 
 // answerTimes has the time of a broker's latest response about each log. Responses with an error do not count.
 type answerTimes struct {
-	mu    sync.Mutex
 	times map[partitionKey]time.Duration
 }
 
 func (a *answerTimes) note(key partitionKey, now time.Duration) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
 	if a.times == nil {
 		a.times = map[partitionKey]time.Duration{}
 	}
@@ -41,14 +36,10 @@ func (a *answerTimes) note(key partitionKey, now time.Duration) {
 }
 
 func (a *answerTimes) latestAbout(key partitionKey) time.Duration {
-	a.mu.Lock()
-	defer a.mu.Unlock()
 	return a.times[key]
 }
 
 func (a *answerTimes) latest() (latest time.Duration) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
 	for _, at := range a.times {
 		latest = max(latest, at)
 	}
@@ -79,6 +70,14 @@ func (n *node) pinger() func(context.Context, *image.Broker, func(proved bool)) 
 	}
 }
 
+// versions returns controller.Config.AskVersions.
+func (w *world) versions() func(context.Context, *image.Broker) error {
+	if w.offsets() == nil {
+		return nil
+	}
+	return func(ctx context.Context, asked *image.Broker) error { return w.broker(asked.ID).answerVersions(ctx) }
+}
+
 // offsets returns controller.Config.AskOffsets.
 func (w *world) offsets() func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 	if w.scenario == Chaos && w.recoveryTimeout == 0 {
@@ -90,11 +89,11 @@ func (w *world) offsets() func(context.Context, *image.Broker, *kmsg.ListOffsets
 		if readsLogs(req) {
 			work += b.handicaps.coldDisk
 		}
-		if err := b.receive(ctx, work); err != nil {
+		if err := b.receive(ctx, waitsForLogs, work); err != nil {
 			return nil, err
 		}
 
-		resp := new(kmsg.ListOffsetsResponse)
+		resp := &kmsg.ListOffsetsResponse{ThrottleMillis: b.throttleMillis()}
 		for _, topic := range req.Topics {
 			t, exists := w.oracle.head.TopicByName(topic.Topic)
 			if !exists {
@@ -147,11 +146,14 @@ func (w *world) epochs() func(context.Context, *image.Broker, *kmsg.FetchRequest
 	}
 	return func(ctx context.Context, asked *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 		b := w.broker(asked.ID)
-		if err := b.receive(ctx, b.handicaps.overload); err != nil {
+		if err := b.receive(ctx, waitsForLogs, b.handicaps.overload); err != nil {
 			return nil, err
 		}
 
-		resp := new(kmsg.FetchResponse)
+		resp := &kmsg.FetchResponse{ThrottleMillis: b.throttleMillis()}
+		if resp.ThrottleMillis > 0 {
+			return resp, nil // As in Kafka, the response to a throttled Fetch is empty.
+		}
 		for _, topic := range req.Topics {
 			out := kmsg.FetchResponseTopic{TopicID: topic.TopicID}
 			for _, p := range topic.Partitions {

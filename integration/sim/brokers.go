@@ -77,6 +77,7 @@ type broker struct {
 	node        int32
 
 	sickness  sickness
+	load      load
 	handicaps handicaps
 	// recoversUntil is the end of a slow recovery of its logs, or 0. Until then it applies no metadata beyond recoversAtOffset.
 	recoversUntil    time.Duration
@@ -181,6 +182,7 @@ func (b *broker) stop(clean bool, down time.Duration) {
 	}
 	b.connection, b.frozen = nil, false
 	b.sickness = sickness{}
+	b.load = load{}
 	b.incarnation++
 	b.state = brokerDown
 	b.after(down, b.start)

@@ -253,8 +253,10 @@ func (w *world) electBestLogs() {
 	w.count("elections of the best logs")
 	caller := operatorCaller
 	caller.ClientID = electCommand
-	_, _ = n.ctl.HoldElections(impatient{context.Background()}, caller, req, nil, false) // The next status has the result.
-	n.stepSoon()
+	n.tasks.Go(func() {
+		_, _ = n.ctl.HoldElections(impatient{context.Background()}, caller, req, nil, false) // The next status has the result.
+		n.stepSoon()
+	})
 }
 
 // impatient is the context of a caller that waits for nothing, but does not withdraw its request. The

@@ -102,15 +102,17 @@ func (op *operator) send(n *node, change query.GoalChange, done func(*plan.Refus
 	w := op.w
 	op.registerVoters(n)
 	change.Store = true
-	n.ctl.SubmitGoals(context.Background(), operatorCaller, change, func(_ query.Preview, refusal *plan.Refusal) {
-		w.tracef("operator: add %s, undo %s: %v", goalsText(change.Add), goalsText(change.Undo), refusal)
-		if refusal == nil {
-			w.stats["goals set"] += len(change.Add)
-			w.stats["goals undone"] += len(change.Undo)
-		}
-		done(refusal)
+	n.tasks.inTurn(func() {
+		n.ctl.SubmitGoals(context.Background(), operatorCaller, change, func(_ query.Preview, refusal *plan.Refusal) {
+			w.tracef("operator: add %s, undo %s: %v", goalsText(change.Add), goalsText(change.Undo), refusal)
+			if refusal == nil {
+				w.stats["goals set"] += len(change.Add)
+				w.stats["goals undone"] += len(change.Undo)
+			}
+			done(refusal)
+		})
+		n.stepSoon()
 	})
-	n.stepSoon()
 }
 
 func goalsText(all []query.Goal) string {

@@ -47,6 +47,7 @@ func (n *node) boot() {
 	n.incarnation++
 	n.up, n.impostor = true, nil
 	n.process = process{pending: map[string]bool{}, guesses: newGuesses()}
+	n.tasks = &scheduler{node: n}
 	n.ctl = controller.New(controller.Config{
 		NodeID:       n.id,
 		ListenerName: "CONTROLLER",
@@ -57,13 +58,14 @@ func (n *node) boot() {
 		MaxBatch:     w.maxBatch,
 		OlderCluster: n.olderCluster,
 		ProbeBroker:  n.prober(),
-		AskLogDirs:   w.logDirs(),
-		AskDisks:     w.logDirs(),
+		AskLogDirs:   w.logDirs(waitsForLogs),
+		AskDisks:     w.logDirs(fromMemory),
 		AskMinISR:    w.askMinISR(),
 		AskOffsets:   w.offsets(),
 		AskEpochs:    w.epochs(),
+		AskVersions:  w.versions(),
 
-		StartQuestion:          n.questionStarter(),
+		Scheduler:              n.tasks,
 		PingRegistered:         n.pinger(),
 		RecoveryTimeout:        w.recoveryTimeout,
 		RecoveryStartupTimeout: w.startupTimeout,
@@ -137,6 +139,7 @@ func (n *node) tickTimer() {
 
 func (n *node) tick() {
 	n.ctl.Tick()
+	n.w.runTasks()
 	n.noteTick()
 	if n.retry == retryAtTick {
 		n.retry = noRetry

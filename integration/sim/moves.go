@@ -254,15 +254,15 @@ func (w *world) setConfig(kind int8, resource, name, value string) {
 	w.carryOut(req, func() bool { set, _ := w.oracle.head.Config(kind, resource, name); return set == value })
 }
 
-// logDirs returns controller.Config.AskLogDirs, and AskDisks. Several goroutines call it while the simulation waits.
-func (w *world) logDirs() func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+// logDirs returns controller.Config.AskLogDirs or AskDisks.
+func (w *world) logDirs(needs requestKind) func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	if w.moves == nil {
 		return nil
 	}
-	return func(_ context.Context, asked *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	return func(ctx context.Context, asked *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 		b := w.broker(asked.ID)
-		if !b.serves() {
-			return nil, errNoBroker
+		if err := b.receive(ctx, needs, 0); err != nil {
+			return nil, err
 		}
 		var dir kmsg.DescribeLogDirsResponseDir
 		dir.TotalBytes, dir.UsableBytes = b.space()
@@ -276,11 +276,11 @@ func (w *world) logDirs() func(context.Context, *image.Broker) (*kmsg.DescribeLo
 				Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{log},
 			})
 		}
-		return &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{dir}}, nil
+		return &kmsg.DescribeLogDirsResponse{ThrottleMillis: b.throttleMillis(), Dirs: []kmsg.DescribeLogDirsResponseDir{dir}}, nil
 	}
 }
 
-// askMinISR returns controller.Config.AskMinISR in the same way.
+// askMinISR returns controller.Config.AskMinISR. It takes no time, and runs on another goroutine while the simulation waits.
 func (w *world) askMinISR() func(context.Context, *image.Broker) (int, error) {
 	if w.minISRInFiles == 0 {
 		return nil
@@ -313,6 +313,9 @@ func (c *changeCheck) checkHandover() {
 	limit := lastMoments
 	if w.moves.shy {
 		limit += lagTime * 3 / 2
+	}
+	if w.slow != nil {
+		limit += c.excusedLag()
 	}
 	old, heir := w.broker(c.before.Leader).storage.replica(key), w.broker(c.record.Leader).storage.replica(key)
 	if old == nil || heir == nil {

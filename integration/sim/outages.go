@@ -19,6 +19,9 @@ import (
 // forever is the time until the end of a fault that somebody has to repair.
 const forever = 1000 * time.Hour
 
+// intervalFactor lengthens the interval of the preferred leader elections where brokers store records.
+const intervalFactor = 20
+
 // outage is a fault with its victim.
 type outage struct {
 	broker *broker
@@ -162,7 +165,7 @@ func (w *world) startWithRecords(brokers int) {
 	w.plot = rand.New(rand.NewPCG(w.seed, 0x706c6f74))
 	w.settings.UncleanElection = w.plot.IntN(8) == 0 && w.scenario != Disks
 	w.settings.MinISR = int32(min(1+w.plot.IntN(3), 2))
-	w.settings.LeaderImbalanceInterval *= 20
+	w.settings.LeaderImbalanceInterval *= intervalFactor
 	w.startSteadily(cmp.Or(brokers, 3+w.plot.IntN(2)))
 	for replicas := 2; replicas <= 3; replicas++ {
 		w.createTopic(newTopic(topicName(replicas, len(w.brokers), replicas)))

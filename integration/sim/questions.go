@@ -1,88 +1,81 @@
 package sim
 
+// This file has the way of a controller's request to a broker and back, in place of the controller's client. As there, a broker
+// must first answer ApiVersions. It has a finite pool of request handlers, and a request that waits for a hung disk keeps its
+// handler whatever happens to the connection.
+
 import (
 	"context"
 	"errors"
-	"iter"
-	"slices"
 	"time"
+
+	"yakt/controller"
 )
 
-// A controller asks brokers on goroutines that wait for each response. Here those are coroutines: one runs until it
-// has to wait, and an event resumes it. The controller's own code for its requests and their timeouts thus runs in
-// simulated time, and a seed still repeats.
+const (
+	// handlers is Kafka's default for num.io.threads.
+	handlers = 8
+	// maxIdle is Kafka's default for connections.max.idle.ms, after which it closes a connection whose request hangs.
+	maxIdle = 10 * time.Minute
+)
 
+// requestKind says whether a hung disk blocks a request.
+type requestKind bool
+
+const (
+	fromMemory   requestKind = false
+	waitsForLogs requestKind = true
+)
+
+// load is what slows down all requests to one process of a broker.
+type load struct {
+	// queueTime is how long each request waits for a handler.
+	queueTime time.Duration
+	// throttleTime is how long a quota mutes the connection after each response.
+	throttleTime time.Duration
+	// trail is how long the broker takes to copy a record as a follower.
+	trail time.Duration
+	// logsLocked says that a write to a hung disk holds the locks of the logs. blockedHandlers counts the controllers' requests
+	// that wait for those.
+	logsLocked      bool
+	lockedSince     time.Duration
+	blockedHandlers int
+}
+
+func (l *load) responseTime() time.Duration { return l.queueTime + l.throttleTime }
+
+func (b *broker) throttleMillis() int32 { return int32(b.load.throttleTime.Milliseconds()) }
+
+// These are the errors of the controller's client. controller.Config describes their methods.
 var (
 	errNoBroker = errors.New("connection refused")
 	errNoRoute  = errors.New("no such host")
 )
 
-// loginError is what the controller's client returns if a broker rejects its credentials.
 type loginError struct{}
 
 func (loginError) Error() string { return "authentication failed" }
 func (loginError) Refused() bool { return true }
 
-// questioner is a coroutine of a controller that sends requests to a broker.
-type questioner struct {
-	// sleep suspends it for some simulated time. It returns false if the simulation has ended.
-	sleep func(time.Duration) bool
-	stop  func()
-}
+type silentError struct{}
 
-// questionStarter returns controller.Config.StartQuestion. Only some scenarios have brokers that take time to answer.
-func (n *node) questionStarter() func(ask func()) {
-	w := n.w
-	if !w.hasHardships() {
-		return nil
-	}
-	return func(ask func()) {
-		q := new(questioner)
-		next, stop := iter.Pull(func(yield func(time.Duration) bool) {
-			q.sleep = yield
-			ask()
-		})
-		q.stop = stop
-		w.questioners = append(w.questioners, q)
+func (silentError) Error() string             { return "it accepts connections, but does not answer" }
+func (silentError) Unwrap() error             { return context.DeadlineExceeded }
+func (silentError) SilentOnEstablished() bool { return true }
 
-		var resume func()
-		resume = func() {
-			caller := w.asking
-			w.asking = q
-			pause, sleeps := next()
-			w.asking = caller
+type unansweredError struct{}
 
-			if sleeps {
-				n.after(pause, resume)
-			} else {
-				w.questioners = slices.DeleteFunc(w.questioners, func(other *questioner) bool { return other == q })
-			}
-		}
-		resume()
-	}
-}
+func (unansweredError) Error() string { return "the connection has ended" }
+func (unansweredError) Unanswered()   {}
 
-// stopQuestioners ends the coroutines that still wait when the simulation is over.
-func (w *world) stopQuestioners() {
-	for len(w.questioners) > 0 {
-		w.asking, w.questioners = w.questioners[0], w.questioners[1:]
-		w.asking.stop()
-	}
-}
-
-// receive returns once the broker has worked on a request for some time, or with the error that its sender gets.
-func (b *broker) receive(ctx context.Context, work time.Duration) error {
+// answerVersions returns once the broker has answered ApiVersions.
+func (b *broker) answerVersions(ctx context.Context) error {
 	w := b.w
-	if w.asking == nil { // Several goroutines may be asking, and none of them can wait.
-		if !b.listens() {
-			return errNoBroker
-		}
-		return nil
-	}
-
 	switch {
 	case b.powerless || b.frozen || b.lacksRoute() && w.obstacles.silentRoutes:
-		return w.waitForResponse(ctx, forever)
+		w.sleep(ctx, forever)
+		w.count("questions timed out")
+		return context.DeadlineExceeded
 	case b.lacksRoute():
 		return errNoRoute
 	case !b.listens():
@@ -90,36 +83,64 @@ func (b *broker) receive(ctx context.Context, work time.Duration) error {
 	case b.rejectsLogins():
 		w.count("logins rejected")
 		return loginError{}
-	case work == 0:
-		return nil
 	}
 
 	incarnation := b.incarnation
-	if err := w.waitForResponse(ctx, work); err != nil {
-		return err
+	wait := b.load.responseTime()
+	if b.load.blockedHandlers >= handlers {
+		wait = forever
 	}
-	if b.incarnation != incarnation || !b.listens() {
+	if !w.sleep(ctx, wait) {
+		w.count("questions timed out")
+		return silentError{}
+	}
+	if b.incarnation != incarnation {
 		return errNoBroker
 	}
-	w.count("slow answers")
 	return nil
 }
 
-// waitForResponse suspends the running questioner for some time, or until the deadline of its request.
-func (w *world) waitForResponse(ctx context.Context, d time.Duration) error {
-	// The deadline is on the real clock, and was set just now. Rounding up removes the real time that has passed since.
-	deadline, limited := ctx.Deadline()
-	if !limited {
-		violate("questions-have-a-timeout", "a request to a broker has no deadline")
+// receive returns once the broker has worked on a request for some time, or with the error that its sender gets.
+func (b *broker) receive(ctx context.Context, kind requestKind, work time.Duration) error {
+	if err := b.answerVersions(ctx); err != nil {
+		return err
 	}
-	timeout := (time.Until(deadline) + time.Second - 1).Truncate(time.Second)
+	ctx = controller.SendingToBroker(ctx)
 
-	if !w.asking.sleep(min(d, timeout)) {
-		return context.Canceled
+	w := b.w
+	incarnation := b.incarnation
+	isConnected := func() bool { return ctx.Err() == nil && b.incarnation == incarnation && b.listens() }
+	if wait := b.load.responseTime() + work; wait > 0 {
+		w.count("slow answers")
+		w.sleep(ctx, wait)
 	}
-	if d >= timeout {
-		w.count("questions timed out")
-		return context.DeadlineExceeded
+
+	if kind == waitsForLogs && b.load.logsLocked && b.incarnation == incarnation {
+		b.blockHandler()
+		for closesAt := w.now + maxIdle; b.load.logsLocked && isConnected(); w.sleep(ctx, time.Second) {
+			if w.now >= closesAt {
+				return unansweredError{}
+			}
+		}
+	}
+	if !isConnected() {
+		return unansweredError{}
 	}
 	return nil
+}
+
+// blockHandler notes that a request of a controller waits for a hung disk. Those are a request, its repeat, and one more
+// for unclean recovery.
+func (b *broker) blockHandler() {
+	b.load.blockedHandlers++
+	b.w.count("handlers blocked")
+
+	limit := 2
+	if b.w.oracle.head.NumLeaderlessOfBroker(b.id) > 0 {
+		limit++
+	}
+	if b.load.blockedHandlers > limit {
+		violate("hung-disks-block-few-handlers", "the controllers block %d handlers of broker %d, expected at most %d",
+			b.load.blockedHandlers, b.id, limit)
+	}
 }

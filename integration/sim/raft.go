@@ -101,6 +101,7 @@ type process struct {
 	reported  []int32 // brokers that know lost records, by the controller's log
 
 	ctl      *controller.Controller
+	tasks    *scheduler
 	notify   func()
 	sessions brokerSessions
 	compared *image.Image // the published image that was checked last

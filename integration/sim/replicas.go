@@ -278,14 +278,15 @@ func (b *broker) follow(r *replica) {
 	if shared < from.start {
 		r.start = from.start
 	}
-	end := min(len(from.log), from.after(max(shared, from.start), b.fetchLimit(r, from)))
+	available := max(b.recordsToCopy(leader, from), shared, from.start)
+	end := min(len(from.log), available, from.after(max(shared, from.start), b.fetchLimit(r, from)))
 	if shared < from.cleaned {
 		r.cleaned = min(end, from.cleaned)
 	}
 	r.log, r.flushed = append(r.log[:shared], from.log[shared:end]...), min(r.flushed, shared)
 	f := progress{end: end, at: b.w.now, caughtUp: from.followers[b.id].caughtUp, brokerEpoch: b.epoch}
-	if end == len(from.log) {
-		f.caughtUp = b.w.now
+	if end == min(len(from.log), available) {
+		f.caughtUp = b.w.now - b.trail(leader)
 	} else if p := b.w.policies; p != nil && from.state.InISR(b.id) {
 		p.disks[b.id].laggedAt = b.w.now
 	}

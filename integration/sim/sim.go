@@ -46,6 +46,7 @@ const (
 	Elections                  // see elections.go
 	Restarts                   // see restarts.go
 	Sickness                   // see sickbrokers.go
+	Slowness                   // see slowness.go
 )
 
 // Report is the result of a run.
@@ -111,11 +112,12 @@ type world struct {
 	oracle      *oracle
 	brokers     []*broker
 	admins      []*admin
-	moves       *moves       // nil outside the scenarios Moves and Policies
-	policies    *policies    // nil outside that scenario
-	sick        *sickBrokers // nil outside the scenario Sickness
-	operator    *operator    // nil without goals
-	calls       []*call      // without a response so far
+	moves       *moves        // nil outside the scenarios Moves and Policies
+	policies    *policies     // nil outside that scenario
+	sick        *sickBrokers  // nil outside the scenario Sickness
+	slow        *slowProgress // nil outside the scenario Slowness
+	operator    *operator     // nil without goals
+	calls       []*call       // without a response so far
 	histories   *histories
 	recovery    recovery
 	lives       map[records.UUID]*life // by incarnation id
@@ -125,9 +127,8 @@ type world struct {
 	recoveryTimeout time.Duration // see controller.Config
 	startupTimeout  time.Duration // its RecoveryStartupTimeout; 0: no limit
 	obstacles       obstacles
-	hardTimes       bool          // brokers that start get handicaps
-	questioners     []*questioner // those that have not ended
-	asking          *questioner   // the one that runs, or nil
+	hardTimes       bool // brokers that start get handicaps
+	tasks           tasks
 
 	// Only where brokers store records.
 	ledger        ledger
@@ -164,7 +165,7 @@ func Run(o Options) Report {
 
 func run(o Options) (report Report) {
 	w := newWorld(o)
-	defer w.stopQuestioners()
+	defer w.tasks.stop()
 	defer func() {
 		report = Report{Options: o, Hash: w.trace.hash.Sum64(), Events: w.step, Elapsed: w.now, Stats: w.stats}
 		report.Records, report.Story = w.records, w.story
@@ -192,6 +193,8 @@ func run(o Options) (report Report) {
 		w.runRestarts()
 	case Sickness:
 		w.runSickness()
+	case Slowness:
+		w.runSlowness()
 	}
 	w.histories.finish()
 	return
@@ -387,6 +390,7 @@ func (w *world) next() {
 	w.now = e.at
 	w.step++
 	e.run()
+	w.runTasks()
 }
 
 // between draws a duration from lo to hi.

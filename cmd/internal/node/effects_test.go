@@ -59,6 +59,7 @@ var leftUnset = map[string]string{
 	"controller.Config.Clock":         onlyForTests,
 	"controller.Config.Rand":          onlyForTests,
 	"controller.Config.MaxBatch":      onlyForTests,
+	"controller.Config.Scheduler":     onlyForTests,
 	"controller.Config.StartQuestion": onlyForTests,
 	"controller.Config.PingBroker":    "PingRegistered replaces it",
 	"controller.Config.AskMinISR":     "AskConfigs replaces it",

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ import (
 	"yakt/controller/internal/bestlog"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/scheduler"
 	"yakt/controller/query"
 )
 
@@ -145,25 +147,22 @@ func askLogs(img *image.Image, collector *brokerinfo.Collector, logs []brokerinf
 	}
 
 	all := make(map[brokerinfo.Replica]brokerinfo.LogAnswer, len(logs))
-	var asking sync.WaitGroup
 	var adding sync.Mutex
-	for broker, partitions := range byBroker {
-		asking.Go(func() {
-			subjects := brokerinfo.SubjectsIn(img, partitions...)
-			query := brokerinfo.LogsQuery{Image: img, Broker: broker, Subjects: subjects, Timeout: brokerinfo.LogsTimeout}
-			answers, err := collector.Logs(query)
-			if err != nil {
-				answers = slices.Repeat([]brokerinfo.LogAnswer{{Err: err}}, len(partitions))
-			}
+	scheduler.ForEach(collector.Tasks(), slices.Sorted(maps.Keys(byBroker)), func(broker int32) {
+		partitions := byBroker[broker]
+		subjects := brokerinfo.SubjectsIn(img, partitions...)
+		query := brokerinfo.LogsQuery{Image: img, Broker: broker, Subjects: subjects, Timeout: brokerinfo.LogsTimeout}
+		answers, err := collector.Logs(query)
+		if err != nil {
+			answers = slices.Repeat([]brokerinfo.LogAnswer{{Err: err}}, len(partitions))
+		}
 
-			adding.Lock()
-			defer adding.Unlock()
-			for i, at := range partitions {
-				all[brokerinfo.ReplicaOf(at, broker)] = answers[i]
-			}
-		})
-	}
-	asking.Wait()
+		adding.Lock()
+		defer adding.Unlock()
+		for i, at := range partitions {
+			all[brokerinfo.ReplicaOf(at, broker)] = answers[i]
+		}
+	})
 	return all
 }
 

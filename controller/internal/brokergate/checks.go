@@ -15,7 +15,6 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/signals"
-	"yakt/wire/minrate"
 )
 
 const (
@@ -106,14 +105,11 @@ func (g *Gate) beginCheck(p *process, due *check, now time.Time) {
 	p.contact.needsPing = false
 	due.lane.request = due.request
 
-	ctx, cancel := minrate.WithTimeout(g.ctx, answerTimeout)
+	ctx, cancel := g.tasks.WithTimeout(g.ctx, answerTimeout)
 	a := g.begin(ctx, p, due.lane)
-	go func() {
+	g.tasks.Go(func() {
 		defer cancel()
-		select {
-		case <-a.ended:
-		case <-a.overdue:
-		}
+		g.tasks.Wait(a.ended, a.overdue)
 
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -125,9 +121,9 @@ func (g *Gate) beginCheck(p *process, due *check, now time.Time) {
 			p.contact.awaitsProbe = false
 		}
 		if !signals.IsClosed(a.sent) {
-			p.contact.noteConnect(a.err)
+			p.contact.noteConnect(a.err, g.tasks.Now())
 		}
-	}()
+	})
 }
 
 // listLogs sends DescribeLogDirs for all partitions. It counts as a probe, even if somebody wants the sizes.
@@ -143,7 +139,7 @@ func (g *Gate) listLogs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLog
 	if p == nil {
 		return resp, err
 	}
-	p.contact.noteProbe(resp, err)
+	p.contact.noteProbe(resp, err, g.tasks.Now())
 
 	// No log is locked, so only the connection of the reserved request was at fault. No mark would ever free that lane.
 	if reserved := &p.lanes[reservedLane]; err == nil && reserved.isStuck() && !reserved.awaitsLateAnswer() {

@@ -56,21 +56,21 @@ type contact struct {
 	logsChangedAt time.Time
 }
 
-func (c *contact) noteAnswer() {
+func (c *contact) noteAnswer(now time.Time) {
 	// The earlier probes have not reached the broker, so their backoff must not delay the next one.
 	if c.lastFailure != nil {
 		c.probedAt = time.Time{}
 	}
 	c.answers = true
-	c.answeredAt = time.Now()
+	c.answeredAt = now
 	c.lastFailure = nil
 	c.silentChecks = 0
 }
 
 // noteConnect notes the result of a ping, or of a check that has not been sent.
-func (c *contact) noteConnect(err error) {
+func (c *contact) noteConnect(err error, now time.Time) {
 	if err == nil {
-		c.noteAnswer()
+		c.noteAnswer(now)
 		return
 	}
 	c.answers = false
@@ -88,8 +88,8 @@ func (c *contact) noteConnect(err error) {
 	}
 }
 
-func (c *contact) noteProbe(resp *kmsg.DescribeLogDirsResponse, err error) {
-	c.probedAt = time.Now()
+func (c *contact) noteProbe(resp *kmsg.DescribeLogDirsResponse, err error, now time.Time) {
+	c.probedAt = now
 	if err != nil {
 		c.failedProbes++
 		return
@@ -122,7 +122,7 @@ const firstAnswerTimeout = 2 * time.Second
 // awaitsProbe reports whether a broker must not count as healthy before its next probe. A cluster behind a firewall does not
 // have to wait for the probes' timeouts. The caller holds mu.
 func (g *Gate) awaitsProbe(p *process) bool {
-	mayBeQueried := g.anyAnswers || p.contact.answers || time.Since(g.activeSince) < firstAnswerTimeout
+	mayBeQueried := g.anyAnswers || p.contact.answers || g.tasks.Now().Sub(g.activeSince) < firstAnswerTimeout
 	return g.canProbe() && p.contact.awaitsProbe && mayBeQueried
 }
 

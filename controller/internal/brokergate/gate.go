@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/scheduler"
 	"yakt/controller/internal/signals"
 )
 
@@ -45,11 +46,14 @@ type Config struct {
 	// and on the end of a suspension.
 	Watches bool
 	Logger  *slog.Logger
+	// Scheduler is nil outside a simulation.
+	Scheduler scheduler.Scheduler
 }
 
 // Gate decides which requests reach each broker. It outlasts terms, as the requests do. Any goroutine may use it.
 type Gate struct {
-	cfg Config
+	cfg   Config
+	tasks scheduler.Scheduler
 	// ctx ends all requests. It is nil until Start.
 	ctx context.Context
 
@@ -78,9 +82,10 @@ type process struct {
 	checking bool
 }
 
-// New returns a gate that passes each request straight to the transport, on the goroutine of its caller. A simulator needs
-// that to be repeatable. Any other user must call Start next.
-func New(cfg Config) *Gate { return &Gate{cfg: cfg, processes: map[int32]*process{}} }
+// New returns a gate. Until Start, it passes each request straight to the transport, and begins no task.
+func New(cfg Config) *Gate {
+	return &Gate{cfg: cfg, tasks: scheduler.OrReal(cfg.Scheduler), processes: map[int32]*process{}}
+}
 
 // Start puts the gate into effect, before any other use of it. Its requests end with ctx.
 func (g *Gate) Start(ctx context.Context) { g.ctx = ctx }
@@ -94,7 +99,7 @@ func (g *Gate) BeginTerm(img *image.Image) {
 
 	g.observe(img)
 	g.active = true
-	g.activeSince = time.Now()
+	g.activeSince = g.tasks.Now()
 	g.anyAnswers = false
 	for _, p := range g.processes {
 		p.contact = contact{awaitsProbe: g.cfg.Watches}
@@ -118,7 +123,7 @@ func (g *Gate) Tick(img *image.Image) {
 
 	g.observe(img)
 	if g.active {
-		g.beginChecks(img, time.Now())
+		g.beginChecks(img, g.tasks.Now())
 	}
 }
 

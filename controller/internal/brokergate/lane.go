@@ -55,6 +55,14 @@ type attempt struct {
 	// lifetime is the context of a request that has been sent, and abandon ends it.
 	lifetime context.Context
 	abandon  context.CancelFunc
+	// timer stops the timer that makes the attempt overdue. It is nil until that has begun.
+	timer func() bool
+}
+
+func (a *attempt) stopTimer() {
+	if a.timer != nil {
+		a.timer()
+	}
 }
 
 func (l *lane) isFree() bool { return len(l.attempts) == 0 }

@@ -30,14 +30,10 @@ func (g *Gate) send(ctx context.Context, b *image.Broker, lanes []laneID, req re
 		return nil, err
 	}
 
-	select {
-	case <-a.ended:
-	case <-a.sent:
-		select {
-		case <-a.ended:
-		case <-ctx.Done():
-			return nil, errNoAnswerYet
-		}
+	g.tasks.Wait(a.ended, a.sent)
+	g.tasks.Wait(a.ended, ctx.Done())
+	if !signals.IsClosed(a.ended) {
+		return nil, errNoAnswerYet
 	}
 
 	switch {
@@ -78,11 +74,19 @@ func (g *Gate) admit(ctx context.Context, b *image.Broker, lanes []laneID, req r
 			return nil, nil, g.whyClosed(p, lanes[0])
 		}
 
-		p.changed.Wait(ctx, &g.mu)
+		g.awaitChange(ctx, p)
 		if ctx.Err() != nil {
 			return nil, nil, g.whyStillBusy(p, busy)
 		}
 	}
+}
+
+// awaitChange waits until a lane may have become free or stuck, or ctx ends. The caller holds mu, which is released meanwhile.
+func (g *Gate) awaitChange(ctx context.Context, p *process) {
+	changed := p.changed.Next()
+	g.mu.Unlock()
+	defer g.mu.Lock()
+	g.tasks.Wait(changed, ctx.Done())
 }
 
 // whyClosed returns the reason why it is no use to wait for a lane, or nil. The caller holds mu.
@@ -111,18 +115,18 @@ func Sending(ctx context.Context) context.Context {
 
 // begin adds an attempt at a lane's request. ctx limits the time to connect. The caller holds mu.
 func (g *Gate) begin(ctx context.Context, p *process, l *lane) *attempt {
-	a := &attempt{sent: make(chan struct{}), overdue: make(chan struct{}), ended: make(chan struct{}), since: time.Now()}
+	a := &attempt{sent: make(chan struct{}), overdue: make(chan struct{}), ended: make(chan struct{}), since: g.tasks.Now()}
 	a.lifetime, a.abandon = context.WithCancel(context.WithoutCancel(ctx))
 	l.attempts = append(l.attempts, a)
 
 	req := l.request
 	ctx = context.WithValue(ctx, sendingKey{}, func() context.Context { return g.noteSent(p, a) })
-	go func() {
+	g.tasks.Go(func() {
 		stopWatching := context.AfterFunc(g.ctx, a.abandon)
 		defer stopWatching()
 		a.resp, a.err = req(ctx)
 		g.noteEnd(p, l, a)
-	}()
+	})
 	return a
 }
 
@@ -134,18 +138,27 @@ func (g *Gate) noteSent(p *process, a *attempt) context.Context {
 		return a.lifetime
 	}
 	close(a.sent)
-	a.since = time.Now()
-	p.contact.noteAnswer()
+	a.since = g.tasks.Now()
+	p.contact.noteAnswer(a.since)
 
-	timer := time.AfterFunc(answerTimeout, func() {
+	g.restartTimer(p, a)
+
+	// A large response on a slow link is no hang.
+	return minrate.OnProgress(a.lifetime, func(int) {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.restartTimer(p, a)
+	})
+}
+
+// restartTimer gives the broker another answerTimeout for an attempt. The caller holds mu.
+func (g *Gate) restartTimer(p *process, a *attempt) {
+	a.stopTimer()
+	a.timer = g.tasks.AfterFunc(answerTimeout, func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		p.noteOverdue(a)
 	})
-	context.AfterFunc(a.lifetime, func() { timer.Stop() })
-
-	// A large response on a slow link is no hang.
-	return minrate.OnProgress(a.lifetime, func(int) { timer.Reset(answerTimeout) })
 }
 
 // noteOverdue notes that an attempt may block a handler, unless it is over.
@@ -168,13 +181,14 @@ func (g *Gate) noteEnd(p *process, l *lane, a *attempt) {
 	case answered:
 		p.mark.hangEnded = p.mark.hangEnded || l.isExhausted()
 		l.clear()
-	case isUnanswered(a.err) && time.Since(a.since) >= rejectionTime:
+	case isUnanswered(a.err) && g.tasks.Now().Sub(a.since) >= rejectionTime:
 		p.noteOverdue(a)
 	default:
 		// The broker has not got the request. That is why a network outage uses up no repeat, and leaves no mark.
 		l.remove(a)
 	}
 
+	a.stopTimer()
 	a.abandon()
 	close(a.ended)
 	p.changed.Broadcast()

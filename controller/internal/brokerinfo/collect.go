@@ -13,9 +13,9 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/scheduler"
 	"yakt/controller/query"
 	"yakt/records"
-	"yakt/wire/minrate"
 )
 
 // maxCollections is the number of collections that one caller waits for. It takes two, because one that has begun
@@ -137,8 +137,8 @@ func (c *Collector) awaitCollection() {
 	}
 
 	c.mu.Unlock()
-	<-collecting.done
-	c.mu.Lock()
+	defer c.mu.Lock()
+	c.Tasks().Wait(collecting.done, nil)
 }
 
 // collect asks the brokers of a collection, all at once, and then makes it the latest one. earlier may be nil.
@@ -147,22 +147,19 @@ func (c *Collector) collect(running, earlier *collection) {
 	img, now, brokers := sizes.image, sizes.collectedAt, sizes.asked
 
 	// All brokers share one timeout, because their answers share this node's link.
-	ctx, cancel := minrate.WithTimeout(c.Runner.Context(), describeTimeout)
+	ctx, cancel := c.Tasks().WithTimeout(c.Runner.Context(), describeTimeout)
 	defer cancel()
 
-	var asking sync.WaitGroup
-	for _, id := range brokers {
+	allAnswered := scheduler.Each(c.Tasks(), brokers, func(id int32) {
 		b, _ := img.Broker(id)
-		asking.Go(func() {
-			resp, err := c.Client.DescribeReplicas(ctx, b)
-			running.addOutcome(id, resp, err)
-			if err == nil && c.Configs != nil {
-				c.Configs.awaitStaticMinISR(ctx, img, b, now) // A plan that waits for the sizes needs this too.
-			}
-		})
-	}
+		resp, err := c.Client.DescribeReplicas(ctx, b)
+		running.addOutcome(id, resp, err)
+		if err == nil && c.Configs != nil {
+			c.Configs.awaitStaticMinISR(ctx, img, b, now) // A plan that waits for the sizes needs this too.
+		}
+	})
 	sizes.moveOffsets = c.askMoveOffsets(img, now)
-	asking.Wait()
+	c.Tasks().Wait(allAnswered, nil)
 
 	someAreMissing := len(sizes.failures) > 0 || len(brokers) < img.NumBrokers()
 	if earlier != nil && someAreMissing {

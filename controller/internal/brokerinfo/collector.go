@@ -27,6 +27,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/scheduler"
 )
 
 // Client sends requests to brokers, through package brokergate. Several goroutines call it at once.
@@ -52,7 +53,7 @@ type Runner interface {
 	// Context ends all questions. It is not the context of a request, since questions outlast the request that has
 	// caused them.
 	Context() context.Context
-	// Go runs a function, usually on another goroutine. In the simulator it runs the function before it returns.
+	// Go runs a function, usually on another goroutine. It may also run the function before it returns.
 	Go(func())
 }
 
@@ -63,6 +64,8 @@ type Collector struct {
 	// RecoveryClient replaces Client for the logs of offline partitions. It may be nil.
 	RecoveryClient Client
 	Runner         Runner
+	// Scheduler is nil outside a simulation.
+	Scheduler scheduler.Scheduler
 	// Configs has the brokers' static min.insync.replicas. With nil, the controller's own setting is trusted.
 	Configs *ConfigCache
 
@@ -77,6 +80,9 @@ type Collector struct {
 	// offsetFailures has the brokers whose latest ListOffsets has failed.
 	offsetFailures map[int32]offsetFailure
 }
+
+// Tasks returns the scheduler with which callers of the collector must begin tasks and wait.
+func (c *Collector) Tasks() scheduler.Scheduler { return scheduler.OrReal(c.Scheduler) }
 
 // forRecovery returns the client for the logs of offline partitions.
 func (c *Collector) forRecovery() Client {

@@ -16,8 +16,8 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/collections"
+	"yakt/controller/internal/scheduler"
 	"yakt/controller/query"
-	"yakt/wire/minrate"
 )
 
 const (
@@ -137,11 +137,7 @@ func (m *DiskMonitor) Poll(collector *Collector, poll DiskPoll) {
 	}
 
 	collector.Runner.Go(func() {
-		var asking sync.WaitGroup
-		for _, one := range due {
-			asking.Go(func() { m.ask(collector, one, poll.Now, poll.Threshold) })
-		}
-		asking.Wait()
+		scheduler.ForEach(collector.Tasks(), due, func(one dueBroker) { m.ask(collector, one, poll.Now, poll.Threshold) })
 	})
 }
 
@@ -171,7 +167,7 @@ func (m *DiskMonitor) beginRequests(poll DiskPoll) (due []dueBroker) {
 
 // ask asks one broker for its disks, and notes the answer.
 func (m *DiskMonitor) ask(collector *Collector, due dueBroker, now time.Time, threshold int) {
-	ctx, cancel := minrate.WithTimeout(collector.Runner.Context(), describeTimeout)
+	ctx, cancel := collector.Tasks().WithTimeout(collector.Runner.Context(), describeTimeout)
 	defer cancel()
 	state := due.state
 	resp, err := collector.Client.DescribeDisks(ctx, due.broker)

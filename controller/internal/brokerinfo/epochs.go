@@ -18,7 +18,6 @@ import (
 
 	"yakt/controller/image"
 	"yakt/records"
-	"yakt/wire/minrate"
 )
 
 // epochSearch is the state of the binary search in one log.
@@ -127,7 +126,7 @@ func (q *inquiry) refusesFetch(s Subject) bool {
 
 // fetchEpochs sends the next probe for each of some logs, and returns the responses.
 func (q *inquiry) fetchEpochs(logs []*openLog) (map[image.PartitionKey]*kmsg.FetchResponseTopicPartition, error) {
-	ctx, cancel := minrate.WithTimeout(q.ctx, q.Timeout)
+	ctx, cancel := q.tasks.WithTimeout(q.ctx, q.Timeout)
 	defer cancel()
 	b, _ := q.Image.Broker(q.Broker)
 	resp, err := q.client.FetchEpochs(ctx, b, epochsRequest(logs))

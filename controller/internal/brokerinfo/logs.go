@@ -14,7 +14,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/bestlog"
-	"yakt/wire/minrate"
+	"yakt/controller/internal/scheduler"
 )
 
 // LogsTimeout is the usual limit of one request about logs, apart from the time for its bytes. A broker that has just
@@ -59,7 +59,7 @@ type LogsQuery struct {
 // The responses describe the same log as long as the partition has no leader, since each request names
 // the leader epoch, and a broker that is in another one refuses it.
 func (c *Collector) Logs(query LogsQuery) ([]LogAnswer, error) {
-	q := &inquiry{LogsQuery: query, ctx: c.Runner.Context(), client: c.forRecovery()}
+	q := &inquiry{LogsQuery: query, ctx: c.Runner.Context(), tasks: c.Tasks(), client: c.forRecovery()}
 	if err := q.askEnds(); err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (c *Collector) Logs(query LogsQuery) ([]LogAnswer, error) {
 // CheckAccess shows whether Logs would be answered in full, by asking about one log. The partition may have a leader.
 func (c *Collector) CheckAccess(img *image.Image, broker int32, partition image.PartitionKey, timeout time.Duration) (LogAnswer, error) {
 	query := LogsQuery{Image: img, Broker: broker, Subjects: SubjectsIn(img, partition), Timeout: timeout}
-	q := &inquiry{LogsQuery: query, ctx: c.Runner.Context(), client: c.Client}
+	q := &inquiry{LogsQuery: query, ctx: c.Runner.Context(), tasks: c.Tasks(), client: c.Client}
 	if err := q.askEnds(); err != nil {
 		return LogAnswer{}, err
 	}
@@ -95,6 +95,7 @@ func (c *Collector) CheckAccess(img *image.Image, broker int32, partition image.
 type inquiry struct {
 	LogsQuery
 	ctx    context.Context
+	tasks  scheduler.Scheduler
 	client Client
 	// answers has what is known so far, in the order of Subjects.
 	answers []LogAnswer
@@ -254,7 +255,7 @@ func (q *inquiry) positions(what int64, subjects []Subject) ([]Position, error) 
 		return nil, nil
 	}
 
-	ctx, cancel := minrate.WithTimeout(q.ctx, q.Timeout)
+	ctx, cancel := q.tasks.WithTimeout(q.ctx, q.Timeout)
 	defer cancel()
 	resp, err := sendListOffsets(ctx, q.client, q.Image, q.Broker, offsetsRequest(what, subjects))
 	if err != nil {

@@ -7,6 +7,8 @@ package brokerinfo
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,6 +18,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/bestlog"
 	"yakt/controller/internal/collections"
+	"yakt/controller/internal/scheduler"
 )
 
 // What ListOffsets can ask for, in place of a timestamp.
@@ -82,20 +85,17 @@ func (c *Collector) positions(client Client, img *image.Image, now time.Time, wh
 	}
 
 	all := make(map[Replica]Position, len(logs))
-	var asking sync.WaitGroup
 	var adding sync.Mutex
-	for broker, subjects := range byBroker {
-		asking.Go(func() {
-			resp, ifMissing := c.listOffsets(client, img, now, broker, offsetsRequest(what, subjects))
+	scheduler.ForEach(c.Tasks(), slices.Sorted(maps.Keys(byBroker)), func(broker int32) {
+		subjects := byBroker[broker]
+		resp, ifMissing := c.listOffsets(client, img, now, broker, offsetsRequest(what, subjects))
 
-			adding.Lock()
-			defer adding.Unlock()
-			for i, position := range readResponse(broker, what, subjects, &resp, ifMissing) {
-				all[ReplicaOf(subjects[i].at, broker)] = position
-			}
-		})
-	}
-	asking.Wait()
+		adding.Lock()
+		defer adding.Unlock()
+		for i, position := range readResponse(broker, what, subjects, &resp, ifMissing) {
+			all[ReplicaOf(subjects[i].at, broker)] = position
+		}
+	})
 	return all
 }
 
@@ -225,7 +225,7 @@ func (c *Collector) listOffsets(
 		return kmsg.ListOffsetsResponse{}, Position{Err: last.err, Unreachable: true}
 	}
 
-	ctx, cancel := context.WithTimeout(c.Runner.Context(), offsetsTimeout)
+	ctx, cancel := c.Tasks().WithTimeout(c.Runner.Context(), offsetsTimeout)
 	defer cancel()
 	resp, err := sendListOffsets(ctx, client, img, broker, req)
 

@@ -31,12 +31,17 @@ func (c *Cond) Broadcast() {
 	}
 }
 
-// Wait waits for the next Broadcast, or until ctx ends. It releases mu meanwhile.
-func (c *Cond) Wait(ctx context.Context, mu *sync.Mutex) {
+// Next returns the channel that the next Broadcast closes.
+func (c *Cond) Next() <-chan struct{} {
 	if c.wake == nil {
 		c.wake = make(chan struct{})
 	}
-	wake := c.wake
+	return c.wake
+}
+
+// Wait waits for the next Broadcast, or until ctx ends. It releases mu meanwhile.
+func (c *Cond) Wait(ctx context.Context, mu *sync.Mutex) {
+	wake := c.Next()
 	mu.Unlock()
 	defer mu.Lock()
 
