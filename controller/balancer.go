@@ -53,6 +53,7 @@ func (b *balancing) configure(cfg *Config, gate *brokergate.Gate, configs *broke
 	if cfg.AskConfigs != nil || cfg.AskMinISR != nil {
 		b.collector.Configs = configs
 	}
+	b.collector.Reachability = gate.Reachability
 	b.collector.Scheduler = cfg.Scheduler
 	b.startQuestion = cfg.StartQuestion
 	b.previewSlot = make(chan struct{}, 1)
@@ -68,14 +69,16 @@ func (b *balancing) runInline() {
 }
 
 // runInSimulation leaves the balancer's work to Config.Scheduler.
-func (b *balancing) runInSimulation() {
+func (b *balancing) runInSimulation(clock func() time.Time) {
+	b.collector.Clock = clock
 	b.rounds = b.collector.Scheduler
 	b.collector.Runner = simulatedRunner(b.collector.Scheduler.Go)
 }
 
 // runInBackground gives the balancer's work goroutines of its own, whose questions to brokers end with ctx. The rounds
 // join running, for which Close waits. Questions do not, since a request may start one while Close is already waiting.
-func (b *balancing) runInBackground(ctx context.Context, running *sync.WaitGroup) {
+func (b *balancing) runInBackground(ctx context.Context, running *sync.WaitGroup, clock func() time.Time) {
+	b.collector.Clock = clock
 	b.rounds = running
 	b.collector.Runner = backgroundRunner{ctx: ctx}
 }

@@ -30,6 +30,7 @@ type brokerConfigs struct {
 func newBrokerConfigs(cfg *Config, gate *brokergate.Gate) brokerConfigs {
 	cache := brokerinfo.NewConfigCache(cfg.configsRequest(gate), cfg.Logger)
 	cache.ReadsOnce = cfg.NoPeriodicQueries
+	cache.Reachability = gate.Reachability
 	return brokerConfigs{
 		cache:       cache,
 		reader:      &brokerinfo.ConfigReader{Ask: gate.DescribeConfigs},

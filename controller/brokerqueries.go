@@ -40,6 +40,7 @@ func newGate(cfg *Config) *brokergate.Gate {
 		},
 		Watches:   !cfg.NoPeriodicQueries,
 		Logger:    cfg.Logger,
+		Clock:     cfg.Clock,
 		Scheduler: cfg.Scheduler,
 	})
 }

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -224,5 +225,31 @@ func TestWithoutPeriodicQueriesBrokersAreLeftAloneUntilAnElection(t *testing.T) 
 		s.beginWait()
 		s.boot(13, 100)
 		s.wantLeaderAfter(5, 13)
+	})
+}
+
+func TestRecoveryWaitsForTheLateAnswersAboutARequiredLog(t *testing.T) {
+	inPooledSite(t, false, func(cfg *Config) { cfg.RecoveryTimeout = 15 * time.Second }, func(s pooledSite) {
+		s.pools[12].Set(handlerpool.Faults{Latency: 22 * time.Second})
+		s.kill(13, 12, 11)
+		s.boot(12, 100)
+		s.wait(60) // The first probes measure it.
+		s.boot(13, 70)
+		s.boot(11, 80)
+		s.wantLeaderAfter(150, 12)
+	})
+}
+
+func TestSlowBrokerThatAlwaysFailsDoesNotKeepAPartitionOffline(t *testing.T) {
+	inPooledSite(t, false, nil, func(s pooledSite) {
+		s.pools[12].Set(handlerpool.Faults{Latency: 2 * time.Second})
+		s.kill(13, 12, 11)
+		s.boot(12, 100)
+		s.fail(errors.New("the response is malformed"), 12)
+		s.wait(60)
+		s.boot(13, 70)
+		s.boot(11, 80)
+		s.wantLeaderAfter(50, records.NoLeader)
+		s.wantLeaderAfter(60, 11)
 	})
 }

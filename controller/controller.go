@@ -262,7 +262,7 @@ func (c *Controller) Attach(log Log) {
 		c.balancing.runInline() // Start replaces this.
 	} else {
 		c.querying.gate.Start(context.Background())
-		c.balancing.runInSimulation()
+		c.balancing.runInSimulation(c.clock)
 	}
 
 	log.Notify(func() { c.writer.Post(c.leadershipChanged) })
@@ -276,7 +276,7 @@ func (c *Controller) Start(log Log) {
 	c.stop = cancel
 	c.brokers.UseTimers(ctx)
 	c.querying.gate.Start(ctx)
-	c.balancing.runInBackground(ctx, &c.running)
+	c.balancing.runInBackground(ctx, &c.running, c.clock)
 
 	c.running.Go(func() { c.run(ctx) })
 }

@@ -27,12 +27,11 @@ type demoting struct {
 	lastRound time.Time
 }
 
-// beginTerm starts the policy's observations. It gets a collector of its own, because its timeouts must not make the balancer
-// take a broker for unreachable.
+// beginTerm starts the policy's observations.
 func (d *demoting) beginTerm(liveness demotion.Liveness, shared *brokerinfo.Collector) {
 	var collector *brokerinfo.Collector
 	if d.watchesLinks {
-		collector = &brokerinfo.Collector{Client: shared.Client, Runner: shared.Runner, Scheduler: shared.Scheduler}
+		collector = shared
 	}
 	d.term.Store(demotion.New(liveness, collector))
 }

@@ -15,7 +15,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -60,6 +59,7 @@ type electionsJSON struct {
 	Partitions []electionJSON `json:"partitions" doc:"Up to 100 successes and 100 failures, in topics that the caller may describe."`
 	Waiting    int            `json:"waiting" doc:"The number of failed elections that can be retried once the preferred leader has caught up."`
 	WaitMillis int64          `json:"waitMillis" doc:"How many milliseconds to wait before retrying the waiting elections."`
+	Slow       int            `json:"slow,omitzero" doc:"How many of the waiting elections only wait for a slow broker. Each retry continues their checks."`
 
 	Offset int64 `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
@@ -310,7 +310,7 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 
 			if err := kafkaError(partition.ErrorCode, partition.ErrorMessage); err != nil {
 				outcome.Detail = err.Error()
-				e.noteWaiting(partition.ErrorCode, finding.Wait)
+				e.noteWaiting(partition.ErrorCode, finding)
 			} else {
 				// A dry run leaves the image as it is. Its winners are in the planned records, one for each success
 				// and in the order of the response. Both electionHolder and electionPlanner must keep to that.
@@ -329,20 +329,23 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 }
 
 // noteWaiting counts a failed election as waiting if a later attempt may succeed: the brokers have not shown yet that
-// the new leader has all records. wait is the controller's advice on when to try again, or 0 if it has none.
-func (e *electionRun) noteWaiting(code int16, wait time.Duration) {
+// the new leader has all records. The finding has the controller's advice on when to try again, if there is any.
+func (e *electionRun) noteWaiting(code int16, finding query.Finding) {
 	// HoldElections uses two of Kafka's codes for this. REPLICA_NOT_AVAILABLE means that the brokers' reports were too
 	// old by the time of the write. POLICY_VIOLATION with a wait means that the new leader may still lack records.
 	evidenceOutdated := code == kerr.ReplicaNotAvailable.Code
-	refusedForNow := code == kerr.PolicyViolation.Code && wait > 0
+	refusedForNow := code == kerr.PolicyViolation.Code && finding.Wait > 0
 	if !evidenceOutdated && !refusedForNow {
 		return
 	}
 
 	// The response has the longest of the waits.
-	waitMillis := wait.Milliseconds() + 1 // Milliseconds rounds down.
+	waitMillis := finding.Wait.Milliseconds() + 1 // Milliseconds rounds down.
 	e.result.WaitMillis = max(e.result.WaitMillis, waitMillis)
 	e.result.Waiting++
+	if finding.Slow {
+		e.result.Slow++
+	}
 }
 
 // addToResult counts the outcome for one partition. It also lists it, if the caller may see its topic and the list has

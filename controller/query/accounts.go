@@ -24,6 +24,10 @@ type Account struct {
 	Unreachable bool `json:"unreachable,omitzero"`
 	// StalledSeconds is how long the broker has applied no metadata, although its heartbeats go on. It is 0 during a normal pause.
 	StalledSeconds int `json:"stalledSeconds,omitzero"`
+	// ResponseMillis is how long the broker takes for a request of the controller. It is 0 unless that is half a second or more.
+	ResponseMillis int64 `json:"responseMillis,omitzero"`
+	// ThrottleMillis is how long a quota on the broker delays such a request, or 0.
+	ThrottleMillis int64 `json:"throttleMillis,omitzero"`
 
 	// NewDirectory is set if the broker has started replicas again in another log directory. A replica
 	// in a directory that the broker lacks is then a new one, and not on a failed disk.

@@ -148,6 +148,8 @@ type Progress struct {
 	RateNeeded int64           `json:"rateNeeded,omitempty" doc:"The rate that a move needs to catch up, if the present one is too low."`
 	Running    []RunningMove   `json:"running" doc:"The moves that run now, in topics that the caller may describe."`
 	Blocked    NamedPartitions `json:"blocked" doc:"The partitions that cannot move now."`
+
+	BySteadyISR int `json:"bySteadyIsr,omitempty" doc:"The partitions that were changed on a steady ISR, without a fresh comparison of logs."`
 }
 
 // RunningMove is a replica that is being copied.
@@ -167,6 +169,8 @@ type Finding struct {
 	Text string
 	// Wait is the time after which a refused election may succeed. It is 0 if waiting does not help.
 	Wait time.Duration
+	// Slow says that a refused election only waits for a slow broker. Further attempts continue the comparison of its logs.
+	Slow bool
 }
 
 // GoalsFeature is the name of a feature in the registration of each controller that knows goals.

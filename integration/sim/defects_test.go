@@ -157,9 +157,9 @@ var defects = []struct {
 	}, "no-throttle-remains"},
 	{harness.Defect{
 		Name: "trust-the-isr", // the balancer elects a replica as soon as it is in the ISR
-		File: "controller/internal/balance/handover.go",
-		Old:  "ends.slowestEnd < target.offset:",
-		New:  "false:",
+		File: "controller/internal/balance/comparison.go",
+		Old:  "return max(leader.Offset-successor.Offset, 0)",
+		New:  "return 0",
 	}, "goals-lose-no-records"},
 	{harness.Defect{
 		Name: "drop-in-one-step", // the record that adds the new replica to the ISR also drops the leader
@@ -306,6 +306,42 @@ var defects = []struct {
 		Old:  "wait *= 2",
 		New:  "wait *= 1",
 	}, "relapses-wait-longer"},
+	{harness.Defect{
+		Name: "never-fall-back", // late answers never suffice for an automatic election
+		File: "controller/internal/balance/returnbatches.go",
+		Old:  "h.needsFreshEvidence = !b.dueByTimer[at]",
+		New:  "h.needsFreshEvidence = true",
+	}, "due-elections-happen"},
+	{harness.Defect{
+		Name: "fall-back-early", // they suffice before the timer has fired
+		File: "controller/internal/balance/returnbatches.go",
+		Old:  "h.needsFreshEvidence = !b.dueByTimer[at]",
+		New:  "h.needsFreshEvidence = false",
+	}, "late-answers-lose-no-records"},
+	{harness.Defect{
+		Name: "overlook-late-lag", // a late answer shows no lag
+		File: "controller/internal/balance/comparison.go",
+		Old:  "if leader.Err != nil || successor.Err != nil {",
+		New:  "if leader.Err != nil || successor.Err != nil || cmp.isSlow {",
+	}, "late-answers-lose-no-records"},
+	{harness.Defect{
+		Name: "wait-for-the-whole-batch", // a round waits for the answers of slow brokers
+		File: "controller/internal/brokerinfo/poller.go",
+		Old:  "maxPollWait = MaxLogEndAge / 8",
+		New:  "maxPollWait = time.Minute",
+	}, "handovers-are-independent"},
+	{harness.Defect{
+		Name: "use-up-the-early-return", // a broker whose partitions are offline seems to have all its leaders
+		File: "controller/internal/balance/returns.go",
+		Old:  " && c.Image.NumLeaderlessOfBroker(id) == 0 {",
+		New:  " {",
+	}, "restarted-brokers-lead-early"},
+	{harness.Defect{
+		Name: "forget-the-suspension", // each new active controller queries a hung broker again
+		File: "controller/internal/brokergate/marks.go",
+		Old:  "return p.mark.stored || p.anyRepeatingLane",
+		New:  "return p.anyRepeatingLane",
+	}, "hung-disks-block-few-handlers"},
 }
 
 // testOf has the test that is meant to break an invariant, unless that is TestSeeds.
@@ -324,6 +360,9 @@ var testOf = map[string]string{
 	"fetching-brokers-are-not-down": tests[Outages], "delayed-shutdowns-end": tests[Restarts],
 	"only-sick-brokers-are-demoted": tests[Sickness], "several-suspects-stop-demotions": tests[Sickness],
 	"relapses-wait-longer": tests[Sickness], "starting-brokers-are-awaited": "TestPinnedSeedsWithAndWithoutEarlyFencing",
+	"due-elections-happen": tests[Slowness], "handovers-are-independent": tests[Slowness],
+	"late-answers-lose-no-records": tests[Slowness], "restarted-brokers-lead-early": tests[Slowness],
+	"hung-disks-block-few-handlers": tests[Slowness],
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be

@@ -14,7 +14,8 @@
 //	clients.go      connections, timeouts and retries
 //	brokers.go      brokers, with their log directories (directories.go)
 //	answers.go      what brokers tell a controller about their logs
-//	questions.go    the time that such an answer takes
+//	questions.go    the time that such an answer takes, and the request handlers that it needs
+//	tasks.go        the goroutines and timers with which a controller asks
 //	follower.go     the copy of the metadata log on a broker
 //	goals.go        an operator who sets goals of the balancer, and their invariants
 //	admins.go       administrators, with their configs (configs.go) and reads (reads.go)
@@ -44,6 +45,7 @@
 //	elections.go   the scenario Elections: all replicas go down, and return in any order
 //	restarts.go    the scenario Restarts: shutdowns that the policy max.shutdown.delay holds back
 //	sickbrokers.go the scenario Sickness, for the policy demote.after; sickness.go has its faults
+//	slowness.go    the scenario Slowness: slow, throttled and hung brokers; slowprogress.go has its invariants
 //	demotions.go   which broker may be demoted, and for how long
 //	hardships.go   slow starts, late returns, slow answers and crashing controllers, for Outages and Elections
 //	guarantee.go   when no acknowledged record may be lost
@@ -204,8 +206,24 @@
 // In a quarter of the seeds of TestElections, only one broker still has the latest records, and it restarts while the
 // election waits for others.
 //
-// The controller's own code sends the requests and sets their timeouts. The simulator runs that code in coroutines, and
-// suspends them until a response or a timeout is due in simulated time.
+// In all scenarios, the controller's own code sends the requests, limits them and sets their timeouts. The simulator runs that
+// code in coroutines, and suspends them until a response or a timeout is due in simulated time.
+//
+// # Invariants of slow brokers
+//
+// TestSlowness runs four brokers under controllers with default settings. One broker takes 0.2 to 50 seconds for each request,
+// throttles the controller, or has a disk that hangs. Then brokers restart, a tool reorders the replicas, or an operator sets a
+// goal. In some seeds a follower stays 25 seconds behind, but in the ISR.
+//
+//   - due-elections-happen: A preferred leader that Apache's timer would elect leads within two minutes, or twelve response
+//     times. The exceptions are a successor that lags, and a broker that hangs or takes over 30 seconds. A successor with other
+//     replicas out of sync gets five more minutes.
+//   - handovers-are-independent: If both brokers are quick, that takes 15 seconds.
+//   - restarted-brokers-lead-early: Also after a restart of all brokers, partitions without a slow replica do not need the timer.
+//   - slow-brokers-hand-over: A demotion ends within the same two minutes, and a drain ends too.
+//   - late-answers-lose-no-records: A successor lags by no more than its answers can hide, and before the timer not at all.
+//   - hung-leaders-keep-their-partitions, hung-disks-block-few-handlers: A hung disk causes no election, and blocks two request
+//     handlers through five failovers.
 //
 // # Invariants of the policies
 //
@@ -273,7 +291,8 @@
 //
 // # Limits
 //
-// The tests with records have no failed disks and no certificates. In TestPolicies, a broker has one log directory and keeps
+// The tests with records have no failed disks and no certificates. No controller sends DescribeConfigs through its gate, and only
+// in the scenarios with goals does it probe the brokers. In TestPolicies, a broker has one log directory and keeps
 // running when it is full. The simulator calls the functions that decide a health status or an event, but not the code that
 // collects facts from other controllers or stores the history. Its quorum changes only after every voter has the previous
 // change. It also excludes these real effects:

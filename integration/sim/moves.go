@@ -314,7 +314,9 @@ func (c *changeCheck) checkHandover() {
 	if w.moves.shy {
 		limit += lagTime * 3 / 2
 	}
+	invariant := "goals-lose-no-records"
 	if w.slow != nil {
+		invariant = "late-answers-lose-no-records"
 		limit += c.excusedLag()
 	}
 	old, heir := w.broker(c.before.Leader).storage.replica(key), w.broker(c.record.Leader).storage.replica(key)
@@ -322,6 +324,6 @@ func (c *changeCheck) checkHandover() {
 		return // The topic is so new that a broker has yet to create its replica.
 	}
 	if len(heir.log) < len(old.log) && w.now-time.Duration(old.log[len(heir.log)].round)*round > limit {
-		c.fail("goals-lose-no-records", fmt.Sprintf("the leader's %d records on its successor, which has %d", len(old.log), len(heir.log)))
+		c.fail(invariant, fmt.Sprintf("the leader's %d records on its successor, which has %d", len(old.log), len(heir.log)))
 	}
 }

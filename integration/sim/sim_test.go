@@ -116,11 +116,17 @@ func TestSickness(t *testing.T) {
 	runSeeds(t, Sickness)
 }
 
+// TestSlowness expects elections and goals to go on while a broker is slow.
+func TestSlowness(t *testing.T) {
+	tier.Gate(t)
+	runSeeds(t, Slowness)
+}
+
 // tests has the name of the test that runs each scenario.
 var tests = map[Scenario]string{
 	Chaos: "TestSeeds", Outages: "TestOutages", Judgements: "TestJudgements", Moves: "TestMoves",
 	Policies: "TestPolicies", Disks: "TestDisks", Elections: "TestElections", Restarts: "TestRestarts",
-	Sickness: "TestSickness",
+	Sickness: "TestSickness", Slowness: "TestSlowness",
 }
 
 // seeds returns the seeds that the flags select.
@@ -305,6 +311,10 @@ var mustHappen = map[Scenario][]string{
 		"failovers during a demotion", "maintenance windows", "rolling restarts", "slow controllers", "runs with idle partitions",
 		"shutdowns delayed",
 	},
+	Slowness: {
+		"brokers throttled", "followers that trail", "handovers with a slow broker", "goals reached despite a slow broker",
+		"restarts with early returns", "hangs through failovers", "handlers blocked",
+	},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }
 
@@ -359,6 +369,17 @@ func TestWallClockJumpsAlone(t *testing.T) {
 	}
 	if want := epoch.Add(3*time.Second - time.Hour); !after.Equal(want) {
 		t.Errorf("the wall clock shows %v, expected %v", after, want)
+	}
+}
+
+// Many tasks of the controllers wait at the same time in these runs.
+func TestSeedsWithSlowBrokersRepeatTheirTrace(t *testing.T) {
+	tier.Gate(t)
+	for seed := uint64(1); seed <= 6; seed++ {
+		o := Options{Seed: seed, Scenario: Slowness, Trace: true}
+		if first, second := Run(o), Run(o); first.Hash != second.Hash || !maps.Equal(first.Stats, second.Stats) {
+			t.Errorf("seed %d has the trace %016x with %v, then %016x with %v", seed, first.Hash, first.Stats, second.Hash, second.Stats)
+		}
 	}
 }
 

@@ -125,9 +125,8 @@ func (w *world) restartAndAwaitLeaders(brokers []*broker) {
 	isAway := func(_ partitionKey, p *image.Partition) bool {
 		return p.Leader != p.Preferred() && w.areQuick(p.Replicas...)
 	}
-	canCatchUp := !slices.ContainsFunc(w.brokers, func(b *broker) bool { return b.load.trail > 0 || b.isTooSlow() })
 	missing := w.within(2*time.Minute, func() string { return w.firstPartitionThat("lacks its preferred leader", isAway) })
-	if missing != "" && canCatchUp {
+	if hasCaughtUp := w.missingReplica() == ""; missing != "" && hasCaughtUp {
 		violate("restarted-brokers-lead-early", "two minutes after a restart, %s", missing)
 	}
 	w.count("restarts with early returns")

@@ -45,6 +45,8 @@ type connection struct {
 	// who is the result of the identity check.
 	who      identity
 	openedAt time.Time
+	// responseTime is how long the latest ApiVersions request has taken while the connection was in the pool.
+	responseTime time.Duration
 }
 
 // dialListener connects to a listener, and asks with ApiVersions which requests it offers.
@@ -152,7 +154,7 @@ func (bc *Client) reuseOrConnect(ctx context.Context, b *image.Broker, addresses
 		c, newErr = bc.connectToAny(ctx, b.ID, addresses)
 		return c, newErr
 	}
-	if c, _ := firstConnection(ctx, []connector{reuse, open}, idleHeadStart); c != nil {
+	if c, _ := firstConnection(ctx, []connector{reuse, open}, bc.pool.headStart(b.ID)); c != nil {
 		return c, nil
 	}
 

@@ -20,6 +20,9 @@ const (
 	maxConnectionAge = 5 * time.Minute
 	// idleHeadStart is how long a query waits for the idle connection before it also tries a new one.
 	idleHeadStart = time.Second
+	// maxResponseTime limits what a slow broker adds to that. The new connection must begin before the shortest timeout of the
+	// controller's own checks, because its silence is evidence.
+	maxResponseTime = 12 * time.Second
 )
 
 var errNotReusable = errors.New("the idle connection cannot be reused")
@@ -83,6 +86,17 @@ func (p *pool) discard(broker int32, idle *idleConnection) {
 	}
 }
 
+// headStart returns how long a query waits for the idle connection to a broker. A slow or throttled one is no quicker on a new
+// connection, and would only get more to do.
+func (p *pool) headStart(broker int32) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if idle := p.idle[broker]; idle != nil {
+		return idleHeadStart + min(idle.responseTime, maxResponseTime)
+	}
+	return idleHeadStart
+}
+
 // take returns the idle connection to a broker once the broker has answered on it. The error is errNotReusable, or that of ctx.
 func (p *pool) take(ctx context.Context, b *image.Broker) (*connection, error) {
 	idle, checked := p.check(b)
@@ -120,10 +134,12 @@ func (p *pool) check(b *image.Broker) (_ *idleConnection, checked <-chan struct{
 
 	idle.checked = make(chan struct{})
 	go func() {
+		began := time.Now()
 		_, err := exchange(context.Background(), idle.Conn, kmsg.NewPtrApiVersionsRequest())
 
 		p.mu.Lock()
 		defer p.mu.Unlock()
+		idle.responseTime = time.Since(began)
 		if err != nil || time.Since(idle.openedAt) > maxConnectionAge {
 			p.discard(b.ID, idle)
 		}

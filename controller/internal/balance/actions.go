@@ -148,5 +148,8 @@ func (r *round) requestHandover(p partition, leader int32, replicas, replacement
 	}
 	r.changed[p.at] = true
 	r.handovers = append(r.handovers, h)
+	if r.balancer.waitingHandovers[p.at].isSlow {
+		r.slowHandovers++
+	}
 	return outcome{status: proceeding}
 }

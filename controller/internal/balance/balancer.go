@@ -29,6 +29,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/collections"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/planner"
 	"yakt/controller/internal/policies"
@@ -36,6 +37,9 @@ import (
 	"yakt/controller/plan"
 	"yakt/controller/query"
 )
+
+// slowSizesGrace is how much older than usual the sizes of a plan may be. A wait for a slow broker would hold up all moves.
+const slowSizesGrace = 30 * time.Second
 
 // mayStillTakeSpace reports whether the old replica of a move that was seen at some time may not be deleted yet.
 func mayStillTakeSpace(movedAt, now time.Time) bool {
@@ -91,6 +95,12 @@ type Balancer struct {
 	waitingHandovers map[image.PartitionKey]handoverFinding
 	// lastWaitingCheck is when a check last found such a handover.
 	lastWaitingCheck time.Time
+	// bySteadyISR has the partitions that were changed without a fresh comparison, for the goals that an operator has agreed to at
+	// the offset agreedAt.
+	bySteadyISR map[image.PartitionKey]bool
+	agreedAt    int64
+	// electChecker has the comparisons of `yakt elect`, whose next attempt continues them. It is nil while a request uses it.
+	electChecker atomic.Pointer[handoverChecker]
 	// isrHistory knows which ISRs have changed lately.
 	isrHistory *isrHistory
 
@@ -128,6 +138,9 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 	}
 	s := goals.Read(c.Image)
 
+	if s.Planned.Offset != b.agreedAt && s.Planned.Offset != 0 {
+		b.bySteadyISR, b.agreedAt = nil, s.Planned.Offset
+	}
 	if len(s.Moves) > 0 {
 		b.movedAt = c.Now
 	}
@@ -176,6 +189,13 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 	return &r.step
 }
 
+// noteFallback remembers a handover that is written on a steady ISR, so that the operator learns of it.
+func (b *Balancer) noteFallback(h *handover) {
+	if h.finding.fallbackCause != "" {
+		collections.Put(&b.bySteadyISR, h.partition.at, true)
+	}
+}
+
 // writesAnything reports whether a step changes a partition, the stored state or a throttle.
 func writesAnything(img *image.Image, step goals.Step) bool {
 	if len(step.Changes) > 0 {
@@ -197,8 +217,9 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 	// waits for their answers.
 	v := c.Scan(s, new(brokerinfo.Sizes))
 	if v.NeedsPlan(s) || len(s.Moves) > 0 {
-		sizes := collector.Sizes(c.SizesQuery(workplan.SizesInterval(c.Image), replan))
-		v = c.Scan(s, sizes)
+		wanted := c.SizesQuery(workplan.SizesInterval(c.Image), replan)
+		wanted.SlowGrace = slowSizesGrace
+		v = c.Scan(s, collector.Sizes(wanted))
 	}
 	v.MovedLately = mayStillTakeSpace(b.movedAt, c.Now)
 	b.scan = v

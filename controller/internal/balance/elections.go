@@ -6,6 +6,7 @@ package balance
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -47,7 +48,11 @@ func (b *Balancer) choosePreferred(
 	ctx context.Context, look func() Cluster, collector *brokerinfo.Collector, req *kmsg.ElectLeadersRequest, result Choices,
 ) {
 	// The balancer's own checker belongs to its rounds, which may run at the same time.
-	checker := &handoverChecker{history: b.isrHistory}
+	checker := b.electChecker.Swap(nil)
+	if checker == nil {
+		checker = &handoverChecker{history: b.isrHistory}
+	}
+	defer b.electChecker.Store(checker)
 	handovers := checkPreferred(look(), checker, collector, req)
 
 	// The follower of a busy partition needs a second check, in which it can reach the log end from the first.
@@ -62,10 +67,24 @@ func (b *Balancer) choosePreferred(
 
 	for _, h := range handovers {
 		result.Leaders[h.partition.at] = goals.Choice{Change: h.change, Objection: h.finding.blockedReason}
-		if h.finding.blockedReason != "" {
-			result.Findings[h.partition.place()] = query.Finding{Wait: max(h.finding.timeToSettle, recheckInterval)}
+		if finding := h.finding.forOperator(); finding != (query.Finding{}) {
+			result.Findings[h.partition.place()] = finding
 		}
 	}
+}
+
+// forOperator returns when to try a refused election again, or on what weaker evidence it is held.
+func (f handoverFinding) forOperator() query.Finding {
+	switch {
+	case f.mayPassLater:
+		return query.Finding{Wait: recheckInterval, Slow: true}
+	case f.blockedReason != "":
+		return query.Finding{Wait: max(f.timeToSettle, recheckInterval)}
+	case f.fallbackCause != "":
+		return query.Finding{Text: fmt.Sprintf("The election relies on a steady ISR, and may lose records with acks=1, because %s.",
+			f.fallbackCause)}
+	}
+	return query.Finding{}
 }
 
 // checkPreferred checks the handover to the preferred leader for each partition of a request that has a leader.

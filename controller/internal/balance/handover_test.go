@@ -2,7 +2,6 @@ package balance
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -343,15 +342,16 @@ func TestOperatorElectsNoPreferredLeaderThatIsBehind(t *testing.T) {
 }
 
 func TestBlockedHandoverNamesTheSuccessorThatHasNotAnswered(t *testing.T) {
-	type answers = map[brokerinfo.Replica]brokerinfo.Position
-	h := &handover{partition: partition{Partition: &image.Partition{Leader: 1}}, successors: []int32{2, 3}}
-	on := func(broker int32) brokerinfo.Replica { return brokerinfo.ReplicaOf(h.partition.at, broker) }
-	ofLeaders := answers{on(1): {Offset: 7}}
-	ofSuccessors := answers{on(2): {Offset: 7}, on(3): {Err: errors.New("it is busy")}}
+	w := newWorld(t, brokers(3)...)
+	w.topic("orders", mib, []int32{1, 2, 3})
+	w.outOfDate = []int32{3}
+	c := w.cluster()
+	req := &kmsg.ElectLeadersRequest{Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
+	h := newHandover(&c, namedPartitions(w.img, req)[0], 2, []int32{2, 3, 1})
 
-	new(handoverChecker).judge(h, logEndsOf(h, ofLeaders, ofSuccessors), time.Now())
+	w.balancer.checker.check(&c, w.collector, []*handover{h})
 
-	const want = "It is unknown whether broker 3 has all records, because it is busy."
+	const want = "It is unknown whether broker 3 has all records, because broker 3 answers UNKNOWN_LEADER_EPOCH."
 	if got := h.finding.blockedReason; got != want {
 		t.Errorf("the handover is blocked with %q, expected %q", got, want)
 	}

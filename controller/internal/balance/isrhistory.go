@@ -1,7 +1,7 @@
 package balance
 
-// This file remembers which ISRs have changed lately. If the brokers cannot be asked where their logs end, that is the
-// only evidence that a follower has its leader's records.
+// This file remembers which ISRs have changed lately. If the brokers do not tell in time where their logs end, that is the
+// best evidence that a follower has its leader's records.
 //
 // After its leader has changed the ISR, a partition is unsettled: a new member may be far behind. The leader removes a
 // follower that has not caught up for replica.lag.time.max.ms, and checks that twice in this time. So an ISR that has

@@ -68,8 +68,10 @@ func (r *round) needsElection(p partition, replicasAreDone bool) bool {
 }
 
 // endsTurn reports whether a partition whose handover waits has to go to the end of its queue: it has had its checks, or
-// further ones are of no use until its ISR has settled.
-func (f handoverFinding) endsTurn() bool { return f.timeToSettle > 0 || f.checks >= checksPerTurn }
+// further ones are of no use until its ISR has settled. One that waits for a slow broker keeps no other from its turn.
+func (f handoverFinding) endsTurn() bool {
+	return !f.isSlow && (f.timeToSettle > 0 || f.checks >= checksPerTurn)
+}
 
 // decideLeader returns the action that gives a partition the leader that it should have. It elects only a replica in the
 // ISR, and leaves a partition without a leader alone.

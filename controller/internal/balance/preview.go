@@ -174,7 +174,8 @@ func (v *previewer) notesOnEvidence(preview *query.Preview) (notes []string) {
 	switch {
 	case v.offsetsErr == nil || !changesPartitions:
 	case brokerinfo.IsPending(v.offsetsErr):
-		notes = append(notes, fmt.Sprintf("Some leader changes may have to wait, because %v.", v.offsetsErr))
+		notes = append(notes, fmt.Sprintf("Some leader changes may have to wait, because %v. If the broker is only slow, they "+
+			"follow once their ISRs are steady, and may then lose records with acks=1.", v.offsetsErr))
 	default:
 		notes = append(notes, fmt.Sprintf("Some brokers' log end offsets are unavailable (%v). The balancer therefore changes a "+
 			"partition's leader only after its ISR has been steady for a while, and that change may still lose records with acks=1.",

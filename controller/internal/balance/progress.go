@@ -38,6 +38,7 @@ func (r *round) finalProgress() query.Progress {
 	progress.MovesLeft = b.workLeft.Moves
 	progress.BytesLeft = b.workLeft.Bytes
 	progress.Sized = r.sizes.Complete()
+	progress.BySteadyISR = len(b.bySteadyISR)
 
 	if progress.Reason == "" {
 		progress.Reason = cmp.Or(b.plan.WaitReason, b.automatic.WaitReason)
@@ -130,6 +131,11 @@ func progressOf(s goals.State, report *roundReport) query.Progress {
 		progress.BytesLeft = report.progress.BytesLeft
 		progress.Sized = report.progress.Sized
 		progress.Running = report.progress.Running
+	}
+
+	// This must outlast goals that end by themselves, or the command that waits for them would miss it.
+	if report != nil && (nothingIsStored || report.state.Planned.Offset == s.Planned.Offset) {
+		progress.BySteadyISR = report.progress.BySteadyISR
 	}
 	return progress
 }

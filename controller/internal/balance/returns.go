@@ -28,6 +28,8 @@ const (
 	// earlyReturnInterval is the least time between two early returns of a broker. One that fails whenever it leads would
 	// otherwise interrupt its clients all the time.
 	earlyReturnInterval = time.Hour
+	// slowRoundTrips lengthens a return by so many response times of a slow broker. It allows two comparisons behind other queries.
+	slowRoundTrips = 12
 	// surveyIntervalPerPartition spaces the passes over all partitions, so that they take little of the CPU.
 	surveyIntervalPerPartition = 10 * time.Microsecond
 )
@@ -45,7 +47,7 @@ type LeaderReturner struct {
 
 	// checker is its own, because the balancer's rounds run at the same time.
 	checker handoverChecker
-	// brokers has those that are active and not demoted, and lack some of their leaders.
+	// brokers has those that are active, and lack some of their leaders or have offline partitions.
 	brokers map[int32]*returningBroker
 	// lastEarly has the start of each broker's latest early return.
 	lastEarly map[int32]time.Time
@@ -78,6 +80,11 @@ type returningBroker struct {
 	// away counts those partitions, and queue has the ones that have yet to take their turn.
 	away  int
 	queue []image.PartitionKey
+	// slow has those that wait for a slow broker, and are part of each check. responseTime is the longest among their brokers.
+	slow         []image.PartitionKey
+	responseTime time.Duration
+	// dueByTimer has those that Apache's controller would have elected when the timer last fired.
+	dueByTimer map[image.PartitionKey]bool
 	// progressAt is when its return last began, gained a leader, or had to wait as a whole.
 	progressAt time.Time
 	// obstacle says why a partition has lost its turn since the last gain. It may be empty.
@@ -152,19 +159,21 @@ func (r *LeaderReturner) Round(c Cluster, collector *brokerinfo.Collector) func(
 	}
 	surveyInterval := time.Duration(c.Image.NumPartitions()) * surveyIntervalPerPartition
 	if timerFires || hasPassed(surveyInterval, r.surveyedAt, c.Now) {
-		r.survey(&c)
+		r.survey(&c, timerFires)
 	}
 
 	var ready []*returningBroker
 	var report []query.LeaderReturn
-	troubled := troubledBroker(&c)
+	stopping := stoppingBroker(&c)
 	for _, id := range slices.Sorted(maps.Keys(r.brokers)) {
 		b := r.brokers[id]
 		if timerFires {
-			b.phase = returningByTimer
-			b.progressAt = c.Now
+			b.noteTimer(&c)
 		}
-		wait := r.advance(&c, b, troubled)
+		if b.away == 0 {
+			continue // It only waits for its offline partitions.
+		}
+		wait := r.advance(&c, b, stopping)
 		if wait == "" {
 			ready = append(ready, b)
 		}
@@ -176,7 +185,7 @@ func (r *LeaderReturner) Round(c Cluster, collector *brokerinfo.Collector) func(
 }
 
 // survey finds the brokers that lack leaders, and how far they have caught up. In a balanced cluster it visits no partition.
-func (r *LeaderReturner) survey(c *Cluster) {
+func (r *LeaderReturner) survey(c *Cluster, timerFires bool) {
 	r.surveyedAt = c.Now
 	away := leadersAway(c.Image)
 	var behind map[int32]int
@@ -192,7 +201,8 @@ func (r *LeaderReturner) survey(c *Cluster) {
 		}
 		id := broker.ID
 		rejoined := r.takeRejoined(id, c.Image)
-		if len(away[id]) == 0 {
+		// After a restart of all brokers, the first ones find their partitions offline. Those go to another leader later.
+		if len(away[id]) == 0 && c.Image.NumLeaderlessOfBroker(id) == 0 {
 			continue
 		}
 
@@ -205,6 +215,9 @@ func (r *LeaderReturner) survey(c *Cluster) {
 		}
 		replicas, _ := c.Image.NumReplicas(id)
 		b.readiness.observe(behind[id], replicas, c.Now)
+		if timerFires {
+			b.queue = nil
+		}
 		b.noteAway(away[id], c.Now)
 		collections.Put(&r.brokers, id, b)
 	}
@@ -212,15 +225,36 @@ func (r *LeaderReturner) survey(c *Cluster) {
 
 // noteAway takes the partitions that the broker should lead, and does not.
 func (b *returningBroker) noteAway(away []image.PartitionKey, now time.Time) {
-	if len(away) < b.away {
+	if len(away) < b.away || len(away) == 0 {
 		b.progressAt = now
 		b.obstacle = ""
+	}
+	if len(away) == 0 {
+		b.readiness = readiness{} // It has had nothing to catch up with.
 	}
 	b.away = len(away)
 
 	// A return first works through its queue, or stuck partitions at the front would keep the others from their turn.
 	if len(b.queue) == 0 || !b.isReturning() {
 		b.queue = away
+	}
+}
+
+// noteTimer begins the return that the timer asks for. The queue must have all partitions that are away.
+func (b *returningBroker) noteTimer(c *Cluster) {
+	b.dueByTimer = nil
+	for _, at := range b.queue {
+		if _, p := c.Partition(at); p.InISR(b.id) {
+			collections.Put(&b.dueByTimer, at, true)
+		}
+	}
+
+	switch {
+	case b.away > 0:
+		b.phase = returningByTimer
+		b.progressAt = c.Now
+	case b.isReturning():
+		b.phase = awaitingTimer // Only an early return that has not begun outlasts the timer.
 	}
 }
 
@@ -257,11 +291,10 @@ func replicasBehind(c *Cluster) map[int32]int {
 	return behind
 }
 
-// troubledBroker returns an unfenced broker that is shutting down or may be sick, or None. Its own leaders are then moving,
-// or it might not follow a new leader, which would stall the writes of partitions that work now.
-func troubledBroker(c *Cluster) int32 {
+// stoppingBroker returns an unfenced broker that is shutting down, or None. Its leaders are then moving, which interrupts enough clients.
+func stoppingBroker(c *Cluster) int32 {
 	for b := range c.Image.Brokers() {
-		if !b.Fenced && !c.Accounts[b.ID].Steady() {
+		if account := c.Accounts[b.ID]; !b.Fenced && (account.Condition == query.Stopping || account.ShutdownDelaySeconds > 0) {
 			return b.ID
 		}
 	}
@@ -269,18 +302,19 @@ func troubledBroker(c *Cluster) int32 {
 }
 
 // advance begins or ends a broker's return. It returns why the broker gets no leaders in this round, or "".
-func (r *LeaderReturner) advance(c *Cluster, b *returningBroker, troubled int32) (wait string) {
+func (r *LeaderReturner) advance(c *Cluster, b *returningBroker, stopping int32) (wait string) {
 	// What is stuck for so long is left to the timer, so that the brokers are not asked about it for ever.
-	timeout := handoverTimeout + r.checker.history.settleTime
+	timeout := handoverTimeout + r.checker.history.settleTime + slowRoundTrips*b.responseTime
 	if b.isReturning() && hasPassed(timeout, b.progressAt, c.Now) {
 		b.phase = awaitingTimer
+		b.slow, b.responseTime = nil, 0
 	}
 
 	if !c.Accounts[b.id].Steady() {
 		b.readiness = readiness{}
 		return "It is shutting down, or is not known to be healthy."
 	}
-	if wait := r.whyNotYet(b, troubled, c.Now); wait != "" {
+	if wait := r.whyNotYet(b, stopping, c.Now); wait != "" {
 		b.progressAt = c.Now
 		return wait
 	}
@@ -294,7 +328,7 @@ func (r *LeaderReturner) advance(c *Cluster, b *returningBroker, troubled int32)
 }
 
 // whyNotYet returns what a healthy broker has to wait for, or "".
-func (r *LeaderReturner) whyNotYet(b *returningBroker, troubled int32, now time.Time) string {
+func (r *LeaderReturner) whyNotYet(b *returningBroker, stopping int32, now time.Time) string {
 	isEarly := b.phase == awaitingEarlyReturn || b.phase == returningEarly
 	hasSettled := b.readiness.hasSettled(r.settleTime, now)
 	switch {
@@ -309,8 +343,8 @@ func (r *LeaderReturner) whyNotYet(b *returningBroker, troubled int32, now time.
 		return wait
 	case !hasSettled:
 		return fmt.Sprintf("It must first stay in sync for %v.", r.settleTime)
-	case isEarly && troubled != goals.None:
-		return fmt.Sprintf("Broker %d is shutting down, or is not known to be healthy.", troubled)
+	case isEarly && stopping != goals.None:
+		return fmt.Sprintf("Broker %d is shutting down.", stopping)
 	}
 	return ""
 }

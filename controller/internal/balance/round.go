@@ -82,6 +82,8 @@ type round struct {
 	changed map[image.PartitionKey]bool
 	// handovers has the changes that join the step only if there is evidence that they lose no records.
 	handovers []*handover
+	// slowHandovers counts those among them that wait for a slow broker. They leave the round's room to the others.
+	slowHandovers int
 
 	// announced has the stored moves that have not started. One is dropped unless a task starts it in this round.
 	announced map[image.PartitionKey]goals.Move
@@ -161,7 +163,9 @@ func (r *round) lookUp(at image.PartitionKey) (_ partition, exists bool) {
 }
 
 // isFull reports whether the round can take no further change.
-func (r *round) isFull() bool { return len(r.step.Changes)+len(r.handovers) >= maxChanges }
+func (r *round) isFull() bool {
+	return len(r.step.Changes)+len(r.handovers)-r.slowHandovers >= maxChanges
+}
 
 // slotsFor returns the slots that the move of some bytes takes. Without sizes, each move counts as large.
 func slotsFor(s goals.State, sizes *brokerinfo.Sizes, bytes int64) int {
@@ -212,21 +216,39 @@ func (r *round) checkHandovers(collector *brokerinfo.Collector) {
 		b.waitingHandovers = nil
 	}
 
-	for _, h := range r.handovers {
+	for _, h := range quickFirst(r.handovers) {
 		hasEvidence := checksNow && h.finding.blockedReason == ""
-		if len(h.successors) == 0 || hasEvidence {
+		hasRoom := !h.finding.isSlow || len(r.step.Changes) < maxChanges
+		if len(h.successors) == 0 || (hasEvidence && hasRoom) {
 			r.step.Changes = append(r.step.Changes, h.change)
+			b.noteFallback(h)
 			continue
 		}
 
 		if checksNow {
-			b.lastWaitingCheck = r.cluster.Now
 			collections.Put(&b.waitingHandovers, h.partition.at, h.finding)
 		}
-		if finding, ok := b.waitingHandovers[h.partition.at]; ok {
+		if checksNow && !h.finding.isSlow {
+			b.lastWaitingCheck = r.cluster.Now
+		}
+		if finding, ok := b.waitingHandovers[h.partition.at]; ok && finding.blockedReason != "" {
 			r.showWaitingHandover(h.partition, finding)
 		}
 	}
+}
+
+// quickFirst returns some handovers in their order, but with the slow ones last. Many of those can pass at once, so they only get
+// the room that is left.
+func quickFirst(handovers []*handover) []*handover {
+	var quick, slow []*handover
+	for _, h := range handovers {
+		if h.finding.isSlow {
+			slow = append(slow, h)
+		} else {
+			quick = append(quick, h)
+		}
+	}
+	return append(quick, slow...)
 }
 
 // showWaitingHandover shows why the handover of a partition waits. Once it has waited for a replica for longer than
@@ -238,8 +260,8 @@ func (r *round) showWaitingHandover(p partition, finding handoverFinding) {
 		r.showRunning(p, m, finding.blockedReason)
 	}
 
-	// The wait for a steady ISR ends by itself, so it never counts as blocked.
-	if finding.timeToSettle > 0 {
+	// The waits for a steady ISR and for a slow broker end by themselves, so they never count as blocked.
+	if finding.timeToSettle > 0 || (finding.mayPassLater && finding.responseTime > 0) {
 		if r.progress.Reason == "" {
 			r.progress.Reason = "Some partitions keep their leaders and old replicas for now. " + finding.blockedReason
 		}

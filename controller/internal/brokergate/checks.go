@@ -64,14 +64,14 @@ func (g *Gate) dueCheck(img *image.Image, b *image.Broker, p *process, now time.
 		}
 	}
 
-	if l := &p.lanes[routineLane]; g.canProbe() && l.isFree() && !p.isSuspended() && g.isProbeDue(img, b, &p.contact, now) {
+	if l := &p.lanes[routineLane]; g.canProbe() && l.isFree() && !p.isSuspended() && g.isProbeDue(img, b, p, now) {
 		probe := func(ctx context.Context) (any, error) { return g.listLogs(ctx, b) }
 		return &check{lane: l, request: probe, isProbe: true}
 	}
 
 	if g.cfg.Transport.Versions != nil && g.isPingDue(img, p, now) {
 		ping := func(ctx context.Context) (any, error) { return nil, g.cfg.Transport.Versions(ctx, b) }
-		return &check{lane: new(lane), request: ping}
+		return &check{lane: &lane{isForPing: true}, request: ping}
 	}
 	return nil
 }
@@ -80,9 +80,11 @@ func (g *Gate) canProbe() bool {
 	return g.isStarted() && g.cfg.Transport.LogDirs != nil && g.cfg.Transport.Disks != nil
 }
 
-func (g *Gate) isProbeDue(img *image.Image, b *image.Broker, c *contact, now time.Time) bool {
+func (g *Gate) isProbeDue(img *image.Image, b *image.Broker, p *process, now time.Time) bool {
+	c := &p.contact
 	replicas, _ := img.NumReplicas(b.ID)
 	interval := brokerinfo.PollIntervalAfter(img, c.failedProbes) + time.Duration(replicas)*probeIntervalPerReplica
+	interval += p.reachability.PollDelay()
 	return c.awaitsProbe || (g.cfg.Watches && now.Sub(c.probedAt) >= interval)
 }
 
@@ -105,11 +107,9 @@ func (g *Gate) beginCheck(p *process, due *check, now time.Time) {
 	p.contact.needsPing = false
 	due.lane.request = due.request
 
-	ctx, cancel := g.tasks.WithTimeout(g.ctx, answerTimeout)
-	a := g.begin(ctx, p, due.lane)
+	a := g.begin(g.ctx, p, due.lane)
 	g.tasks.Go(func() {
-		defer cancel()
-		g.tasks.Wait(a.ended, a.overdue)
+		g.tasks.Wait(a.settled, nil)
 
 		g.mu.Lock()
 		defer g.mu.Unlock()

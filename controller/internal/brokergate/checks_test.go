@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/integration/harness/handlerpool"
 	"yakt/records"
 )
@@ -130,7 +131,7 @@ func TestProbeOfAnEarlierTermConfirmsNothing(t *testing.T) {
 		for range w.nodes {
 			w.transfer()
 		}
-		w.pass(answerTimeout - time.Second)
+		w.pass(brokerinfo.MinAnswerTimeout - time.Second)
 
 		w.sick.Set(faults{DiskHangs: true})
 		w.wantStates(time.Minute, "pending hung hung+marked")
@@ -152,7 +153,7 @@ func TestOneSilentCheckIsNoVerdict(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.sick.Set(faults{BlockedByClients: handlerpool.Size})
 		w.transfer()
-		w.wantStates(2*answerTimeout-time.Second, "pending")
+		w.wantStates(2*brokerinfo.MinAnswerTimeout-time.Second, "pending")
 		w.wantStateAfter(5*time.Second, "unresponsive")
 
 		w.sick.Set(faults{BlockedByClients: handlerpool.Size, ConnectError: syscall.ECONNREFUSED}) // It no longer accepts connections.

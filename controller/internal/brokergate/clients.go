@@ -51,7 +51,9 @@ func (c client) DescribeDisks(ctx context.Context, b *image.Broker) (*kmsg.Descr
 }
 
 func (c client) ListOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
-	return sendCopy(ctx, c, b, req, c.gate.cfg.Transport.Offsets)
+	resp, err := sendCopy(ctx, c, b, req, c.gate.cfg.Transport.Offsets)
+	c.gate.noteOutcome(b, err)
+	return resp, err
 }
 
 func (c client) FetchEpochs(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {

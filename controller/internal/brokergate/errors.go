@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 
 	"yakt/controller/internal/brokerinfo"
 )
@@ -29,27 +28,16 @@ func isUnanswered(err error) bool {
 	return errors.As(err, new(interface{ Unanswered() }))
 }
 
-// silentError is the error of a broker that has accepted a new connection, and has answered nothing on it.
-type silentError interface {
-	error
-	// SilentOnEstablished reports whether it is also silent on a connection at which it has answered before.
-	SilentOnEstablished() bool
-}
-
-func isTimeout(err error) bool {
-	failure, found := errors.AsType[net.Error](err)
-	return found && failure.Timeout()
-}
-
 // connectTimedOut returns the error for a caller whose time has ended before its request could be sent. Some callers wait
 // only for a second, so a ping then finds out whether the broker is out of reach.
 func (g *Gate) connectTimedOut(p *process, err error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	_, isSilent := errors.AsType[silentError](err)
-	if g.isWithinReach(p) || (isSilent && g.anyAnswers) {
-		p.contact.needsPing = true
+	isSilent := brokerinfo.IsSilence(err)
+	mayAnswer := g.isWithinReach(p) || (isSilent && g.anyAnswers)
+	p.contact.needsPing = p.contact.needsPing || mayAnswer || isSilent
+	if mayAnswer {
 		return &brokerinfo.PendingError{Reason: err.Error()}
 	}
 	return err

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 )
 
 // Evidence is what the requests show about a broker. The zero value means that nothing speaks against it.
@@ -25,6 +26,9 @@ type Evidence struct {
 	Pending bool
 	// LogsChangedAt is when the broker was last seen to have created or deleted logs.
 	LogsChangedAt time.Time
+	// ResponseTime is how long a slow broker takes for a request, and Throttle is how long a quota delays one. Both are usually 0,
+	// and neither is a fault.
+	ResponseTime, Throttle time.Duration
 }
 
 // contact is what the requests of one term have shown about an unfenced broker.
@@ -76,12 +80,12 @@ func (c *contact) noteConnect(err error, now time.Time) {
 	c.answers = false
 	c.lastFailure = err
 
-	silence, isSilent := errors.AsType[silentError](err)
+	silence, isSilent := errors.AsType[brokerinfo.SilentError](err)
 	switch {
 	case isSilent:
 		c.silentChecks++
 		c.silentOnEstablished = silence.SilentOnEstablished()
-	case isTimeout(err):
+	case brokerinfo.IsTimeout(err):
 		// The listen backlog of a silent broker fills up, and it then accepts nothing. That must not end the suspicion.
 	default:
 		c.silentChecks = 0
@@ -116,6 +120,12 @@ func (g *Gate) isSilentByItself(p *process) bool {
 	return p.contact.silentChecks > 0 && (g.anyAnswers || p.contact.silentOnEstablished || p.isSuspended())
 }
 
+// silentChecksForVerdict is the number of checks in a row that a broker must leave unanswered to count as unresponsive.
+const silentChecksForVerdict = 2
+
+// maxMeasurementAge is how long a response time is reported. Without periodic queries, no later request may correct it.
+const maxMeasurementAge = 5 * time.Minute
+
 // firstAnswerTimeout is how long a new active controller waits for any broker to answer, before it goes by heartbeats alone.
 const firstAnswerTimeout = 2 * time.Second
 
@@ -141,7 +151,7 @@ func (g *Gate) Evidence(b *image.Broker) Evidence {
 	}
 	c := &p.contact
 
-	staysSilent := g.isSilentByItself(p) && c.silentChecks >= 2
+	staysSilent := g.isSilentByItself(p) && c.silentChecks >= silentChecksForVerdict
 	requestHangs := p.anyRepeatingLane(func(l *lane) bool {
 		if !l.isSent() {
 			return l.isExhausted() // A transport that does not call Sending keeps no connections.
@@ -150,12 +160,38 @@ func (g *Gate) Evidence(b *image.Broker) Evidence {
 		return l.awaitsLateAnswer() && (l.isExhausted() || c.silentChecks > 0)
 	})
 
+	var measured brokerinfo.Reachability
+	if g.tasks.Now().Sub(p.measuredAt) < maxMeasurementAge {
+		measured = p.reachability
+	}
+
 	return Evidence{
 		Hung:          requestHangs || (staysSilent && c.silentOnEstablished),
 		Unresponsive:  staysSilent,
 		Suspended:     p.isSuspended(),
 		Pending:       g.awaitsProbe(p) || p.lanes[routineLane].isStuck() || g.isSilentByItself(p),
 		LogsChangedAt: c.logsChangedAt,
+		ResponseTime:  measured.SlowResponseTime(),
+		Throttle:      measured.Throttle(),
+	}
+}
+
+// Reachability returns whether the process of a broker can be queried, and how long that takes.
+func (g *Gate) Reachability(b *image.Broker) brokerinfo.Reachability {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p := g.processOf(b); p != nil {
+		return p.reachability
+	}
+	return brokerinfo.Reachability{}
+}
+
+// noteOutcome records the end of a request for log offsets.
+func (g *Gate) noteOutcome(b *image.Broker, err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p := g.processOf(b); p != nil {
+		p.reachability.NoteOutcome(err, g.cfg.Clock())
 	}
 }
 

@@ -2,7 +2,7 @@
 //
 // A broker has eight request handlers by default. A request that touches a hung disk blocks one of them until the disk
 // recovers, even if its sender has closed the connection. So the gate counts a request until the broker has answered it, and
-// withholds others meanwhile. What a broker does not answer is also the evidence that it hangs.
+// withholds others meanwhile. Since it sees all requests, it alone decides whether a broker is out of reach, slow or hung.
 //
 //	gate.go      the Gate, and its record of each broker process
 //	clients.go   the requests, and the lanes that each may take
@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/scheduler"
 	"yakt/controller/internal/signals"
 )
@@ -46,6 +47,8 @@ type Config struct {
 	// and on the end of a suspension.
 	Watches bool
 	Logger  *slog.Logger
+	// Clock dates the results for other packages. With nil, it is that of the Scheduler.
+	Clock func() time.Time
 	// Scheduler is nil outside a simulation.
 	Scheduler scheduler.Scheduler
 }
@@ -78,13 +81,21 @@ type process struct {
 	mark    markState
 	// contact is what the present term has seen since the broker was unfenced.
 	contact contact
+	// reachability is what other packages need to know to choose their timeouts and their evidence.
+	reachability brokerinfo.Reachability
+	// measuredAt is when it last got a response time.
+	measuredAt time.Time
 	// checking says that one of the gate's own requests is under way, and not yet overdue.
 	checking bool
 }
 
 // New returns a gate. Until Start, it passes each request straight to the transport, and begins no task.
 func New(cfg Config) *Gate {
-	return &Gate{cfg: cfg, tasks: scheduler.OrReal(cfg.Scheduler), processes: map[int32]*process{}}
+	tasks := scheduler.OrReal(cfg.Scheduler)
+	if cfg.Clock == nil {
+		cfg.Clock = tasks.Now
+	}
+	return &Gate{cfg: cfg, tasks: tasks, processes: map[int32]*process{}}
 }
 
 // Start puts the gate into effect, before any other use of it. Its requests end with ctx.
@@ -103,6 +114,7 @@ func (g *Gate) BeginTerm(img *image.Image) {
 	g.anyAnswers = false
 	for _, p := range g.processes {
 		p.contact = contact{awaitsProbe: g.cfg.Watches}
+		p.reachability = p.reachability.NextTerm()
 	}
 }
 
@@ -115,14 +127,11 @@ func (g *Gate) EndTerm() {
 
 // Tick takes note of the published image, also on a standby, and begins the gate's own requests that are due.
 func (g *Gate) Tick(img *image.Image) {
-	if !g.isStarted() {
-		return
-	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
 	g.observe(img)
-	if g.active {
+	if g.active && g.isStarted() {
 		g.beginChecks(img, g.tasks.Now())
 	}
 }
@@ -156,17 +165,21 @@ func (g *Gate) observe(img *image.Image) {
 // processOf returns the record of a registration, and creates it if necessary. It returns nil if a later one has replaced it.
 // The caller holds mu.
 func (g *Gate) processOf(b *image.Broker) *process {
-	if known := g.processes[b.ID]; known != nil {
-		if known.epoch == b.Epoch {
-			return known
-		}
-		if known.epoch > b.Epoch {
-			return nil
-		}
-		known.abandonStuckRequests()
+	known := g.processes[b.ID]
+	if known != nil && known.epoch == b.Epoch {
+		return known
 	}
-	g.processes[b.ID] = &process{epoch: b.Epoch}
-	return g.processes[b.ID]
+	if known != nil && known.epoch > b.Epoch {
+		return nil
+	}
+
+	next := &process{epoch: b.Epoch}
+	if known != nil {
+		known.abandonStuckRequests()
+		next.reachability = known.reachability.NextProcess()
+	}
+	g.processes[b.ID] = next
+	return next
 }
 
 // abandonStuckRequests frees the lanes whose requests are overdue.

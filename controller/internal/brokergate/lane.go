@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/controller/internal/signals"
 )
 
@@ -37,26 +39,69 @@ type lane struct {
 	request request
 	// attempts has the first attempt, and then the repeat if there is one.
 	attempts []*attempt
+	// isForPing says that the lane is none of a process's, and only carries one ping.
+	isForPing bool
 }
 
 // attempt is one call of a request.
 type attempt struct {
 	// sent is closed when the request goes out on a connection at which the broker has just answered.
 	sent chan struct{}
-	// overdue is closed when the broker has left it unanswered for answerTimeout, or its connection has ended first.
+	// overdue is closed when the broker has left it unanswered for too long, or its connection has ended first.
 	overdue chan struct{}
 	// ended is closed when the call has returned resp and err.
 	ended chan struct{}
 	resp  any
 	err   error
+	// settled is closed with the first of those two. Nobody waits for the attempt any longer.
+	settled chan struct{}
 
 	// since is when the request was sent, or else when the call began.
 	since time.Time
+	// progressAt is when bytes last moved, or else when the call began. longestWait is the longest time between two such moments.
+	progressAt  time.Time
+	longestWait time.Duration
 	// lifetime is the context of a request that has been sent, and abandon ends it.
 	lifetime context.Context
 	abandon  context.CancelFunc
 	// timer stops the timer that makes the attempt overdue. It is nil until that has begun.
 	timer func() bool
+}
+
+func newAttempt(ctx context.Context, now time.Time) *attempt {
+	a := &attempt{
+		sent:       make(chan struct{}),
+		overdue:    make(chan struct{}),
+		ended:      make(chan struct{}),
+		settled:    make(chan struct{}),
+		since:      now,
+		progressAt: now,
+	}
+	a.lifetime, a.abandon = context.WithCancel(context.WithoutCancel(ctx))
+	return a
+}
+
+func (a *attempt) settle() {
+	if !signals.IsClosed(a.settled) {
+		close(a.settled)
+	}
+}
+
+// throttle returns the time for which the response says that a quota delays the controller, or 0.
+func (a *attempt) throttle() time.Duration {
+	resp, mayThrottle := a.resp.(kmsg.ThrottleResponse)
+	if a.err != nil || !mayThrottle {
+		return 0
+	}
+	millis, _ := resp.Throttle()
+	return time.Duration(millis) * time.Millisecond
+}
+
+// noteProgress measures the broker's response time. The whole call would also count the size of the response, and each round
+// trip of a new connection.
+func (a *attempt) noteProgress(now time.Time) {
+	a.longestWait = max(a.longestWait, now.Sub(a.progressAt))
+	a.progressAt = now
 }
 
 func (a *attempt) stopTimer() {

@@ -21,7 +21,7 @@ func (w *world) sendRoutine(req request) error {
 
 func TestRequestIsNotRepeatedBeforeItIsOverdue(t *testing.T) {
 	inWorldThat(t, false, func(w *world) {
-		w.sick.Set(faults{Latency: answerTimeout - time.Second})
+		w.sick.Set(faults{Latency: brokerinfo.MinAnswerTimeout - time.Second})
 		w.wantResult(w.gate().Routine(), onHealthyDisk, "pending")
 		w.pass(time.Minute)
 		if n := w.sick.Requests(); n != 1 {

@@ -1,6 +1,6 @@
 package brokergate
 
-// This file takes a request from its caller to its end. While the transport connects, the caller's timeout ends the request,
+// This file takes a request from its caller to its end. While the transport connects, a timeout ends the request,
 // since no handler is at stake. Once it is sent, only the broker's answer does.
 
 import (
@@ -9,21 +9,17 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/signals"
 	"yakt/wire/minrate"
 )
 
-const (
-	// answerTimeout is how long a broker may send nothing before a request is overdue. A request and its repeat together
-	// get the 30 seconds after which clients give up.
-	answerTimeout = 15 * time.Second
-	// rejectionTime is the time within which a broker closes the connection if it rejects a request, which then blocks no
-	// handler. It is below the shortest timeout of any caller.
-	rejectionTime = 900 * time.Millisecond
-)
+// rejectionTime is the time within which a broker closes the connection if it rejects a request, which then blocks no
+// handler. It is below the shortest timeout of any caller.
+const rejectionTime = 900 * time.Millisecond
 
-// send waits for one of some lanes, sends a request in it, and waits for the response until ctx ends. A later response goes to
-// nobody, because an election must not rest on an old log end.
+// send waits for one of some lanes, sends a request in it, and waits for the response until ctx ends or it is overdue.
+// A later response goes to nobody, because the next caller could not tell how old it is.
 func (g *Gate) send(ctx context.Context, b *image.Broker, lanes []laneID, req request) (any, error) {
 	p, a, err := g.admit(ctx, b, lanes, req)
 	if err != nil {
@@ -31,7 +27,7 @@ func (g *Gate) send(ctx context.Context, b *image.Broker, lanes []laneID, req re
 	}
 
 	g.tasks.Wait(a.ended, a.sent)
-	g.tasks.Wait(a.ended, ctx.Done())
+	g.tasks.Wait(a.settled, ctx.Done())
 	if !signals.IsClosed(a.ended) {
 		return nil, errNoAnswerYet
 	}
@@ -41,7 +37,7 @@ func (g *Gate) send(ctx context.Context, b *image.Broker, lanes []laneID, req re
 		return a.resp, nil
 	case signals.IsClosed(a.overdue):
 		return nil, errNoAnswerYet
-	case !signals.IsClosed(a.sent) && (ctx.Err() != nil || isTimeout(a.err)):
+	case !signals.IsClosed(a.sent) && (ctx.Err() != nil || brokerinfo.IsTimeout(a.err)):
 		return nil, g.connectTimedOut(p, a.err)
 	}
 	return a.resp, a.err
@@ -113,24 +109,45 @@ func Sending(ctx context.Context) context.Context {
 	return ctx
 }
 
-// begin adds an attempt at a lane's request. ctx limits the time to connect. The caller holds mu.
+// begin adds an attempt at a lane's request. The end of ctx stops it only while it connects. The caller holds mu.
 func (g *Gate) begin(ctx context.Context, p *process, l *lane) *attempt {
-	a := &attempt{sent: make(chan struct{}), overdue: make(chan struct{}), ended: make(chan struct{}), since: g.tasks.Now()}
-	a.lifetime, a.abandon = context.WithCancel(context.WithoutCancel(ctx))
+	a := newAttempt(ctx, g.tasks.Now())
 	l.attempts = append(l.attempts, a)
 
 	req := l.request
-	ctx = context.WithValue(ctx, sendingKey{}, func() context.Context { return g.noteSent(p, a) })
+	connecting, cancel := g.connectContext(ctx, p, a)
+	connecting = context.WithValue(connecting, sendingKey{}, func() context.Context {
+		brokerinfo.NoteSent(ctx)
+		return g.noteSent(p, a)
+	})
 	g.tasks.Go(func() {
+		defer cancel()
 		stopWatching := context.AfterFunc(g.ctx, a.abandon)
 		defer stopWatching()
-		a.resp, a.err = req(ctx)
+		a.resp, a.err = req(connecting)
 		g.noteEnd(p, l, a)
 	})
 	return a
 }
 
-// noteSent starts the answerTimeout of an attempt, and returns its context from now on.
+// connectContext returns the context in which an attempt connects. A new connection needs several round trips, and each gets
+// the whole timeout. The caller holds mu.
+func (g *Gate) connectContext(ctx context.Context, p *process, a *attempt) (context.Context, context.CancelFunc) {
+	timeout := p.reachability.AnswerTimeout()
+	if p.contact.silentChecks >= silentChecksForVerdict {
+		timeout = brokerinfo.MaxAnswerTimeout // It may be slower than any request has waited for so far.
+	}
+
+	limited, cancel := g.tasks.WithTimeout(ctx, timeout)
+	return minrate.OnProgress(limited, func(int) {
+		minrate.Progress(limited, int(timeout.Seconds())*minrate.BytesPerSecond)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		a.noteProgress(g.tasks.Now())
+	}), cancel
+}
+
+// noteSent starts the timer of an attempt, and returns its context from now on.
 func (g *Gate) noteSent(p *process, a *attempt) context.Context {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -140,21 +157,28 @@ func (g *Gate) noteSent(p *process, a *attempt) context.Context {
 	close(a.sent)
 	a.since = g.tasks.Now()
 	p.contact.noteAnswer(a.since)
+	p.reachability.NoteConnection()
+	a.noteProgress(a.since)
 
-	g.restartTimer(p, a)
+	// ApiVersions has just shown how slow the broker is now.
+	expected := p.reachability
+	expected.NoteResponse(a.longestWait, 0)
+	timeout := expected.AnswerTimeout()
+	g.restartTimer(p, a, timeout)
 
 	// A large response on a slow link is no hang.
 	return minrate.OnProgress(a.lifetime, func(int) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.restartTimer(p, a)
+		a.noteProgress(g.tasks.Now())
+		g.restartTimer(p, a, timeout)
 	})
 }
 
-// restartTimer gives the broker another answerTimeout for an attempt. The caller holds mu.
-func (g *Gate) restartTimer(p *process, a *attempt) {
+// restartTimer makes an attempt overdue after some time without progress. The caller holds mu.
+func (g *Gate) restartTimer(p *process, a *attempt, timeout time.Duration) {
 	a.stopTimer()
-	a.timer = g.tasks.AfterFunc(answerTimeout, func() {
+	a.timer = g.tasks.AfterFunc(timeout, func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		p.noteOverdue(a)
@@ -165,6 +189,7 @@ func (g *Gate) restartTimer(p *process, a *attempt) {
 func (p *process) noteOverdue(a *attempt) {
 	if a.lifetime.Err() == nil && !signals.IsClosed(a.overdue) {
 		close(a.overdue)
+		a.settle()
 		p.changed.Broadcast()
 	}
 }
@@ -175,6 +200,10 @@ func (g *Gate) noteEnd(p *process, l *lane, a *attempt) {
 	defer g.mu.Unlock()
 
 	answered := a.err == nil || (signals.IsClosed(a.sent) && !isUnanswered(a.err))
+	if answered && a.lifetime.Err() == nil {
+		p.noteResponse(l, a, g.tasks.Now())
+	}
+
 	switch {
 	case !slices.Contains(l.attempts, a):
 		// The lane was cleared, and may have another request by now.
@@ -191,5 +220,18 @@ func (g *Gate) noteEnd(p *process, l *lane, a *attempt) {
 	a.stopTimer()
 	a.abandon()
 	close(a.ended)
+	a.settle()
 	p.changed.Broadcast()
+}
+
+// noteResponse measures an attempt that the broker has answered.
+func (p *process) noteResponse(l *lane, a *attempt, now time.Time) {
+	a.noteProgress(now)
+	p.reachability.NoteConnection()
+
+	// A quick ping does not show that the requests about logs are quick too.
+	if !l.isForPing || a.longestWait > p.reachability.ResponseTime() {
+		p.reachability.NoteResponse(a.longestWait, a.throttle())
+		p.measuredAt = now
+	}
 }

@@ -32,6 +32,8 @@ type SizesQuery struct {
 	MaxAge time.Duration
 	// Wait says that the caller waits for their answers. Otherwise it gets the old sizes, and a later call the new ones.
 	Wait bool
+	// SlowGrace is how much older the sizes may be, rather than that the caller waits for a slow broker.
+	SlowGrace time.Duration
 }
 
 // collection is one round of requests to the brokers.
@@ -59,6 +61,8 @@ func (c *Collector) Sizes(q SizesQuery) *Sizes {
 	if len(brokers) == 0 {
 		return new(Sizes)
 	}
+	isSlow := func(id int32) bool { return c.ReachabilityIn(q.Image, id).Allowance() > 0 }
+	hasGrace := q.SlowGrace > 0 && slices.ContainsFunc(brokers, isSlow)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,7 +73,8 @@ func (c *Collector) Sizes(q SizesQuery) *Sizes {
 		if c.collecting == nil {
 			c.startCollection(q.Image, q.Now, brokers)
 		}
-		if !q.Wait {
+		olderWillDo := hasGrace && c.latest != nil && c.latest.satisfies(q.Now, q.MaxAge+q.SlowGrace, brokers)
+		if !q.Wait || olderWillDo {
 			break
 		}
 		c.awaitCollection()

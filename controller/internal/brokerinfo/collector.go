@@ -13,16 +13,18 @@
 //	configs.go    reads a broker's configs; configcache.go asks for them, and keeps the answers
 //	minisr.go     what they say about min.insync.replicas
 //	configreader.go asks for all configs, for people
-//	offsets.go    asks where logs start and end
+//	offsets.go    asks where logs start and end; poller.go does so without waiting for slow brokers
 //	logs.go       asks what an election must know about a log; epochs.go finds the epoch of its last record
 //	disks.go      polls how full the disks are; forecast.go says when one will be full
 //	errors.go     what to expect of a broker that has not answered
+//	reachability.go whether it can be asked, and how long it takes
 //	logdirs.go    the limits on what a broker may claim about its log directories
 package brokerinfo
 
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -64,6 +66,10 @@ type Collector struct {
 	// RecoveryClient replaces Client for the logs of offline partitions. It may be nil.
 	RecoveryClient Client
 	Runner         Runner
+	// Reachability returns what the requests of Client have shown about a broker. It may be nil.
+	Reachability func(*image.Broker) Reachability
+	// Clock dates the answers that a LogEndPoller gets. With nil, that waits for all of them, and they are as old as its caller's time.
+	Clock func() time.Time
 	// Scheduler is nil outside a simulation.
 	Scheduler scheduler.Scheduler
 	// Configs has the brokers' static min.insync.replicas. With nil, the controller's own setting is trusted.
@@ -77,12 +83,19 @@ type Collector struct {
 	collecting *collection
 	// recentImages has the metadata of the last seconds, the oldest first.
 	recentImages []observedImage
-	// offsetFailures has the brokers whose latest ListOffsets has failed.
-	offsetFailures map[int32]offsetFailure
 }
 
 // Tasks returns the scheduler with which callers of the collector must begin tasks and wait.
 func (c *Collector) Tasks() scheduler.Scheduler { return scheduler.OrReal(c.Scheduler) }
+
+// ReachabilityIn returns what the requests have shown about a broker of an image.
+func (c *Collector) ReachabilityIn(img *image.Image, broker int32) Reachability {
+	b, registered := img.Broker(broker)
+	if !registered || c.Reachability == nil {
+		return Reachability{}
+	}
+	return c.Reachability(b)
+}
 
 // forRecovery returns the client for the logs of offline partitions.
 func (c *Collector) forRecovery() Client {

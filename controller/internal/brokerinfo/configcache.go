@@ -27,6 +27,8 @@ const (
 type ConfigCache struct {
 	// ReadsOnce keeps the first answer of each process, unless it shows a fault. It must be set before the first use.
 	ReadsOnce bool
+	// Reachability is that of the Collector. It may be nil.
+	Reachability func(*image.Broker) Reachability
 
 	// ask sends one request. With nil, no configs are ever known.
 	ask    func(ctx context.Context, b *image.Broker) (Configs, error)
@@ -210,7 +212,11 @@ func (c *ConfigCache) askIfOlder(b *image.Broker, now time.Time, maxAge time.Dur
 
 // request asks a broker, and stores the outcome in its entry.
 func (c *ConfigCache) request(b *image.Broker, e *configsEntry) {
-	ctx, cancel := minrate.WithTimeout(c.ctx, describeTimeout)
+	timeout := describeTimeout
+	if c.Reachability != nil {
+		timeout += c.Reachability(b).Allowance()
+	}
+	ctx, cancel := minrate.WithTimeout(c.ctx, timeout)
 	defer cancel()
 
 	releaseClients := time.AfterFunc(clientWait, func() {

@@ -77,6 +77,8 @@ type DiskMonitor struct {
 
 // brokerDisks is what one process of a broker has reported.
 type brokerDisks struct {
+	// pollDelay lengthens the time between two polls of a slow broker.
+	pollDelay time.Duration
 	// epoch is the broker epoch of the process.
 	epoch int64
 	// askedAt is when the latest request began, and asking says that it has not ended.
@@ -99,7 +101,7 @@ type brokerDisks struct {
 
 // isDue reports whether it is time to ask the broker again.
 func (d *brokerDisks) isDue(img *image.Image, now time.Time) bool {
-	return !d.asking && now.Sub(d.askedAt).Abs() >= PollIntervalAfter(img, d.failures)
+	return !d.asking && now.Sub(d.askedAt).Abs() >= PollIntervalAfter(img, d.failures)+d.pollDelay
 }
 
 // unchecked reports whether the broker has failed so often that its earlier answers no longer count.
@@ -137,7 +139,7 @@ func (m *DiskMonitor) Poll(collector *Collector, poll DiskPoll) {
 	}
 
 	collector.Runner.Go(func() {
-		scheduler.ForEach(collector.Tasks(), due, func(one dueBroker) { m.ask(collector, one, poll.Now, poll.Threshold) })
+		scheduler.ForEach(collector.Tasks(), due, func(one dueBroker) { m.ask(collector, one, poll) })
 	})
 }
 
@@ -166,8 +168,10 @@ func (m *DiskMonitor) beginRequests(poll DiskPoll) (due []dueBroker) {
 }
 
 // ask asks one broker for its disks, and notes the answer.
-func (m *DiskMonitor) ask(collector *Collector, due dueBroker, now time.Time, threshold int) {
-	ctx, cancel := collector.Tasks().WithTimeout(collector.Runner.Context(), describeTimeout)
+func (m *DiskMonitor) ask(collector *Collector, due dueBroker, poll DiskPoll) {
+	now, threshold := poll.Now, poll.Threshold
+	allowance := collector.ReachabilityIn(poll.Image, due.broker.ID).Allowance()
+	ctx, cancel := collector.Tasks().WithTimeout(collector.Runner.Context(), describeTimeout+allowance)
 	defer cancel()
 	state := due.state
 	resp, err := collector.Client.DescribeDisks(ctx, due.broker)
@@ -184,9 +188,12 @@ func (m *DiskMonitor) ask(collector *Collector, due dueBroker, now time.Time, th
 		replicaBytes = askReplicaBytes(ctx, collector.Client, due.broker)
 	}
 
+	pollDelay := collector.ReachabilityIn(poll.Image, due.broker.ID).PollDelay()
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	state.asking = false
+	state.pollDelay = pollDelay
 	state.replicaBytes = replicaBytes
 	state.err = err
 	if err != nil {

@@ -124,12 +124,29 @@ func (q *inquiry) refusesFetch(s Subject) bool {
 	return responses[s.at] != nil && responses[s.at].ErrorCode == kerr.TopicAuthorizationFailed.Code
 }
 
+// maxThrottledFetches limits the attempts at one step of the search. A later query begins it anew.
+const maxThrottledFetches = 3
+
+// errThrottled is no refusal, so an election goes on waiting for the epochs.
+var errThrottled = errors.New("a request quota throttles the controller, and a throttled Fetch has no result")
+
+// fetch sends a Fetch. A broker leaves all partitions out of a response that it throttles, so fetch then tries again.
+func (q *inquiry) fetch(req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	b, _ := q.Image.Broker(q.Broker)
+	for range maxThrottledFetches {
+		ctx, cancel := q.tasks.WithTimeout(q.ctx, q.Timeout)
+		resp, err := q.client.FetchEpochs(ctx, b, req)
+		cancel()
+		if err != nil || resp.ThrottleMillis <= 0 || len(resp.Topics) > 0 {
+			return resp, err
+		}
+	}
+	return nil, errThrottled
+}
+
 // fetchEpochs sends the next probe for each of some logs, and returns the responses.
 func (q *inquiry) fetchEpochs(logs []*openLog) (map[image.PartitionKey]*kmsg.FetchResponseTopicPartition, error) {
-	ctx, cancel := q.tasks.WithTimeout(q.ctx, q.Timeout)
-	defer cancel()
-	b, _ := q.Image.Broker(q.Broker)
-	resp, err := q.client.FetchEpochs(ctx, b, epochsRequest(logs))
+	resp, err := q.fetch(epochsRequest(logs))
 	if err != nil {
 		return nil, err
 	}

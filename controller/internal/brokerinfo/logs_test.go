@@ -40,6 +40,8 @@ type logBroker struct {
 	// spoil may change a response to Fetch, or make it fail.
 	spoil   func(*kmsg.FetchResponseTopicPartition) error
 	fetches int
+	// throttles reports whether a quota throttles the Fetch with some number. It may be nil.
+	throttles func(fetch int) bool
 	// lookups counts the requests for the highest timestamp, and lookupErr makes them fail.
 	lookups   int
 	lookupErr error
@@ -75,6 +77,9 @@ func (b *logBroker) ListOffsets(_ context.Context, _ *image.Broker, req *kmsg.Li
 
 func (b *logBroker) FetchEpochs(_ context.Context, _ *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	b.fetches++
+	if b.throttles != nil && b.throttles(b.fetches) {
+		return &kmsg.FetchResponse{ThrottleMillis: 1000}, nil
+	}
 	topic := kmsg.FetchResponseTopic{TopicID: req.Topics[0].TopicID}
 	for _, asked := range req.Topics[0].Partitions {
 		p := b.logs[asked.Partition].endOfEpoch(asked.LastFetchedEpoch)
@@ -304,5 +309,18 @@ func TestCheckOfAccessNoticesOnlyAMissingPermissionToRead(t *testing.T) {
 		if answer, err := collector.CheckAccess(img, 1, partitions[0], LogsTimeout); err != nil || answer.Refused != refused {
 			t.Errorf("after the error code %d, the check has %+v and %v", code, answer, err)
 		}
+	}
+}
+
+func TestThrottledFetchIsRepeatedAndIsNoEvidence(t *testing.T) {
+	logs := []storedLog{{epochs: []int32{2, 5, 7}, latestEpoch: 7}}
+	now := logBroker{logs: logs, throttles: func(fetch int) bool { return fetch%2 == 1 }}
+	if answer := now.describe(t)[0]; answer.Err != nil || answer.Log.MinEpoch != 7 || answer.Log.MaxEpoch != 7 {
+		t.Errorf("if every other Fetch is throttled, the answer is %#v", answer)
+	}
+
+	always := logBroker{logs: logs, throttles: func(int) bool { return true }}
+	if answer := always.describe(t)[0]; !errors.Is(answer.Err, errThrottled) || !answer.Unfinished || answer.Refused {
+		t.Errorf("if each Fetch is throttled, the answer is %#v", answer)
 	}
 }

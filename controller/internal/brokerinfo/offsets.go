@@ -17,7 +17,6 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/collections"
 	"yakt/controller/internal/scheduler"
 )
 
@@ -34,10 +33,8 @@ const (
 const (
 	// MaxLogEndAge is how old a leader's log end may be when a change that rests on it is written.
 	MaxLogEndAge = 2 * time.Second
-	// offsetsTimeout limits one ListOffsets. It lets two requests in a row end before the first answer is too old.
-	offsetsTimeout = MaxLogEndAge / 2
-	// offsetsBackoff is how long a broker that is unreachable is not asked again.
-	offsetsBackoff = 5 * time.Second
+	// offsetsTimeout limits a ListOffsets for which its caller waits.
+	offsetsTimeout = time.Second
 	// anyReplica is the replica id with which followers answer too, and leaders beyond their high watermark.
 	anyReplica = -2
 )
@@ -58,27 +55,36 @@ type Position struct {
 	NoLog bool
 }
 
-// offsetFailure is the failure of the latest request to a broker.
-type offsetFailure struct {
-	err error
-	// retryAt is when the broker is asked again. With the zero value, the next request reaches it.
-	retryAt time.Time
+// offsetsCall says how one broker is asked for offsets.
+type offsetsCall struct {
+	client  Client
+	img     *image.Image
+	broker  int32
+	timeout time.Duration
+	// obeysBackoff says that a broker which has just failed is not asked again.
+	obeysBackoff bool
 }
 
-// Positions asks brokers about some of their logs, all at once, and waits for them. what is LogEnd, LogStart or
+// Positions asks brokers about some of their logs, all at once, and waits for them for up to a second. what is LogEnd, LogStart or
 // NewestRecord. The result has a position for each log. The image must have their partitions.
 func (c *Collector) Positions(img *image.Image, now time.Time, what int64, logs []Replica) map[Replica]Position {
-	return c.positions(c.Client, img, now, what, logs)
+	return c.positions(img, now, what, logs, func(broker int32) offsetsCall {
+		return offsetsCall{client: c.Client, img: img, broker: broker, timeout: offsetsTimeout, obeysBackoff: true}
+	})
 }
 
-// OfflineLogEnds is Positions for an operator's election in offline partitions. It also asks the brokers that have just failed to
-// answer, since they may have opened their listeners meanwhile.
+// OfflineLogEnds is Positions for an operator's election in offline partitions. It gives a slow broker more time, as far as the
+// operator's request allows. It also asks those that have just failed to answer, since they may have opened their listeners meanwhile.
 func (c *Collector) OfflineLogEnds(img *image.Image, now time.Time, logs []Replica) map[Replica]Position {
-	c.endBackoff(logs)
-	return c.positions(c.forRecovery(), img, now, LogEnd, logs)
+	return c.positions(img, now, LogEnd, logs, func(broker int32) offsetsCall {
+		timeout := min(offsetsTimeout+c.ReachabilityIn(img, broker).Allowance(), LogsTimeout)
+		return offsetsCall{client: c.forRecovery(), img: img, broker: broker, timeout: timeout}
+	})
 }
 
-func (c *Collector) positions(client Client, img *image.Image, now time.Time, what int64, logs []Replica) map[Replica]Position {
+func (c *Collector) positions(
+	img *image.Image, now time.Time, what int64, logs []Replica, callTo func(broker int32) offsetsCall,
+) map[Replica]Position {
 	byBroker := map[int32][]Subject{}
 	for _, log := range logs {
 		byBroker[log.Broker] = append(byBroker[log.Broker], SubjectsIn(img, log.PartitionKey)...)
@@ -88,11 +94,11 @@ func (c *Collector) positions(client Client, img *image.Image, now time.Time, wh
 	var adding sync.Mutex
 	scheduler.ForEach(c.Tasks(), slices.Sorted(maps.Keys(byBroker)), func(broker int32) {
 		subjects := byBroker[broker]
-		resp, ifMissing := c.listOffsets(client, img, now, broker, offsetsRequest(what, subjects))
+		positions := c.listOffsets(c.Runner.Context(), callTo(broker), now, what, subjects)
 
 		adding.Lock()
 		defer adding.Unlock()
-		for i, position := range readResponse(broker, what, subjects, &resp, ifMissing) {
+		for i, position := range positions {
 			all[ReplicaOf(subjects[i].at, broker)] = position
 		}
 	})
@@ -199,58 +205,30 @@ func leftOutError(broker int32) error {
 	return fmt.Errorf("broker %d omits the partition from its response", broker)
 }
 
-// endBackoff lets the next request reach the brokers of some logs, even if they have just failed to answer.
-func (c *Collector) endBackoff(logs []Replica) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, log := range logs {
-		if last, failed := c.offsetFailures[log.Broker]; failed {
-			c.offsetFailures[log.Broker] = offsetFailure{err: last.err}
-		}
+// listOffsets asks one broker, and returns a position for each subject.
+func (c *Collector) listOffsets(ctx context.Context, call offsetsCall, now time.Time, what int64, subjects []Subject) []Position {
+	if earlier := c.ReachabilityIn(call.img, call.broker); call.obeysBackoff && earlier.isInBackoff(now) {
+		return slices.Repeat([]Position{c.unanswered(call, earlier.LastErr)}, len(subjects))
 	}
+
+	ctx, cancel := c.Tasks().WithTimeout(ctx, call.timeout)
+	defer cancel()
+	resp, err := sendListOffsets(ctx, call.client, call.img, call.broker, offsetsRequest(what, subjects))
+	if err != nil {
+		return slices.Repeat([]Position{c.unanswered(call, err)}, len(subjects))
+	}
+	return readResponse(call.broker, what, subjects, resp, Position{Responded: true, Err: leftOutError(call.broker)})
 }
 
-// listOffsets asks one broker, unless it is in its back-off. It returns the response, which is empty after a failure,
-// and the position that counts for each log that the response lacks.
-func (c *Collector) listOffsets(
-	client Client, img *image.Image, now time.Time, broker int32, req *kmsg.ListOffsetsRequest,
-) (_ kmsg.ListOffsetsResponse, ifMissing Position) {
-	c.mu.Lock()
-	last, failedBefore := c.offsetFailures[broker]
-	c.mu.Unlock()
-
-	// A wait that is longer than the back-off comes from a clock that was set back.
-	wait := last.retryAt.Sub(now)
-	if wait > 0 && wait <= offsetsBackoff {
-		return kmsg.ListOffsetsResponse{}, Position{Err: last.err, Unreachable: true}
-	}
-
-	ctx, cancel := c.Tasks().WithTimeout(c.Runner.Context(), offsetsTimeout)
-	defer cancel()
-	resp, err := sendListOffsets(ctx, client, img, broker, req)
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err == nil {
-		delete(c.offsetFailures, broker)
-		return *resp, Position{Responded: true, Err: leftOutError(broker)}
-	}
-
+// unanswered returns the position of each log after a request has ended with an error.
+func (c *Collector) unanswered(call offsetsCall, err error) Position {
 	if IsPending(err) {
-		delete(c.offsetFailures, broker)
-		return kmsg.ListOffsetsResponse{}, Position{Err: fmt.Errorf("the offsets of broker %d are not known yet: %w", broker, err)}
+		return Position{Err: fmt.Errorf("the offsets of broker %d are not known yet: %w", call.broker, err)}
 	}
-
-	// One timeout does not show that the broker is unreachable, since a stall of either side causes it.
-	timedOut := ctx.Err() != nil
-	unreachable := failedBefore || !timedOut
-
-	failure := offsetFailure{err: fmt.Errorf("the controller cannot fetch the offsets of broker %d: %w", broker, err)}
-	if unreachable {
-		failure.retryAt = now.Add(offsetsBackoff)
+	return Position{
+		Err:         fmt.Errorf("the controller cannot fetch the offsets of broker %d: %w", call.broker, err),
+		Unreachable: c.ReachabilityIn(call.img, call.broker).RulesOutAnswers(err),
 	}
-	collections.Put(&c.offsetFailures, broker, failure)
-	return kmsg.ListOffsetsResponse{}, Position{Err: failure.err, Unreachable: unreachable}
 }
 
 // sendListOffsets sends a request to a broker, if that is registered.

@@ -60,7 +60,8 @@ func TestAnswersOfBrokersMustKeepTheMinimumRate(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			throttle.Run(t, func(_ *testing.T, rate int) bool {
 				broker := &distantBroker{rate: rate}
-				ask(&Collector{Client: broker, Runner: broker}, &inquiry{LogsQuery: query, ctx: broker.Context(), client: broker})
+				collector := &Collector{Client: broker, Runner: broker}
+				ask(collector, &inquiry{LogsQuery: query, ctx: broker.Context(), tasks: collector.Tasks(), client: broker})
 				return broker.completed
 			})
 		})

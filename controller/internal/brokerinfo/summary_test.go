@@ -205,3 +205,29 @@ func TestConfigsAreSharedUntilAStoredOneChanges(t *testing.T) {
 		wantRequests(1, 1, 2) // The answer of broker 1 has expired, and broker 2 still has its first request.
 	})
 }
+
+func TestPlanTakesSomewhatOlderSizesRatherThanWaitForASlowBroker(t *testing.T) {
+	for name, test := range map[string]struct {
+		responseTime, age time.Duration
+		waits             bool
+	}{
+		"all are quick":     {time.Millisecond, 20 * time.Second, true},
+		"one is slow":       {time.Second, 20 * time.Second, false},
+		"the sizes are old": {time.Second, time.Minute, true},
+	} {
+		withSizedCluster(t, func(c *sizedCluster) {
+			c.collector.Reachability = func(*image.Broker) (r Reachability) {
+				r.NoteResponse(test.responseTime, 0)
+				return r
+			}
+			q := SizesQuery{Image: c.img, Now: time.Now(), Live: func(int32) bool { return true }, Wait: true}
+			q.MaxAge, q.SlowGrace = 10*time.Second, 30*time.Second
+			first := c.collector.Sizes(q)
+
+			q.Now = q.Now.Add(test.age)
+			if isNew := c.collector.Sizes(q) != first; isNew != test.waits {
+				t.Errorf("%s: the plan has new sizes: %v", name, isNew)
+			}
+		})
+	}
+}

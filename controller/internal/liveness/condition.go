@@ -26,6 +26,8 @@ func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
 		Paused:         t.pausedFor(b, now),
 		StalledSeconds: int(t.stalledFor(b, replicas, queries.LogsChangedAt, now).Seconds()),
 		Restarted:      b.Fenced,
+		ResponseMillis: queries.ResponseTime.Milliseconds(),
+		ThrottleMillis: queries.Throttle.Milliseconds(),
 	}
 
 	t.mu.Lock()

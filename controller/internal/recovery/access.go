@@ -1,9 +1,11 @@
 package recovery
 
-// This file finds the brokers that the controller cannot reach, so that no election waits for them in vain. In an outage,
-// a firewall looks like DNS that is late, or a port that is about to open. So only the checks in calm times are evidence.
+// This file decides when a broker that the gate cannot reach is no longer worth waiting for. In an outage, a firewall looks
+// like DNS that is late, or a port that is about to open. So only the failures in calm times are evidence.
 
 import (
+	"cmp"
+	"fmt"
 	"time"
 
 	"yakt/controller/image"
@@ -27,23 +29,25 @@ const (
 	maxPartialAttempts = 4
 )
 
-// access is what the requests of this term have shown about the way to one broker.
+// access is what this term concludes from the reachability of one broker, and when it checks that again.
 type access struct {
-	// reached says that some process of the broker has answered, or has explicitly refused.
-	reached bool
-	// unreachable says that elections do not wait for the broker.
-	unreachable bool
-	// obstacle is what an operator has to mend, or nil. It has no effect on elections.
-	obstacle error
-	// partial says that the broker answers in spite of the obstacle, which is a missing permission.
-	partial bool
+	// excusedAt is since when elections do not wait for the broker, or zero.
+	excusedAt time.Time
+	// lastErr is the connection or login error that status reports, or nil. It has no effect on elections.
+	lastErr error
+	// missingPermission is the error of the latest check that the broker has answered, or nil.
+	missingPermission error
+	// wasChecked says that this term has sent a check.
+	wasChecked bool
 
 	// epoch is the broker epoch to which the other fields belong.
 	epoch int64
 	// triedSince is the time of the first check since which the broker has served without a break, or zero.
 	triedSince time.Time
-	// failingSince is when the present run of failures began, or zero.
-	failingSince time.Time
+	// unheardAt is when the broker was last fenced or sent no heartbeats.
+	unheardAt time.Time
+	// failingFor is how long the requests have kept failing while it has sent heartbeats.
+	failingFor time.Duration
 	// progressAt is when the process last made progress in describing its logs, or 0.
 	progressAt uptime
 	// partialAttempts counts the attempts that it has begun to answer since it last finished describing a log.
@@ -53,52 +57,56 @@ type access struct {
 	pause     time.Duration
 }
 
-// observe takes the state of the broker into account. Each round calls it.
-func (a *access) observe(img *image.Image, b *image.Broker, account query.Account, now time.Time) {
+// observe takes the state of the broker and the results of all requests into account. Each round calls it.
+func (a *access) observe(img *image.Image, b *image.Broker, account query.Account, reach brokerinfo.Reachability, now time.Time) {
 	if a.epoch != b.Epoch {
-		*a = access{reached: a.reached, unreachable: a.unreachable, obstacle: a.obstacle, partial: a.partial, epoch: b.Epoch}
+		*a = access{excusedAt: a.excusedAt, lastErr: a.lastErr, missingPermission: a.missingPermission, wasChecked: a.wasChecked}
+		a.epoch = b.Epoch
 	}
 
 	// After a power failure, a new controller finds dead brokers unfenced. Their silence says nothing about the way.
 	if b.Fenced || !account.SendsHeartbeats() {
-		a.failingSince = time.Time{}
+		a.unheardAt = now
+	}
+	a.failingFor = 0
+	if reach.IsFailing() && reach.FailedAt.After(a.unheardAt) {
+		a.failingFor = min(now.Sub(reach.FailingSince), now.Sub(a.unheardAt))
+	}
+
+	switch {
+	case reach.LastErr == nil:
+		a.lastErr = nil
+	case brokerinfo.IsRefusal(reach.LastErr) || (a.failingFor >= reportAfter && reach.FailedAt.Sub(reach.FailingSince) >= reportAfter):
+		a.lastErr = fmt.Errorf("cannot fetch the offsets of broker %d: %w", b.ID, reach.LastErr)
 	}
 
 	isCalm := account.Condition.Serves() && img.NumLeaderlessOfBroker(b.ID) == 0
 	if !isCalm {
 		a.triedSince = time.Time{}
 	}
-	failedThroughout := !a.failingSince.IsZero() && !a.triedSince.IsZero() && now.Sub(a.triedSince) >= unreachableAfter
-	if failedThroughout && !a.reached {
-		a.unreachable = true
+	hasBeenCalm := !a.triedSince.IsZero() && now.Sub(a.triedSince) >= unreachableAfter
+	switch {
+	case hasBeenCalm && reach.HasOnlyFailedSince(a.triedSince):
+		a.excusedAt = now
+	case reach.Reached || !reach.PendingAt.Before(a.excusedAt):
+		a.excusedAt = time.Time{} // The way to the broker may be open, so elections must go on waiting for it.
 	}
 }
 
-// failingFor returns the duration of the present run of failures.
-func (a *access) failingFor(now time.Time) time.Duration {
-	if a.failingSince.IsZero() {
-		return 0
-	}
-	return now.Sub(a.failingSince)
-}
+// isExcused reports whether elections do without the broker's log.
+func (a *access) isExcused() bool { return !a.excusedAt.IsZero() }
+
+// obstacle returns what an operator has to mend, or nil.
+func (a *access) obstacle() error { return cmp.Or(a.lastErr, a.missingPermission) }
 
 // isCheckDue reports whether the pause since the last request has passed.
 func (a *access) isCheckDue(now time.Time) bool { return now.Sub(a.checkedAt).Abs() >= a.pause }
 
 // noteCheck notes that the broker is checked now.
 func (a *access) noteCheck(now time.Time) {
+	a.wasChecked = true
 	if a.triedSince.IsZero() {
 		a.triedSince = now
-	}
-}
-
-// noteAnswer notes that the broker has answered. It ends a failure, but not a missing permission: only a check sees those.
-func (a *access) noteAnswer() {
-	a.reached = true
-	a.unreachable = false
-	a.failingSince = time.Time{}
-	if !a.partial {
-		a.obstacle = nil
 	}
 }
 
@@ -120,43 +128,21 @@ func (a *access) notePartialResponse(beginsAttempt bool, now uptime) {
 	}
 }
 
-// noteCheckAnswer notes the answer to a check.
+// noteCheckAnswer notes the answer to a check. Only a check sees a missing permission.
 func (a *access) noteCheckAnswer(answer brokerinfo.LogAnswer, now time.Time) {
-	a.noteAnswer()
-	a.obstacle, a.partial = nil, false
+	a.missingPermission = nil
 	a.checkedAt, a.pause = now, workingCheckInterval
 	if answer.Refused {
-		a.obstacle, a.partial = answer.Err, true
+		a.missingPermission = answer.Err
 		a.pause = blockedCheckInterval
 	}
 }
 
-// noteFailure notes that a check or another request has failed.
-func (a *access) noteFailure(err error, now time.Time) {
-	// The way to the broker may be open, so elections must go on waiting for it.
-	if brokerinfo.IsPending(err) {
-		a.unreachable = false
-		a.failingSince = time.Time{}
-		a.checkedAt, a.pause = now, checkInterval
-		return
-	}
-
-	refused := brokerinfo.IsRefusal(err)
-	if refused {
-		a.reached = true
-		a.unreachable = false
-	}
-	if a.failingSince.IsZero() {
-		a.failingSince = now
-	}
-
-	lasts := a.failingFor(now) >= reportAfter
-	if refused || lasts {
-		a.obstacle, a.partial = err, false
-	}
-
+// noteFailure plans the next check after a check or another request has failed.
+func (a *access) noteFailure(reach brokerinfo.Reachability, now time.Time) {
 	a.checkedAt, a.pause = now, checkInterval
-	if a.unreachable || (a.reached && lasts) {
+	isSettled := a.isExcused() || (reach.Reached && a.failingFor >= reportAfter)
+	if isSettled && reach.IsFailing() {
 		a.pause = blockedCheckInterval
 	}
 }

@@ -1,11 +1,15 @@
 package recovery
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/controller/image"
+	"yakt/controller/internal/brokergate"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/query"
 	"yakt/records"
@@ -14,6 +18,7 @@ import (
 var (
 	errTimeout = errors.New("no answer")
 	errRefused = brokerinfo.ErrNotAsked
+	errPending = &brokerinfo.PendingError{Reason: "it has not answered in time"}
 )
 
 // watchedBroker is broker 1 of a calm cluster, whose checks the test answers.
@@ -23,13 +28,22 @@ type watchedBroker struct {
 	now       time.Time
 	condition query.Condition
 	checks    int
+
+	gate *brokergate.Gate
+	// outcome is the error of the next request, or nil.
+	outcome error
 }
 
 func newWatchedBroker() *watchedBroker {
 	w := &watchedBroker{edit: new(image.Image).Edit(), now: time.Unix(1000, 0), condition: query.Serving}
+	listOffsets := func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+		return nil, w.outcome
+	}
+	w.gate = brokergate.New(brokergate.Config{Transport: brokergate.Transport{Offsets: listOffsets}, Clock: func() time.Time { return w.now }})
 	w.Recovery = New(Config{
-		Account: func(*image.Broker, time.Time) query.Account { return query.Account{Condition: w.condition} },
-		CanAsk:  func(*image.Broker) error { return nil },
+		Collector: &brokerinfo.Collector{Reachability: w.gate.Reachability},
+		Account:   func(*image.Broker, time.Time) query.Account { return query.Account{Condition: w.condition} },
+		CanAsk:    func(*image.Broker) error { return nil },
 	}, w.now)
 	w.replay(registration(1, 1), registration(2, 2), &records.Topic{Name: "calm", TopicID: records.UUID{9}},
 		&records.Partition{TopicID: records.UUID{9}, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1})
@@ -37,7 +51,16 @@ func newWatchedBroker() *watchedBroker {
 }
 
 func (w *watchedBroker) replay(recs ...records.Record) {
-	w.observeBrokers(viewAfter(w.edit, recs).Image, w.now)
+	img := viewAfter(w.edit, recs).Image
+	w.gate.Tick(img)
+	w.observeBrokers(img, w.now)
+}
+
+// request sends a request to a process, which ends with an error or with nil.
+func (w *watchedBroker) request(b *image.Broker, outcome error) {
+	w.outcome = outcome
+	_, _ = w.gate.Routine().ListOffsets(context.Background(), b, new(kmsg.ListOffsetsRequest))
+	w.replay()
 }
 
 func (w *watchedBroker) broker() *image.Broker {
@@ -46,24 +69,30 @@ func (w *watchedBroker) broker() *image.Broker {
 }
 
 // check lets some seconds pass, in which each check that is due has one result.
-func (w *watchedBroker) check(seconds int, result func(*access)) {
+func (w *watchedBroker) check(seconds int, result func()) {
 	for range seconds {
 		w.now = w.now.Add(time.Second)
 		w.replay()
 		if w.access[1].isCheckDue(w.now) {
 			w.checks++
 			w.access[1].noteCheck(w.now)
-			w.updateAccess(w.broker(), result)
+			result()
 		}
 	}
 }
 
 func (w *watchedBroker) fail(seconds int, err error) {
-	w.check(seconds, func(a *access) { a.noteFailure(err, w.now) })
+	w.check(seconds, func() {
+		w.request(w.broker(), err)
+		w.noteFailure(w.edit.View(), w.broker(), w.now)
+	})
 }
 
 func (w *watchedBroker) answer(seconds int, answer brokerinfo.LogAnswer) {
-	w.check(seconds, func(a *access) { a.noteCheckAnswer(answer, w.now) })
+	w.check(seconds, func() {
+		w.request(w.broker(), nil)
+		w.access[1].noteCheckAnswer(answer, w.now)
+	})
 }
 
 func (w *watchedBroker) work(seconds int) { w.answer(seconds, brokerinfo.LogAnswer{}) }
@@ -79,24 +108,28 @@ func TestElectionsDoWithoutABrokerOnlyAfterACalmMinuteOfFailures(t *testing.T) {
 		awaited  bool
 		reported bool
 	}{
-		"it works":               {func(b w) { b.work(600) }, true, false},
-		"a short failure":        {func(b w) { b.fail(10, errTimeout) }, true, false},
-		"a longer failure":       {func(b w) { b.fail(11, errTimeout) }, true, true},
-		"almost a minute":        {func(b w) { b.fail(60, errTimeout) }, true, true},
-		"a minute":               {func(b w) { b.fail(61, errTimeout) }, false, true},
-		"a minute, then restart": {func(b w) { b.fail(61, errTimeout); b.replay(registration(1, 9)) }, false, true},
-		"restart within it":      {func(b w) { b.fail(40, errTimeout); b.replay(registration(1, 9)); b.fail(40, errTimeout) }, true, true},
-		"it has worked before":   {func(b w) { b.work(1); b.fail(900, errTimeout) }, true, true},
-		"it works afterwards":    {func(b w) { b.fail(61, errTimeout); b.work(61) }, true, false},
-		"it refuses":             {func(b w) { b.fail(1, errRefused) }, true, true},
-		"it has refused before":  {func(b w) { b.fail(1, errRefused); b.fail(900, errTimeout) }, true, true},
-		"it refuses afterwards":  {func(b w) { b.fail(61, errTimeout); b.fail(61, errRefused) }, true, true},
-		"two short failures":     {func(b w) { b.fail(8, errTimeout); b.work(300); b.fail(8, errTimeout) }, true, false},
-		"it lags":                {func(b w) { b.condition = query.Lagging; b.fail(900, errTimeout) }, true, true},
-		"it hangs":               {func(b w) { b.condition = query.Hung; b.fail(900, errTimeout) }, true, true},
-		"it may be dead":         {func(b w) { b.condition = query.Unheard; b.fail(900, errTimeout) }, true, false},
-		"it is in an outage":     {func(b w) { b.replay(offlineTopic(records.UUID{1})...); b.fail(900, errTimeout) }, true, true},
-		"its check has no end":   {func(b w) { b.check(900, func(*access) {}) }, true, false},
+		"it works":                       {func(b w) { b.work(600) }, true, false},
+		"a short failure":                {func(b w) { b.fail(10, errTimeout) }, true, false},
+		"a longer failure":               {func(b w) { b.fail(11, errTimeout) }, true, true},
+		"almost a minute":                {func(b w) { b.fail(60, errTimeout) }, true, true},
+		"a minute":                       {func(b w) { b.fail(61, errTimeout) }, false, true},
+		"a minute, then restart":         {func(b w) { b.fail(61, errTimeout); b.replay(registration(1, 9)) }, false, true},
+		"restart within it":              {func(b w) { b.fail(40, errTimeout); b.replay(registration(1, 9)); b.fail(40, errTimeout) }, true, true},
+		"it has worked before":           {func(b w) { b.work(1); b.fail(900, errTimeout) }, true, true},
+		"it has worked before a restart": {func(b w) { b.work(1); b.replay(registration(1, 9)); b.fail(900, errTimeout) }, true, true},
+		"it works afterwards":            {func(b w) { b.fail(61, errTimeout); b.work(61) }, true, false},
+		"it refuses":                     {func(b w) { b.fail(1, errRefused) }, true, true},
+		"it has refused before":          {func(b w) { b.fail(1, errRefused); b.fail(900, errTimeout) }, true, true},
+		"it refuses afterwards":          {func(b w) { b.fail(61, errTimeout); b.fail(61, errRefused) }, true, true},
+		"two short failures":             {func(b w) { b.fail(8, errTimeout); b.work(300); b.fail(8, errTimeout) }, true, false},
+		"it may answer":                  {func(b w) { b.fail(900, errPending) }, true, false},
+		"it may answer afterwards":       {func(b w) { b.fail(61, errTimeout); b.fail(1, errTimeout); b.request(b.broker(), errPending) }, true, true},
+		"its failures are old":           {func(b w) { b.request(b.broker(), errTimeout); b.check(900, func() {}) }, true, false},
+		"it lags":                        {func(b w) { b.condition = query.Lagging; b.fail(900, errTimeout) }, true, true},
+		"it hangs":                       {func(b w) { b.condition = query.Hung; b.fail(900, errTimeout) }, true, true},
+		"it may be dead":                 {func(b w) { b.condition = query.Unheard; b.fail(900, errTimeout) }, true, false},
+		"it is in an outage":             {func(b w) { b.replay(offlineTopic(records.UUID{1})...); b.fail(900, errTimeout) }, true, true},
+		"its check has no end":           {func(b w) { b.check(900, func() {}) }, true, false},
 		"it starts": {func(b w) {
 			b.condition = query.Lagging
 			b.replay(&records.BrokerRegistrationChange{BrokerID: 1, BrokerEpoch: 1, Fenced: 1})
@@ -105,13 +138,13 @@ func TestElectionsDoWithoutABrokerOnlyAfterACalmMinuteOfFailures(t *testing.T) {
 
 		"a permission is missing":  {func(b w) { b.lackPermission(1) }, true, true},
 		"it is granted":            {func(b w) { b.lackPermission(1); b.work(61) }, true, false},
-		"a request needs none":     {func(b w) { b.lackPermission(1); b.access[1].noteAnswer() }, true, true},
-		"a request ends a failure": {func(b w) { b.fail(61, errTimeout); b.access[1].noteAnswer() }, true, false},
+		"a request needs none":     {func(b w) { b.lackPermission(1); b.request(b.broker(), nil) }, true, true},
+		"a request ends a failure": {func(b w) { b.fail(61, errTimeout); b.request(b.broker(), nil) }, true, false},
 		"an earlier process answers": {func(b w) {
 			earlier := *b.broker()
 			b.fail(61, errTimeout)
 			b.replay(registration(1, 9))
-			b.updateAccess(&earlier, (*access).noteAnswer)
+			b.request(&earlier, nil)
 		}, false, true},
 		"another broker gets the id": {func(b w) {
 			b.fail(61, errTimeout)
@@ -121,7 +154,7 @@ func TestElectionsDoWithoutABrokerOnlyAfterACalmMinuteOfFailures(t *testing.T) {
 		"it answers after its removal": {func(b w) {
 			removed := *b.broker()
 			b.replay(&records.UnregisterBroker{BrokerID: 1, BrokerEpoch: 1})
-			b.updateAccess(&removed, (*access).noteAnswer)
+			b.request(&removed, nil)
 			b.replay(registration(1, 9))
 			b.fail(61, errTimeout)
 		}, false, true},

@@ -29,7 +29,7 @@ func (r *Recovery) Status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if a := r.access[b.ID]; a != nil && a.unreachable {
+	if a := r.access[b.ID]; a != nil && a.isExcused() {
 		status.Askable = false
 	}
 	return status
@@ -39,12 +39,13 @@ func (r *Recovery) Status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
 func (r *Recovery) observeBrokers(img *image.Image, now time.Time) {
 	for b := range img.Brokers() {
 		account := r.cfg.Account(b, now)
+		reach := r.cfg.Collector.ReachabilityIn(img, b.ID)
 
 		r.mu.Lock()
 		if r.access[b.ID] == nil {
 			r.access[b.ID] = new(access)
 		}
-		r.access[b.ID].observe(img, b, account, now)
+		r.access[b.ID].observe(img, b, account, reach, now)
 		r.mu.Unlock()
 	}
 
@@ -68,8 +69,8 @@ func (r *Recovery) obstacles(img *image.Image) (reasons map[int32]string) {
 		}
 		if err := r.cfg.CanAsk(b); err != nil {
 			collections.Put(&reasons, b.ID, err.Error())
-		} else if a := r.access[b.ID]; a != nil && a.obstacle != nil {
-			collections.Put(&reasons, b.ID, a.obstacle.Error())
+		} else if a := r.access[b.ID]; a != nil && a.obstacle() != nil {
+			collections.Put(&reasons, b.ID, a.obstacle().Error())
 		}
 	}
 	return reasons

@@ -32,7 +32,7 @@ const (
 	maxTimedBackoff = 2 * time.Second
 	maxIdleBackoff  = 30 * time.Second
 
-	// maxRequestTimeout is the longest time that a request gets.
+	// maxRequestTimeout is the longest time that a request gets, apart from the allowance for a broker that is known to be slow.
 	maxRequestTimeout = 20 * time.Second
 
 	// refusalPeriod is how long a broker must keep refusing a request before the election does without its answer.
@@ -126,6 +126,13 @@ func (r *Recovery) ask(v *plan.View, due dueRequests) {
 	img := v.Image
 	for _, id := range slices.Sorted(maps.Keys(due)) { // A simulation must be repeatable.
 		b, _ := img.Broker(id)
+		allowance := r.cfg.Collector.ReachabilityIn(img, id).Allowance()
+		for _, s := range due[id] {
+			// Later attempts do not count, or a slow broker that always fails would keep its partitions offline for ever.
+			if allowance > 0 && s.failingFor < 2*(brokerinfo.LogsTimeout+allowance) {
+				s.awaitSlowAnswer(b)
+			}
+		}
 		r.inBackground(b, func() { r.askForLogs(img, b, due[id]) })
 	}
 
@@ -136,12 +143,13 @@ func (r *Recovery) ask(v *plan.View, due dueRequests) {
 		if !r.mayAsk(b) || !r.access[b.ID].isCheckDue(v.Now) || r.cfg.CanAsk(b) != nil {
 			continue
 		}
-		if r.cfg.ChecksOnce && r.access[b.ID].reached {
+		reach := r.cfg.Collector.ReachabilityIn(img, b.ID)
+		if r.cfg.ChecksOnce && r.access[b.ID].wasChecked && reach.Reached {
 			continue // Further checks only inform the operator, and have no effect on elections.
 		}
 		img.EachPartitionOfBroker(b.ID, func(t *image.Topic, id int32, _ *image.Partition) bool {
 			r.updateAccess(b, func(a *access) { a.noteCheck(v.Now) })
-			timeout := requestTimeout(r.access[b.ID].failingFor(v.Now))
+			timeout := requestTimeout(r.access[b.ID].failingFor) + reach.Allowance()
 			r.inBackground(b, func() { r.checkAccess(img, b, image.PartitionKey{Topic: t.ID, ID: id}, timeout) })
 			return false // Any partition will do.
 		})
@@ -168,7 +176,7 @@ func (r *Recovery) askForLogs(img *image.Image, b *image.Broker, subjects []subj
 	for len(subjects) > 0 {
 		some := subjects[:min(len(subjects), maxPartitionsPerRequest)]
 		if _, err := r.cfg.Collector.Logs(r.queryFor(img, b, some)); err != nil {
-			r.deliver(func(now time.Time) { r.readFailure(b, subjects, err, now) })
+			r.deliver(func(now time.Time) { r.readFailure(img, b, subjects, err, now) })
 			return
 		}
 		subjects = subjects[len(some):]
@@ -183,10 +191,10 @@ func (r *Recovery) queryFor(img *image.Image, b *image.Broker, subjects []subjec
 		query.Subjects[i] = s.Subject
 		query.Timeout = max(query.Timeout, requestTimeout(s.failingFor))
 	}
+	query.Timeout += r.cfg.Collector.ReachabilityIn(img, b.ID).Allowance()
 
 	query.Progress = func(indexes []int, answers []brokerinfo.LogAnswer) {
 		r.deliver(func(now time.Time) {
-			r.updateAccess(b, (*access).noteAnswer)
 			describesLog := false
 			for _, i := range indexes {
 				subjects[i].read(b, &answers[i], now)
@@ -216,8 +224,8 @@ func requestTimeout(failingFor time.Duration) time.Duration {
 }
 
 // readFailure notes that a broker has not answered about some partitions at all.
-func (r *Recovery) readFailure(b *image.Broker, subjects []subject, err error, now time.Time) {
-	r.updateAccess(b, func(a *access) { a.noteFailure(err, now) })
+func (r *Recovery) readFailure(img *image.Image, b *image.Broker, subjects []subject, err error, now time.Time) {
+	r.noteFailure(img, b, now)
 	failure := brokerinfo.LogAnswer{Err: err, Refused: brokerinfo.IsRefusal(err)}
 	for _, s := range subjects {
 		s.read(b, &failure, now)
@@ -229,11 +237,16 @@ func (r *Recovery) checkAccess(img *image.Image, b *image.Broker, at image.Parti
 	answer, err := r.cfg.Collector.CheckAccess(img, b.ID, at, timeout)
 	r.deliver(func(now time.Time) {
 		if err != nil {
-			r.updateAccess(b, func(a *access) { a.noteFailure(err, now) })
+			r.noteFailure(img, b, now)
 		} else {
 			r.updateAccess(b, func(a *access) { a.noteCheckAnswer(answer, now) })
 		}
 	})
+}
+
+func (r *Recovery) noteFailure(img *image.Image, b *image.Broker, now time.Time) {
+	reach := r.cfg.Collector.ReachabilityIn(img, b.ID)
+	r.updateAccess(b, func(a *access) { a.noteFailure(reach, now) })
 }
 
 // updateAccess changes what is known about the way to a broker, unless another process has replaced it.
@@ -296,6 +309,15 @@ func (s *subject) read(b *image.Broker, response *brokerinfo.LogAnswer, now time
 	answer.Unfinished = answer.Unfinished && !keepsRefusing
 	answer.Broker, answer.BrokerEpoch, answer.PartitionEpoch = b.ID, b.Epoch, s.partitionEpoch
 	w.setAnswer(answer)
+}
+
+// awaitSlowAnswer counts a request to a slow broker as withheld until it ends. Its timeout can be longer than the election's,
+// which would otherwise pass over a required log whose answer is on its way.
+func (s *subject) awaitSlowAnswer(b *image.Broker) {
+	answer := *s.wait.evidence.AnswerOf(b, s.partitionEpoch)
+	answer.Withheld = true
+	answer.Broker, answer.BrokerEpoch, answer.PartitionEpoch = b.ID, b.Epoch, s.partitionEpoch
+	s.wait.setAnswer(answer)
 }
 
 // noteRefusal notes whether the latest attempt was refused, and reports whether that has lasted for the refusalPeriod.

@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/brokergate"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/plan"
 	"yakt/records"
@@ -192,7 +193,6 @@ func TestWaitIsKeptExactlyAsLongAsItsOutage(t *testing.T) {
 
 // fakeBrokers is the client of a Recovery under synctest. Each log has as many records as its broker's id.
 type fakeBrokers struct {
-	brokerinfo.Client
 	*Recovery
 	ctx  context.Context
 	edit *image.Edit
@@ -225,7 +225,8 @@ func newFakeBrokers(t *testing.T, partitions int32, b behavior) *fakeBrokers {
 
 	cfg := withoutRequests
 	cfg.CanAsk = func(*image.Broker) error { return nil }
-	cfg.Collector = &brokerinfo.Collector{Client: f, Runner: f}
+	gate := brokergate.New(brokergate.Config{Transport: brokergate.Transport{Offsets: f.ListOffsets, Epochs: f.FetchEpochs}})
+	cfg.Collector = &brokerinfo.Collector{Client: gate.Routine(), Reachability: gate.Reachability, Runner: f}
 	f.Recovery = New(cfg, f.view.Now)
 	f.view.Inquiry.Status = func(b *image.Broker) bestlog.BrokerStatus { return f.Status(b, f.view.Now) }
 	return f

@@ -21,9 +21,10 @@ import (
 
 // withoutRequests is the config of a controller that sends no checks, since it has no collector.
 var withoutRequests = Config{
-	Timeout: time.Minute,
-	Account: func(*image.Broker, time.Time) query.Account { return query.Account{Condition: query.Serving} },
-	CanAsk:  func(*image.Broker) error { return brokerinfo.ErrNotAsked },
+	Timeout:   time.Minute,
+	Collector: new(brokerinfo.Collector),
+	Account:   func(*image.Broker, time.Time) query.Account { return query.Account{Condition: query.Serving} },
+	CanAsk:    func(*image.Broker) error { return brokerinfo.ErrNotAsked },
 }
 
 func TestPlanElectsOnlyWithAnswersThatStillHold(t *testing.T) {

@@ -118,6 +118,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkFencedBrokers(&checks)
 	c.checkUnfencedBrokers(&checks)
 	c.checkFailedDisks(&checks, &partitions.blocked[leaderOnFailedDisk])
+	c.checkSlowBrokers(&checks)
 	c.checkEarlyFencing(&checks)
 	c.checkMonitoringOff(&checks)
 	c.checkELROff(&checks)

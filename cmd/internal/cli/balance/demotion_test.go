@@ -30,3 +30,12 @@ func TestAutomaticDemotionIsShownAndNotCalledUndone(t *testing.T) {
 		}
 	}
 }
+
+func TestProgressSaysThatTheBalancerHasReliedOnASteadyISR(t *testing.T) {
+	result := &progress{waited: true}
+	result.State, result.BySteadyISR = query.GoalsReached, 3
+	var text strings.Builder
+	if result.Text(&text); !strings.Contains(text.String(), "For 3 partitions the balancer has relied on a steady ISR") {
+		t.Errorf("the text is:\n%s", &text)
+	}
+}

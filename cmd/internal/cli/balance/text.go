@@ -193,6 +193,10 @@ func (p *progress) Text(w io.Writer) {
 	if !reached {
 		cli.Line(w, "Rate:  %s/s for each broker", query.BytesText(p.Rate))
 	}
+	if p.BySteadyISR > 0 && (p.waited || len(goals) > 0) {
+		cli.Line(w, "For %s the balancer has relied on a steady ISR, because the brokers did not report their log end offsets in time. "+
+			"Records with acks=1 may be lost there.", cli.Amount(p.BySteadyISR, "partition"))
+	}
 
 	hasSizes := slices.ContainsFunc(p.Brokers, func(b query.BrokerLoad) bool { return b.Now.Bytes > 0 })
 	printBrokers(w, p.Brokers, hasSizes)

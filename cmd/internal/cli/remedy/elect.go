@@ -20,8 +20,12 @@ import (
 	"yakt/httpapi"
 )
 
-// maxAttempts limits how often the request is sent while some preferred leaders still lack records.
-const maxAttempts = 5
+const (
+	// maxAttempts limits how often the request is sent while some preferred leaders still lack records.
+	maxAttempts = 5
+	// maxSlowWait is how long attempts that wait for a slow broker do not count. The slowest one needs six minutes.
+	maxSlowWait = 7 * time.Minute
+)
 
 // Elect is `yakt elect`, the counterpart of Kafka's kafka-leader-election. It elects the leaders of partitions in one of
 // two ways. By default the preferred leader takes over. An unclean election gives an offline partition a leader that
@@ -84,7 +88,8 @@ func (c *Elect) electWithRetries(ctx context.Context, screen io.Writer) (*electi
 	}
 
 	earlier := new(elections)
-	for attempt := 1; ; attempt++ {
+	began := time.Now()
+	for attempts := 0; ; {
 		result := &elections{unclean: c.Unclean}
 		if err := sendChange(ctx, c.Flags, "POST", "/v1/elections", request, result); err != nil {
 			// The error may say that nothing was changed, which is only true of this attempt.
@@ -95,8 +100,14 @@ func (c *Elect) electWithRetries(ctx context.Context, screen io.Writer) (*electi
 			return nil, err
 		}
 		result.addEarlier(earlier)
-		if result.Waiting == 0 || attempt == maxAttempts {
+		if result.Slow == 0 || time.Since(began) > maxSlowWait {
+			attempts++
+		}
+		if result.Waiting == 0 || attempts == maxAttempts {
 			return result, nil
+		}
+		if result.Slow > 0 && earlier.Slow == 0 {
+			fmt.Fprintf(screen, "Waiting for slow brokers to report the log end offsets of %s.\n", cli.Amount(result.Slow, "partition"))
 		}
 		earlier = result
 

@@ -4,9 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -179,5 +183,27 @@ func TestDryRunElectsNobody(t *testing.T) {
 	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Elect{Flags: c.Flags, DryRunFlag: dryRun}, io.Discard), "--dry-run")
 	if c.count(offline) != 1 {
 		t.Error("the partition has a leader")
+	}
+}
+
+func TestElectWaitsForSlowBrokersButNotForLaggingOnes(t *testing.T) {
+	for slow, wantElected := range map[int]int{1: 1, 0: 0} {
+		var attempts atomic.Int32
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			if r.Method == "POST" && attempts.Add(1) > 3*maxAttempts {
+				fmt.Fprint(w, `{"elected":1}`)
+			} else {
+				fmt.Fprintf(w, `{"failed":1,"waiting":1,"slow":%d,"waitMillis":1}`, slow)
+			}
+		}))
+		defer server.Close()
+
+		command := new(Elect)
+		command.Server, command.Timeout = server.Listener.Addr().String(), time.Minute
+		result, err := command.electWithRetries(t.Context(), io.Discard)
+		if err != nil || result.Elected != wantElected {
+			t.Errorf("with %d slow elections, %d attempts end with %+v and %v", slow, attempts.Load(), result, err)
+		}
 	}
 }

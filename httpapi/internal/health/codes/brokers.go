@@ -91,6 +91,18 @@ var brokerCodes = []codeEntry{
 			If all work, run {yakt brokers resume-queries ID}. During a hang, that would block two more request handlers.`,
 	},
 	{
+		code: "BROKER_SLOW", severity: health.Note,
+		meaning: `A broker takes half a second or more for each request of the controller. Its leader changes take longer, and may
+			[rely on a steady ISR](reference/balancer.md#no-leader-loses-records).`,
+		action: `Check the broker's request queue, CPU and garbage collection, and the network from the controllers.`,
+	},
+	{
+		code: "BROKER_THROTTLES_CONTROLLER", severity: health.Note,
+		meaning: `The controller's user exceeds its quota {request_percentage} on a broker, usually because clients share that user. The
+			broker is then slow for the controller, and may keep unclean recovery from learning the leader epochs of its logs.`,
+		action: `Give the controller a user of its own in {yakt.broker.client.config}, or raise the quota.`,
+	},
+	{
 		code: "BROKER_MONITORING_OFF", severity: health.Note,
 		meaning: `The controller sends no [periodic queries](reference/failures.md#queries-to-brokers) to the brokers.`,
 		action:  `Monitor their disks and certificates in another way, or remove {yakt.broker.monitoring.enable=false}.`,
