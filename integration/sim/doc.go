@@ -258,6 +258,7 @@
 //     a broker is down, apart from one that is being drained.
 //   - failed-moves-back-off, nothing-swings-back: Without a new fault, the same move is cancelled at most three times in ten
 //     minutes, and no partition returns to the same broker twice.
+//   - second-copies-stay: No policy takes back a replica that has been in sync while the leader is alone in an ISR that needs more.
 //   - policies-come-to-rest: In the end nothing moves, and each dead broker or full disk that is left has a stated reason.
 //
 // # Invariants of delayed shutdowns

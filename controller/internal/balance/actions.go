@@ -107,7 +107,7 @@ func (r *round) storeAndTakeSlots(p partition, m goals.Move) {
 	}
 
 	r.allSlots.take(p.Leader, m.Add, r.slotsOf(p))
-	if m.Automatic && !r.stuckRoutes[route{from: m.Remove, to: m.Add}] {
+	if m.Automatic && !r.stuckRoutes[route{from: m.Remove, to: m.Add}] && !r.isStranded(p, m) {
 		r.automaticSlots.take(p.Leader, m.Add, r.slotsOf(p))
 	}
 }

@@ -66,7 +66,11 @@ func (r *round) noteStuck(p partition, m goals.Move, progress *moveProgress, pro
 	if progress.stuckSince.IsZero() {
 		progress.stuckSince = r.cluster.Now
 	}
-	collections.Put(&r.stuckRoutes, route{from: m.Remove, to: m.Add}, true)
+
+	// A stranded move is never cancelled, so it would close its route for good.
+	if !r.isStranded(p, m) {
+		collections.Put(&r.stuckRoutes, route{from: m.Remove, to: m.Add}, true)
+	}
 }
 
 // crawls reports whether a move comes closer to its end, but would need more than crawlTime at its pace.

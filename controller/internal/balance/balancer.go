@@ -256,7 +256,10 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 // nameObstacles adds the partitions that a repair cannot move to a list.
 func nameObstacles(c *Cluster, s goals.State, list *query.NamedPartitions, automatic policies.Work) {
 	for _, obstacle := range automatic.Obstacles {
-		t, _ := c.Partition(obstacle.PartitionKey)
+		t, p := c.Partition(obstacle.PartitionKey)
+		if move, _ := workplan.BegunMove(s, obstacle.PartitionKey, p); move.Automatic && c.MayHaveSecondCopy(t, p, move) {
+			continue // Its stranded move names the partition, with this reason.
+		}
 		workplan.AddNamed(list, t, obstacle.ID, obstacle.ReasonNaming(t.Name, s))
 	}
 }

@@ -1,12 +1,17 @@
 package balance
 
-// This file lets a task interrupt a move whose partition has lost another replica for good.
+// This file lets a task interrupt a move that cannot end, in a partition that has lost a replica for good.
 //
 // Say that a move from A to B has copied its replica when C dies, and that A and B share a rack. Dropping A would leave too
 // few replicas for min.insync.replicas, and dropping C would leave all in one rack. So the move keeps both, while a second
 // one replaces C by D. That one is stored in its place, and remembers it (goals.Move.InEffect):
 //
 //	[A,C] → [A,C,B] → [A,C,B,D] → [A,D,B] → [B,D]
+//
+// Or say that a repair replaces C by B, which joins the ISR, leaves it, and copies nothing more. That move is stranded: it
+// cannot end, and cannot be taken back while B may have the second copy. So a second move replaces C by D, and B goes last:
+//
+//	[A,C] → [A,C,B] → [A,C,B,D] → [A,D,B] → [A,D]
 
 import (
 	"slices"
@@ -22,17 +27,37 @@ func (r *round) waitsForMove(task task) bool {
 		return false
 	}
 
-	// Plans count a running move as done, so any other task is older than the move.
-	if !slices.Equal(task.From, running.FinalReplicas) {
-		return true
-	}
-	_, p := r.cluster.Partition(task.PartitionKey)
-	return !slices.Contains(task.Removed(), r.cluster.ReplicaToReplace(r.state, p, running))
+	p, _ := r.lookUp(task.PartitionKey)
+	return r.replicaToReplace(task, p, running) == goals.None
 }
 
-// decideInterruption returns the next action of a task that removes the replica for which a running move waits.
+// replicaToReplace returns the replica that a task may replace beside a running move, or None.
+func (r *round) replicaToReplace(task task, p partition, running goals.Move) int32 {
+	// A repair counts a stranded move as taken back, and all plans count any other as done. A task that does not is older than the move.
+	if task.isAutomatic && r.isStranded(p, running) {
+		isCurrent := slices.Equal(task.From, collections.Without(p.Replicas, running.NewReplicas()...))
+		if isCurrent && !slices.ContainsFunc(task.Added(), p.HasReplica) {
+			return task.Removed()[0]
+		}
+		return goals.None
+	}
+
+	if slices.Equal(task.From, running.FinalReplicas) {
+		if abandoned := r.cluster.ReplicaToReplace(r.state, p.Partition, running); slices.Contains(task.Removed(), abandoned) {
+			return abandoned
+		}
+	}
+	return goals.None
+}
+
+// isStranded reports whether a policy's move has failed, and cannot be taken back.
+func (r *round) isStranded(p partition, m goals.Move) bool {
+	return r.balancer.policies.Setbacks.IsStranded(r.cluster, p.at, m)
+}
+
+// decideInterruption returns the next action of a task that may interrupt a running move.
 func (r *round) decideInterruption(task task, p partition, running goals.Move, announced *goals.Move) action {
-	abandoned := r.cluster.ReplicaToReplace(r.state, p.Partition, running)
+	abandoned := r.replicaToReplace(task, p, running)
 
 	// An operator's plan may need no further copy: it lowers the factor, or has no broker left but the move's source.
 	targets := collections.Without(task.To, p.Replicas...)

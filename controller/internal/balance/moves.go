@@ -115,11 +115,16 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 		return block(leaderlessReason)
 	}
 
-	unwanted := !workplan.IsWanted(r.state, p.topic, m)
+	// Only an operator may give up what may be the second copy. The end of a policy's goal does not.
+	mayHaveSecondCopy := r.cluster.MayHaveSecondCopy(p.topic, p.Partition, m)
+	outlastsItsGoal := mayHaveSecondCopy && m.Automatic && !r.state.OperatorDrains(m.Add)
+	unwanted := !workplan.IsWanted(r.state, p.topic, m) && !outlastsItsGoal
+
 	failure := r.whyMoveFails(p, m, progress, problem, targetIsReserved)
-	if failure != "" && !unwanted && r.mayHaveSecondCopy(p) {
-		return block(fmt.Sprintf("%s The replica stays while too few others are in sync, because it may have acknowledged records "+
-			"that they lack; to remove it anyway, move all replicas off that broker with `yakt drain %d --yes`.", failure, m.Add))
+	if failure != "" && !unwanted && mayHaveSecondCopy {
+		// This lets a repair copy the partition to another broker meanwhile (interruption.go).
+		r.balancer.policies.Setbacks.NoteFailure(p.at, m.Add, failure, r.cluster.Now)
+		return block(r.whyReplicaStays(p, m, failure))
 	}
 	if (unwanted || failure != "") && r.cluster.Serves(p.Leader) {
 		if !unwanted {
@@ -143,10 +148,14 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 	return waitAs(proceeding)
 }
 
-// mayHaveSecondCopy reports whether the new replica of a move has been in the ISR, and that is below min.insync.replicas now.
-// If the balancer removed the replica by itself, one loss of power at the leader could cost acknowledged records.
-func (r *round) mayHaveSecondCopy(p partition) bool {
-	return !p.Reassigning() && len(p.ISR) < r.cluster.MinISROf(p.topic, p.Leader).Needed
+// whyReplicaStays returns the reason for a failed move that keeps its new replica, and what keeps a repair from trying another broker.
+func (r *round) whyReplicaStays(p partition, m goals.Move, failure string) string {
+	reason := fmt.Sprintf("%s The replica stays while too few others are in sync, because it may have acknowledged records "+
+		"that they lack; to remove it anyway, move all replicas off that broker with `yakt drain %d --yes`.", failure, m.Add)
+	if obstacle := r.balancer.automatic.ObstacleAt(p.at); obstacle != "" {
+		reason += " The repair cannot try another broker. " + obstacle
+	}
+	return reason
 }
 
 // whyMoveFails says why a move that copies is to be taken back, or returns "". If a goal still needs it, a later plan has

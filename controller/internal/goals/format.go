@@ -30,7 +30,7 @@ package goals
 //   - move.TOPICID.PARTITION: the broker that gets a replica; the one that loses it, or -1; "true" if the balancer has added
 //     the replica to the topic's throttled ones; then the list of replicas after the second step, if the move has one.
 //   - policy.origin.TOPICID.PARTITION: the same two brokers; "true" if a policy has asked for the move; then the same three
-//     parts for a move that this one interrupts, if any.
+//     parts for each move that this one interrupts, the latest first.
 //   - throttle: the follower.replication.throttled.rate that the balancer has set for all brokers; the one before it, if
 //     any. It is deleted with the last move.
 //

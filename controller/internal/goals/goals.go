@@ -171,9 +171,11 @@ func (s State) HasLimits() bool { return s.Rate != 0 || s.MaxFillPercent != 0 ||
 
 // HasMove reports whether any move matches, including those that are interrupted.
 func (s State) HasMove(matches func(Move) bool) bool {
-	for _, m := range s.Moves {
-		if matches(m) || (m.Interrupted != nil && matches(*m.Interrupted)) {
-			return true
+	for _, latest := range s.Moves {
+		for m := &latest; m != nil; m = m.Interrupted {
+			if matches(*m) {
+				return true
+			}
 		}
 	}
 	return false

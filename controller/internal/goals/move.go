@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/collections"
 )
 
 // Move gives a partition one new replica. Its first step is a reassignment (KIP-455) that only appends that replica
@@ -27,8 +28,8 @@ type Move struct {
 	// FinalReplicas is the list after the second step. It is nil if the reassignment does everything, which is the
 	// only kind of move that a release with level 1 knows.
 	FinalReplicas []int32
-	// Interrupted is a move of the same partition that has copied its replica, and makes its second step after this one.
-	// It is nil for most moves. Only its Add, Remove and Automatic are stored.
+	// Interrupted is a move of the same partition whose new replica has been in sync, and which continues after this one.
+	// It is nil for most moves. Only its Add, Remove, Automatic and Interrupted are stored.
 	Interrupted *Move
 }
 
@@ -106,11 +107,34 @@ func (m Move) InEffect(p *image.Partition) Move {
 	}
 
 	resumed := *m.Interrupted
+	if !p.HasReplica(m.Remove) {
+		// If both moves were to replace the same replica, their new replicas compete for its place.
+		resumed = resumed.withSourceReplaced(m.Remove, m.Add)
+	}
 	if !p.HasReplica(resumed.Add) || !p.HasReplica(resumed.Remove) {
 		return m // Somebody else has reassigned the partition.
 	}
 	resumed.FinalReplicas = resumed.Apply(p.Replicas)
 	return resumed
+}
+
+// withSourceReplaced returns a copy in which the move, and each that it interrupts, removes another replica instead of source.
+func (m Move) withSourceReplaced(source, replacement int32) Move {
+	if m.Remove == source {
+		m.Remove = replacement
+	}
+	if m.Interrupted != nil {
+		m.Interrupted = new(m.Interrupted.withSourceReplaced(source, replacement))
+	}
+	return m
+}
+
+// NewReplicas returns the brokers that get a replica from the move, and from those that it interrupts.
+func (m Move) NewReplicas() []int32 {
+	if m.Interrupted == nil {
+		return []int32{m.Add}
+	}
+	return append(m.Interrupted.NewReplicas(), m.Add)
 }
 
 // Apply returns a copy of a list in which Add has the place of Remove, and no other. If the list lacks Remove, Add comes
@@ -130,10 +154,7 @@ func (m Move) Apply(replicas []int32) []int32 {
 func (m Move) Target(p *image.Partition) []int32 {
 	m = m.InEffect(p)
 	if m.FinalReplicas != nil && m.Begun(p) {
-		if m.Interrupted != nil {
-			return m.Interrupted.Apply(m.FinalReplicas)
-		}
-		return m.FinalReplicas
+		return m.replicasAfterAll()
 	}
 	if len(p.Removing) == 0 {
 		return p.Replicas
@@ -146,6 +167,19 @@ func (m Move) Target(p *image.Partition) []int32 {
 		return p.Replicas
 	}
 	return staying
+}
+
+// replicasAfterAll returns FinalReplicas after the interrupted moves have ended too. One whose source is gone by then is taken back.
+func (m Move) replicasAfterAll() []int32 {
+	replicas := m.FinalReplicas
+	for earlier := m.Interrupted; earlier != nil; earlier = earlier.Interrupted {
+		if slices.Contains(replicas, earlier.Remove) {
+			replicas = earlier.Apply(replicas)
+		} else {
+			replicas = collections.Without(replicas, earlier.Add)
+		}
+	}
+	return replicas
 }
 
 // Equal reports whether two moves are stored in the same way.

@@ -69,6 +69,16 @@ func (w Work) obstaclesOf(broker int32) (count int, example string) {
 	return count, example
 }
 
+// ObstacleAt returns the reason why a repair cannot move a partition, or "".
+func (w Work) ObstacleAt(at image.PartitionKey) string {
+	for _, obstacle := range w.Obstacles {
+		if obstacle.PartitionKey == at {
+			return obstacle.Reason
+		}
+	}
+	return ""
+}
+
 // hasTaskOff reports whether a task takes a replica off a broker.
 func (w Work) hasTaskOff(broker int32) bool {
 	return slices.ContainsFunc(w.Tasks, func(task workplan.Task) bool { return slices.Contains(task.Removed(), broker) })
@@ -164,7 +174,7 @@ func newPlacer(c *workplan.Cluster, s goals.State, v *workplan.Scan, setbacks *S
 func (p *placer) mayStart(at image.PartitionKey, partition *image.Partition, m goals.Move) bool {
 	isTarget := slices.ContainsFunc(p.targets, func(t *target) bool { return t.ID == m.Add })
 	backsOff := p.setbacks.whyBacksOff(at, m.Add, p.cluster.Now) != ""
-	return isTarget && !backsOff && p.cluster.KeepsSpread(p.replicasOf(at, partition), m.Remove, m.Add)
+	return isTarget && !backsOff && p.keepsSpread(at, partition, m.Remove, m.Add)
 }
 
 // addTask adds the task that gives a target the place of the source in a partition's list.
@@ -175,9 +185,23 @@ func (p *placer) addTask(at image.PartitionKey, partition *image.Partition, sour
 	p.planned[at] = true
 }
 
-// replicasOf returns the list from which a task of a partition starts. A move that has begun counts as done.
+// replicasOf returns the list from which a task of a partition starts. A move that has begun counts as done, and a stranded one
+// as taken back.
 func (p *placer) replicasOf(at image.PartitionKey, partition *image.Partition) []int32 {
+	if move, _ := workplan.BegunMove(p.state, at, partition); p.setbacks.IsStranded(p.cluster, at, move) {
+		return collections.Without(partition.Replicas, move.NewReplicas()...)
+	}
 	return p.state.Moves[at].Target(partition)
+}
+
+// keepsSpread reports whether a partition is spread no worse over the racks if target replaces source.
+func (p *placer) keepsSpread(at image.PartitionKey, partition *image.Partition, source, target int32) bool {
+	// A stranded move off another broker may still recover, and end.
+	ifMovesEnd := p.state.Moves[at].Target(partition)
+	if slices.Contains(ifMovesEnd, source) && !p.cluster.KeepsSpread(ifMovesEnd, source, target) {
+		return false
+	}
+	return p.cluster.KeepsSpread(p.replicasOf(at, partition), source, target)
 }
 
 // isMoving reports whether a partition has a task already, or a move of the balancer.
@@ -237,7 +261,7 @@ func (p *placer) place(at image.PartitionKey, partition *image.Partition, ch cho
 		}
 
 		// A broker without a rack may stand beside any other replica.
-		if (t.Spare && sourceHasRack) || !p.cluster.KeepsSpread(p.replicasOf(at, partition), ch.source, t.ID) {
+		if (t.Spare && sourceHasRack) || !p.keepsSpread(at, partition, ch.source, t.ID) {
 			refused.forRack = true
 		} else if ch.room(t) < size {
 			refused.forRoom = t

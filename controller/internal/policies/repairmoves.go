@@ -10,8 +10,13 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/collections"
+	"yakt/controller/internal/goals"
 	"yakt/controller/internal/workplan"
 )
+
+// maxStrandedReplicas is the number of stranded moves after which a repair tries no further broker for a partition. Their
+// replicas all stay, so a fault of the leader would otherwise give the partition a replica on each broker.
+const maxStrandedReplicas = 4
 
 // lostReplica is a replica on a dead broker.
 type lostReplica struct {
@@ -62,13 +67,19 @@ func (p *placer) lostReplicas(dead int32) (lost []lostReplica) {
 			return true
 		}
 		move, moving := workplan.BegunMove(p.state, at, partition)
-		if !moving || p.cluster.ReplicaToReplace(p.state, partition, move) == dead {
+		if !moving || p.cluster.ReplicaToReplace(p.state, partition, move) == dead || p.mayReplaceBeside(at, move, dead) {
 			lost = append(lost, lostReplica{at: at, inSync: len(partition.ISR)})
 		}
 		return true
 	})
 	slices.SortStableFunc(lost, func(a, b lostReplica) int { return a.inSync - b.inSync })
 	return lost
+}
+
+// mayReplaceBeside reports whether a move is stranded, and the replica on a dead broker may be replaced before it has ended.
+func (p *placer) mayReplaceBeside(at image.PartitionKey, move goals.Move, dead int32) bool {
+	added := move.NewReplicas()
+	return p.setbacks.IsStranded(p.cluster, at, move) && !slices.Contains(added, dead) && len(added) < maxStrandedReplicas
 }
 
 // replicasByBroker counts the replicas of a topic on each broker.

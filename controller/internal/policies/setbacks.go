@@ -12,6 +12,7 @@ import (
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/collections"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/workplan"
 )
 
 const (
@@ -39,7 +40,7 @@ type Setbacks struct {
 	givenUp map[int32]bool
 }
 
-// failedMove is a move that was cancelled although its goal still needs it.
+// failedMove is a move that was given up although its goal still needs it.
 type failedMove struct {
 	at      time.Time
 	backoff time.Duration
@@ -62,7 +63,7 @@ type futileRelief struct {
 // backsOff reports whether the targets may not get replicas yet. It is false for the zero value.
 func (f futileRelief) backsOff(now time.Time) bool { return now.Sub(f.noticedAt).Abs() < f.backoff }
 
-// NoteFailure notes that the move of a partition to a target is cancelled for a cause. It may be told so several times.
+// NoteFailure notes that the move of a partition to a target is given up for a cause. It may be told so several times.
 func (s *Setbacks) NoteFailure(at image.PartitionKey, target int32, cause string, now time.Time) {
 	if s.whyBacksOff(at, target, now) != "" {
 		return
@@ -79,6 +80,15 @@ func (s *Setbacks) whyBacksOff(at image.PartitionKey, target int32, now time.Tim
 		return ""
 	}
 	return failure.cause
+}
+
+// IsStranded reports whether a policy's move has failed, but keeps its new replica because that may have the second copy.
+func (s *Setbacks) IsStranded(c *workplan.Cluster, at image.PartitionKey, m goals.Move) bool {
+	if _, failed := s.failedMoves[brokerinfo.ReplicaOf(at, m.Add)]; !failed || !m.Automatic {
+		return false
+	}
+	t, p := c.Partition(at)
+	return c.MayHaveSecondCopy(t, p, m)
 }
 
 // FailedTargets returns the brokers to which a move has lately failed.

@@ -199,6 +199,17 @@ func (c *Cluster) ReplicaToReplace(s goals.State, p *image.Partition, m goals.Mo
 	return abandoned
 }
 
+// MayHaveSecondCopy reports whether the new replica of a move has left the ISR again, and too few others are in sync. If the
+// balancer removed that replica, one loss of power at the leader could cost acknowledged records.
+func (c *Cluster) MayHaveSecondCopy(t *image.Topic, p *image.Partition, m goals.Move) bool {
+	hasLeftISR := m.Stage(p) == goals.Copying && !p.Reassigning()
+
+	// Brokers lower min.insync.replicas to the number of replicas, so new replicas that stay could be all that blocks writes.
+	factor := len(p.Replicas) - len(m.NewReplicas())
+	needed := min(c.MinISROf(t, p.Leader).Needed, max(factor, 2))
+	return hasLeftISR && len(p.ISR) < needed
+}
+
 // IsWanted reports whether a goal may still need a move of a partition of a topic. No policy takes an operator's move over,
 // because that need not obey the rules for automatic moves.
 func IsWanted(s goals.State, t *image.Topic, m goals.Move) bool {

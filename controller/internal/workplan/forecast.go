@@ -113,10 +113,7 @@ func (f *forecaster) sizes() *brokerinfo.Sizes {
 func settledReplicas(s goals.State, at image.PartitionKey, p *image.Partition) []int32 {
 	settled := collections.Without(p.Replicas, p.Adding...)
 	move, _ := BegunMove(s, at, p)
-	if move.Interrupted != nil {
-		settled = collections.Without(settled, move.Interrupted.Add)
-	}
-	return collections.Without(settled, move.Add)
+	return collections.Without(settled, move.NewReplicas()...)
 }
 
 // balancerMayOverride reports whether a move or a goal may give a partition other replicas than a task does.

@@ -128,8 +128,13 @@ func checkWrites(before, after Partition) *Violation {
 	return nil
 }
 
-// checkCancellation notes that an automatic move of a partition is taken back, and checks that this is rare.
+// checkCancellation notes that an automatic move of a partition is taken back. That must be rare, and must not drop a
+// replica that has been in sync while the leader has the only other copy.
 func (k *Checker) checkCancellation(c *Cluster, p Partition, target int32) *Violation {
+	if !p.Reassigning && len(p.ISR) == 1 && p.MinISR > 1 {
+		return violation("second-copies-stay", "%v loses its replica on broker %d, which has been in sync", p, target)
+	}
+
 	added := replica{p.Name, target}
 	since := max(c.Now-cancellationWindow, c.LastFault)
 	times := slices.DeleteFunc(k.cancelled[added], func(at time.Duration) bool { return at < since })

@@ -100,28 +100,32 @@ func TestIdlePoliciesAreFoundUnlessTheyMayWait(t *testing.T) {
 	}
 }
 
-func TestStuckMoveMayStayOnlyIfItMayHaveTheSecondCopy(t *testing.T) {
+func TestStuckMoveOwesAnotherAndStaysIfItMayHaveTheSecondCopy(t *testing.T) {
 	for _, test := range []struct {
 		name        string
 		reassigning bool
 		minISR      int
-		isOwed      bool
+		mustStay    bool
 	}{
-		{"the new replica has never been in sync", true, 2, true},
-		{"enough others are in sync", false, 1, true},
-		{"it has been in sync, and too few others are", false, 2, false},
+		{"the new replica has never been in sync", true, 2, false},
+		{"enough others are in sync", false, 1, false},
+		{"it has been in sync, and too few others are", false, 2, true},
 	} {
 		c := newCluster()
 		kill(2)(c)
 		p := &c.Partitions[0]
+		p.MinISR = test.minISR
+		takenBack := *p
 		k := New()
 		k.running[p.Name] = runningMove{from: p.Replicas, target: 4, automatic: true}
 		p.Replicas = []int32{1, 2, 4}
 		p.Reassigning = test.reassigning
-		p.MinISR = test.minISR
 
-		if move := k.safeMove(c, c.broker(2)); (move != "") != test.isOwed {
-			t.Errorf("%s: the safe move is %q, expected one: %v", test.name, move, test.isOwed)
+		if k.safeMove(c, c.broker(2)) == "" {
+			t.Errorf("%s: no move is owed", test.name)
+		}
+		if v := k.CheckChange(c, *p, takenBack); (v != nil) != test.mustStay {
+			t.Errorf("%s: taking the move back gives the violation %v, expected one: %v", test.name, v, test.mustStay)
 		}
 	}
 }

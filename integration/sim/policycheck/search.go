@@ -23,9 +23,6 @@ func (k *Checker) safeMove(c *Cluster, source *Broker) string {
 		if moving && p.IsUnsettled && slices.Contains(p.ISR, move.target) {
 			continue // It has its copy, but nothing shows that the end of the move would lose no records.
 		}
-		if moving && !p.Reassigning && !slices.Contains(p.ISR, move.target) && !p.takesWrites() {
-			continue // Its new replica has left the ISR again, and may have the only other copy of acknowledged records.
-		}
 
 		// A move that runs could be taken back, and be made elsewhere, unless the writes depend on its new replica. A dead
 		// replica can be replaced even then, beside that move.
