@@ -174,6 +174,13 @@ func (c *cluster) isBalancerMove(p *partition) bool {
 	})
 }
 
+// isBalancerTarget reports whether a broker has the new replica of the balancer's move of a partition.
+func (c *cluster) isBalancerTarget(p *partition, broker int32) bool {
+	return c.active.Goals != nil && slices.ContainsFunc(c.active.Goals.Running, func(move query.RunningMove) bool {
+		return move.To == broker && move.Partition == p.id && move.Topic == p.topic.Name
+	})
+}
+
 // cancelHint says how to give up the reassignment of a partition.
 func (c *cluster) cancelHint(p *partition) string {
 	if c.isBalancerMove(p) {

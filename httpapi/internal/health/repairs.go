@@ -57,12 +57,13 @@ func (c *cluster) addStepsToCatchUp(fix *remedy, p *partition, follower int32) {
 	}
 
 	// The follower only needs time, unless a throttle holds it back, or a reassignment has had too much time already.
-	// A replica that is being added is throttled on purpose.
+	// A replica that is being added is throttled on purpose. So is the balancer's, even after it has been in the ISR.
+	isThrottledOnPurpose := isBeingAdded || c.isBalancerTarget(p, follower)
 	tooSlow := p.state == Stuck && c.isOverdue(p)
 	switch {
 	case tooSlow && c.isBalancerMove(p):
 		fix.add(RaiseRate, noNode)
-	case (tooSlow || !isBeingAdded) && c.throttlesOf(p, follower) != nil:
+	case (tooSlow || !isThrottledOnPurpose) && c.throttlesOf(p, follower) != nil:
 		c.addThrottleSteps(fix, p, follower)
 	case tooSlow:
 		c.addBrokerStep(fix, RaiseThrottle, follower)
