@@ -95,6 +95,10 @@ func testHungLeader(t *testing.T, duration time.Duration) {
 	inPooledSite(t, true, nil, func(s pooledSite) {
 		s.turnOnPolicies()
 		s.pools[11].Set(handlerpool.Faults{DiskHangs: true})
+		s.wait(60)
+		s.pools[11].Set(handlerpool.Faults{DiskHangs: true, BlockedByClients: handlerpool.Size - 2})
+		s.wait(60)
+		s.pools[11].Set(handlerpool.Faults{DiskHangs: true}) // Free handlers let the test count any further query.
 		for range duration / (5 * time.Minute) {
 			for range 20 {
 				go s.c.ReplicaSizes(s.t.Context(), nil)
@@ -118,6 +122,37 @@ func testHungLeader(t *testing.T, duration time.Duration) {
 		if account := s.c.BrokerAccounts()[11]; !account.CanTakeOver() {
 			s.t.Errorf("after the repair, the account is %+v", account)
 		}
+	})
+}
+
+func TestBrokerWithAHungDiskLeadsUntilItAnswersNothing(t *testing.T) {
+	inPooledSite(t, false, nil, func(s pooledSite) {
+		s.turnOnPolicies()
+		s.pools[11].Set(handlerpool.Faults{DiskHangs: true})
+		s.wait(300)
+		s.brokers[11].wantCondition(query.Hung)
+		s.wantLeader(11)
+
+		s.pools[11].Set(handlerpool.Faults{DiskHangs: true, BlockedByClients: handlerpool.Size})
+		s.wantLeaderAfter(60, 12)
+	})
+}
+
+// TestLostResponsesSuspendQueriesUntilAnOperatorResumesThem has a network that passes only small packets. The next controller cannot
+// tell that from a disk that hangs, and any request that could show the difference might block a handler.
+func TestLostResponsesSuspendQueriesUntilAnOperatorResumesThem(t *testing.T) {
+	inPooledSite(t, true, nil, func(s pooledSite) {
+		s.pools[13].Set(handlerpool.Faults{LostRequests: 2, ClosesAfter: time.Minute})
+		s.wait(60)
+		s.failOver()
+		s.wait(120)
+		s.brokers[13].wantCondition(query.QueriesSuspended)
+
+		if refusal := s.resumeQueries(13); refusal != nil {
+			s.t.Fatal(refusal)
+		}
+		s.wait(5)
+		s.brokers[13].wantCondition(query.Serving)
 	})
 }
 

@@ -44,6 +44,9 @@ type Account struct {
 	// Fault is Crashed, KnowsLostRecords, Hung, Unresponsive, Lagging, QueriesSuspended or empty. Unlike Condition, it also
 	// shows while the broker is stopping.
 	Fault Condition `json:"-"`
+	// AnswersNothing is set if the broker accepts connections, and does not even answer ApiVersions. Fault shows that only if
+	// it is not Hung.
+	AnswersNothing bool `json:"-"`
 	// Paused is how long the broker has applied no metadata, although its heartbeats go on, even if that is still normal.
 	Paused time.Duration `json:"-"`
 	// Present is set if the process has not asked to stop, and has not been quiet for longer than load can explain.

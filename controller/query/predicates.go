@@ -49,7 +49,7 @@ func (a Account) Lifeless() bool {
 // LacksMetadata reports whether the broker would not learn of a change in time.
 func (a Account) LacksMetadata() bool { return a.Condition == Lagging || a.StalledSeconds > 0 }
 
-// Stalled reports whether the broker keeps its session, but has stopped working. The policy demote.after acts only on this.
+// Stalled reports whether the broker keeps its session, but has stopped working. It may still serve some of its partitions.
 func (a Account) Stalled() bool { return a.Hangs() || a.StalledSeconds > 0 }
 
 // Hangs reports whether the broker leaves the requests about its logs unanswered. It may still apply metadata.

@@ -295,6 +295,12 @@ var defects = []struct {
 		New:  "if false && elsewhere.Before(",
 	}, "only-sick-brokers-are-demoted"},
 	{harness.Defect{
+		Name: "demote-serving-brokers", // a stalled broker loses its leaders although they still work
+		File: "controller/internal/demotion/demotion.go",
+		Old:  ` && c.whyItMayServe(broker) == ""`,
+		New:  "",
+	}, "only-sick-brokers-are-demoted"},
+	{harness.Defect{
 		Name: "ignore-other-suspects", // one of several sick brokers is demoted
 		File: "controller/internal/demotion/evidence.go",
 		Old:  "return c.otherSickBroker(suspect)",

@@ -54,7 +54,7 @@ func newDemotions() demotions {
 func (w *world) watchSickness() {
 	d := &w.sick.demotions
 	for _, b := range w.brokers {
-		if b.sickness.diskHung || b.sickness.metadataHung || b.isUnreachable() {
+		if b.sickness.diskHung || b.isUnreachable() {
 			d.lastSick[b.id] = w.now
 		}
 		if !b.showsSymptoms() {

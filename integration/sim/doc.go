@@ -269,8 +269,8 @@
 //
 // # Invariants of demotions
 //
-// TestSickness runs three to five brokers with demote.after and max.shutdown.delay. A broker is sick if its data disk or its
-// metadata log hangs, or if no follower can reach it. A split between groups of brokers, two followers that reach nobody, an
+// TestSickness runs three to five brokers with demote.after and max.shutdown.delay. A broker is sick if its data disk hangs, or if
+// no follower can reach it. A hung metadata log, a split between groups of brokers, two followers that reach nobody, an
 // overloaded leader and throttled followers only look like that. The seed adds idle partitions, maintenance windows, slow
 // controllers, failovers, rolling restarts and the faults of TestOutages. Leaders check for lagging followers every 15 seconds.
 // The invariants of the guarantee and delayed-shutdowns-end apply too.

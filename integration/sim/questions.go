@@ -78,6 +78,9 @@ func (b *broker) answerVersions(ctx context.Context) error {
 		return context.DeadlineExceeded
 	case b.lacksRoute():
 		return errNoRoute
+	case b.sickness.threadsBlocked && b.serves():
+		w.sleep(ctx, forever)
+		return silentError{}
 	case !b.listens():
 		return errNoBroker
 	case b.rejectsLogins():

@@ -48,13 +48,13 @@ type ailment struct {
 // sicknesses are the faults for which a broker is to be demoted.
 var sicknesses = []ailment{
 	{name: "a data disk hangs", begin: (*world).hangDisk, stalls: true, longestOutage: 2 * time.Minute},
-	{name: "a metadata log hangs", begin: (*world).hangMetadata, stalls: true, longestOutage: 2 * time.Minute},
 	{name: "followers cannot reach a leader", begin: (*world).cutFollowersOff, longestOutage: time.Minute},
 	{name: "a broker is cut off from all others", begin: (*world).isolateBroker, longestOutage: time.Minute},
 }
 
-// lookalikes also make a leader drop its followers, but a demotion is no cure for them.
+// lookalikes also stall a broker or make a leader drop its followers, but a demotion is no cure for them.
 var lookalikes = []ailment{
+	{name: "a metadata log hangs", begin: (*world).hangMetadata},
 	{name: "the brokers are split into two groups", begin: (*world).splitBrokers},
 	{name: "two followers get no records from anybody", begin: (*world).starveFollowers},
 	{name: "a leader is overloaded", begin: (*world).overloadLeader},
@@ -74,12 +74,18 @@ func (w *world) beginAilment(a ailment, victim *broker) (heal func()) {
 
 func (w *world) hangDisk(b *broker) (heal func()) {
 	b.sickness.diskHung = b.serves()
-	b.sickness.threadsBlocked = b.serves() && w.plot.IntN(2) == 0
+	hangs := true
+	w.after(w.upToOneOf(time.Second, lagTime), func() { // Each write takes another handler.
+		if hangs {
+			b.sickness.threadsBlocked = b.sickness.diskHung
+		}
+	})
 	if w.plot.IntN(2) == 0 { // The broker then gets stuck before its leaders drop it.
 		w.sick.topics++
 		w.sendCreation(newTopic(topicName(w.sick.topics, len(w.brokers), 3)))
 	}
 	return func() {
+		hangs = false
 		b.sickness.diskHung = false
 		b.sickness.stuck = false
 		b.sickness.threadsBlocked = false

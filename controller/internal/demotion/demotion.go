@@ -3,7 +3,7 @@
 //
 //	demotion.go     the rounds of the policy
 //	evidence.go     blames an unreachable leader, and has what speaks against any demotion
-//	stalls.go       blames a broker that has stopped working
+//	stalls.go       blames a broker that has stopped working, and serves nobody
 //	links.go        watches whether followers advance under their leaders
 //	probes.go       chooses the partitions to watch for that
 //	recovered.go    when a demoted broker gets its leadership back
@@ -104,16 +104,16 @@ func (p *Policy) decide(c *cluster) Change {
 		// leaders return it to their ISRs, and it would leave and join them for ever.
 		s := p.stalls[id]
 		isHandled := s.acted && c.isDemoting
-		if !isHandled && s.isAbnormal && s.aloneFor >= c.demoteAfter && c.objection(id) == "" {
+		isDue := s.isAbnormal && s.aloneFor >= c.demoteAfter
+		if !isHandled && isDue && c.mayDemoteStalled(id) {
 			s.acted = true
 			p.stalls[id] = s
-			return demote(goals.Demotion{Broker: id, Cause: goals.Stalled}, c.takesWrites(id))
+			return demote(goals.Demotion{Broker: id, Cause: goals.Stalled}, false)
 		}
 	}
 
 	if c.isDemoting && p.stillBlocksWrites(c, c.demotion.Broker) {
-		takesWrites := c.takesWrites(c.demotion.Broker)
-		return func(v *plan.View) plan.Result { return plan.HandOverRemainingLeaders(v, takesWrites) }
+		return func(v *plan.View) plan.Result { return plan.HandOverRemainingLeaders(v, false) }
 	}
 	if c.isDemoting && p.mayEndDemotion(c) {
 		return endDemotion(c.demotion.Broker)
@@ -124,7 +124,12 @@ func (p *Policy) decide(c *cluster) Change {
 // stillBlocksWrites reports whether the stall for which a broker was demoted goes on while it leads partitions, and the
 // policy may act.
 func (p *Policy) stillBlocksWrites(c *cluster, broker int32) bool {
-	return p.stalls[broker].acted && c.img.NumLed(broker) > 0 && c.objection(broker) == ""
+	return p.stalls[broker].acted && c.img.NumLed(broker) > 0 && c.mayDemoteStalled(broker)
+}
+
+// mayDemoteStalled reports whether the policy may take leaders from a stalled broker now.
+func (c *cluster) mayDemoteStalled(broker int32) bool {
+	return c.objection(broker) == "" && c.whyItMayServe(broker) == ""
 }
 
 // forgetObservations drops what the policy has observed before it was turned off.

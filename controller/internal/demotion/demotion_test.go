@@ -41,15 +41,59 @@ func TestStalledBrokerLosesItsLeadersAndLeavesFullISRs(t *testing.T) {
 }
 
 func TestDemotionEndsNoWritesThatStillSucceed(t *testing.T) {
-	w := newWorld(t, []int32{1, 2, 3}, []int32{1, 2})
-	w.stall(1) // Its followers still copy from it.
-	w.run(3 * demoteAfter)
-	w.expectPartition(0, 2, 2, 3)
-	w.expectPartition(1, 1, 1, 2)
+	for name, stillServes := range map[string]func(*world){
+		"only its metadata is stuck": func(w *world) { w.setAnswers(1, true) },
+		"a disk hangs under a follower": func(w *world) {
+			w.setAnswers(1, true)
+			w.conditions[1] = query.Hung
+		},
+		"it has only consumers": func(w *world) {
+			w.setAnswers(1, true)
+			w.isIdle = func(_ int32, p *image.Partition) bool { return p.Leader == 1 }
+		},
+		"the controller cannot query the brokers": func(w *world) {
+			w.setAnswers(1, true)
+			w.mute = true
+		},
+		"it is at its connection limit": func(w *world) { w.atConnectionLimit = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, []int32{1, 2, 3}, []int32{1, 2})
+			w.stall(1)
+			stillServes(w)
+			w.run(3 * demoteAfter)
+			w.expectBlocked("clients")
+			w.expectPartition(0, 1, 1, 2, 3)
+			w.expectPartition(1, 1, 1, 2)
 
-	w.conditions[1] = query.Hung
-	w.run(Interval)
-	w.expectPartition(1, 2, 1, 2)
+			w.setAnswers(1, false)
+			w.atConnectionLimit = false
+			w.run(maxAdvanceAge + 2*Interval)
+			w.expectPartition(0, 2, 2, 3)
+			w.expectPartition(1, 2, 1, 2)
+		})
+	}
+}
+
+func TestDemotedBrokerThatAnswersAgainKeepsItsRemainingLeaders(t *testing.T) {
+	w := newWorld(t, []int32{1, 2, 3})
+	w.proposeISR(0, 1)
+	w.stall(1)
+	w.run(2 * demoteAfter)
+	w.expectDemoted(1)
+
+	w.setAnswers(1, true)
+	w.proposeISR(0, 1, 2, 3)
+	w.run(demoteAfter)
+	w.expectPartition(0, 1, 1, 2, 3)
+}
+
+func TestBrokerThatOnlyRefusesNewClientsIsNotDemoted(t *testing.T) {
+	w := threeBrokers(t)
+	w.isIdle = func(int32, *image.Partition) bool { return true }
+	w.conditions[1] = query.Unresponsive
+	w.run(3 * demoteAfter)
+	w.expectDemoted(goals.None)
 }
 
 func TestMemberThatMayBeDeadNeitherLeadsNorCounts(t *testing.T) {
@@ -280,7 +324,7 @@ func TestStallNeedsOtherBrokersThatAreFurther(t *testing.T) {
 	w := threeBrokers(t)
 	w.stall(1)
 	for range 2 * demoteAfter / Interval {
-		w.stalls[2] = worldStall{since: w.now.Add(Interval), offset: w.stalls[1].offset} // It is slow, but has not stopped.
+		w.stalls[2] = worldStall{since: w.now.Add(Interval), offset: w.stalls[1].offset, answers: true} // It is only slow.
 		w.run(Interval)
 	}
 	w.expectBlocked("Broker 2 is no further")

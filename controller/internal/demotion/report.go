@@ -26,7 +26,8 @@ type suspect struct {
 // suspects returns the brokers that look sick, apart from the demoted one.
 func (c *cluster) suspects() (all []suspect) {
 	for _, b := range c.stalledBrokers(query.BriefPause) {
-		all = append(all, suspect{b.ID, goals.Stalled, cmp.Or(c.objection(b.ID), c.whyStallIsShared(b))})
+		objection := cmp.Or(c.objection(b.ID), c.whyStallIsShared(b), c.whyItMayServe(b.ID))
+		all = append(all, suspect{b.ID, goals.Stalled, objection})
 	}
 
 	stuckFollowers := map[int32][]int32{}

@@ -56,11 +56,33 @@ func (c *cluster) stalledBrokers(longerThan time.Duration) (stalled []*image.Bro
 	return stalled
 }
 
+// whyItMayServe returns "" if a stalled broker serves no client any more. Until then a demotion would do harm: the broker would
+// not learn of it, keep its consumers waiting, and acknowledge acks=1 records that its successors never get.
+//
+// A disk that hangs under a follower stalls the metadata, but not the leaders on other disks. One that hangs under a leader
+// ends all service, because each write blocks another request handler.
+func (c *cluster) whyItMayServe(id int32) string {
+	const harm = " A stalled broker does not learn of a demotion, and would strand them."
+	if b, registered := c.img.Broker(id); !registered || !c.account(b).AnswersNothing {
+		return "It is not known to have stopped answering, so it may still serve its clients." + harm
+	}
+	// A broker at its connection limit answers nothing on new connections either.
+	if c.followersCopyFrom(id) {
+		return "Its followers still copy new records from it, so it serves some clients." + harm
+	}
+	return ""
+}
+
+// followersCopyFrom reports whether any follower has lately been seen to copy records from a leader.
+func (c *cluster) followersCopyFrom(leader int32) bool {
+	return c.now.Sub(c.links.advancedUnder[leader]).Abs() <= maxAdvanceAge
+}
+
 // takesWrites reports whether followers still copy new records from a broker that applies no metadata.
 func (c *cluster) takesWrites(id int32) bool {
 	b, registered := c.img.Broker(id)
 	onlyMetadataIsStuck := registered && c.account(b).Paused > 0 && !c.account(b).Hangs()
-	return onlyMetadataIsStuck && c.now.Sub(c.links.advancedUnder[id]).Abs() <= maxAdvanceAge
+	return onlyMetadataIsStuck && c.followersCopyFrom(id)
 }
 
 // whyStallIsShared returns "" if other brokers run, and have all applied the record at which a broker has stopped. That shows

@@ -46,6 +46,8 @@ type world struct {
 
 	stalls     map[int32]worldStall
 	conditions map[int32]query.Condition
+	// atConnectionLimit says that a broker which answers the controller nothing still serves its older connections.
+	atConnectionLimit bool
 	// longestPause is the stall that a large change can explain.
 	longestPause time.Duration
 }
@@ -53,6 +55,8 @@ type world struct {
 type worldStall struct {
 	since  time.Time
 	offset int64
+	// answers says that the broker still has free request handlers.
+	answers bool
 }
 
 // newWorld returns the brokers 1 to 5, min.insync.replicas=2, and a partition for each list of replicas. The policy is on.
@@ -128,6 +132,7 @@ func (w *world) round() Change {
 		}
 		for _, follower := range p.Replicas {
 			switch l := (link{follower, p.Leader}); {
+			case w.answersNothing(p.Leader) && !w.atConnectionLimit:
 			case w.slow[l]:
 				w.ends[replicaOf(id, follower)]++
 			case !w.cut[l]:
@@ -157,8 +162,24 @@ func (w *world) partition(id int32) *image.Partition {
 	return p
 }
 
-// stall lets a broker apply no further metadata.
-func (w *world) stall(broker int32) { w.stalls[broker] = worldStall{w.now, w.img.EndOffset() - 1} }
+// stall lets a broker apply no further metadata, and answer no requests.
+func (w *world) stall(broker int32) {
+	w.stalls[broker] = worldStall{since: w.now, offset: w.img.EndOffset() - 1}
+}
+
+// setAnswers frees or blocks the request handlers of a stalled broker.
+func (w *world) setAnswers(broker int32, answers bool) {
+	s := w.stalls[broker]
+	s.answers = answers
+	w.stalls[broker] = s
+}
+
+func (w *world) answersNothing(broker int32) bool {
+	if s, stalled := w.stalls[broker]; stalled {
+		return !s.answers
+	}
+	return w.conditions[broker] == query.Hung || w.conditions[broker] == query.Unresponsive
+}
 
 // isolate keeps all followers from reaching a leader.
 func (w *world) isolate(leader int32) {
@@ -215,7 +236,7 @@ func (w *world) demoted() int32 {
 // The methods below implement Liveness.
 
 func (w *world) Describe(b *image.Broker, now time.Time) query.Account {
-	account := query.Account{Condition: query.Serving}
+	account := query.Account{Condition: query.Serving, AnswersNothing: w.answersNothing(b.ID)}
 	if condition, set := w.conditions[b.ID]; set {
 		account.Condition = condition
 	}

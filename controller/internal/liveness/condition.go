@@ -22,6 +22,7 @@ func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
 	queries := t.queriesTo(b)
 	account := query.Account{
 		Fault:          t.faultOf(b, queries, now),
+		AnswersNothing: queries.Unresponsive,
 		Fetching:       t.keepsFetching(fencedFetch, now),
 		Paused:         t.pausedFor(b, now),
 		StalledSeconds: int(t.stalledFor(b, replicas, queries.LogsChangedAt, now).Seconds()),

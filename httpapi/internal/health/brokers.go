@@ -193,7 +193,7 @@ func (c *cluster) checkMonitoringOff(checks *checkList) {
 	var found finding
 	found.add(kindSetting, monitoringKey, "it is false")
 	summary := "Broker monitoring is off, so full or hung disks, unresponsive brokers, changed configs and expiring broker certificates " +
-		"are not checked. The policy relieve.above has no effect, and demote.after sees only stalled metadata."
+		"are not checked. The policies relieve.above and demote.after lack their evidence, and do not act."
 	checks.add("BROKER_MONITORING_OFF", Note, found, summary, newRemedy(EnableMonitoring, noNode))
 }
 

@@ -164,7 +164,7 @@ type policies struct {
 
 // policyMeanings has the explanation that is printed beside each policy.
 var policyMeanings = map[string]string{
-	"demote.after":              "demote a broker that has been stalled for this long, or whose followers cannot reach it",
+	"demote.after":              "demote a broker that has been stalled for this long and answers nothing, or that its followers cannot reach",
 	"max.partitions":            "maximum partitions in the cluster",
 	"max.partitions.per.broker": "maximum replicas per broker",
 	"max.partitions.per.topic":  "maximum partitions per topic",

@@ -172,7 +172,7 @@ var policyCodes = []codeEntry{
 	{
 		code: "DEMOTION_BLOCKED", severity: health.Note,
 		meaning: `A broker looks sick, but the policy {demote.after} [does not act](reference/policies.md#when-no-broker-is-demoted).`,
-		action:  `Follow the remedies of the other checks.`,
+		action:  `Follow the remedies of the other checks, such as {BROKER_STALLED} or {LEADER_ISOLATED}.`,
 	},
 	{
 		code: "POLICIES_PAUSED", severity: health.Note,
