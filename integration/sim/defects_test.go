@@ -223,6 +223,18 @@ var defects = []struct {
 		New:  "",
 	}, "failed-moves-back-off"},
 	{harness.Defect{
+		Name: "wait-for-the-stranded", // a repair tries no other broker while its new replica may have the second copy
+		File: "controller/internal/policies/repairmoves.go",
+		Old:  "maxStrandedReplicas = 4",
+		New:  "maxStrandedReplicas = 1",
+	}, "dead-brokers-are-repaired"},
+	{harness.Defect{
+		Name: "drop-the-second-copy", // a repair takes that replica back instead
+		File: "controller/internal/workplan/cluster.go",
+		Old:  "return hasLeftISR && ",
+		New:  "return false && hasLeftISR && ",
+	}, "second-copies-stay"},
+	{harness.Defect{
 		Name: "hand-over-to-the-unheard", // a broker that only answers pings inherits the partitions of one that stops
 		File: "controller/plan/heartbeats.go",
 		Old:  "v.ShutdownsWait != nil && ",
@@ -359,7 +371,7 @@ var testOf = map[string]string{
 	"goals-lose-no-records":     tests[Moves], "sufficient-rates-are-not-blamed": tests[Moves],
 	"empty-disks-wipe-nothing": tests[Disks], "only-old-disks-are-awaited": tests[Disks],
 	"full-disks-are-relieved": tests[Policies], "dead-brokers-are-repaired": tests[Policies],
-	"policies-fill-no-disk": tests[Policies], "failed-moves-back-off": tests[Policies],
+	"policies-fill-no-disk": tests[Policies], "failed-moves-back-off": tests[Policies], "second-copies-stay": tests[Policies],
 	"unheard-brokers-inherit-nothing": tests[Elections], "surviving-records-are-found": tests[Elections],
 	"no-worse-log-wins": tests[Elections], "waits-for-logs-end": tests[Elections],
 	"steps-keep-the-order-of-deaths": tests[Elections], "marks-are-cleared": tests[Outages],

@@ -103,10 +103,16 @@ func (c *changeCheck) checkPolicyMove(now *image.Image) {
 }
 
 // followsRepeatedFault reports whether a change may rightly recur for as long as a fault does. A repair also moves the
-// topics that come and go, and a rebalance gives a broker its leaders back each time it returns.
+// topics that come and go, and a rebalance gives a broker its leaders back each time it returns. A policy retries a
+// target that cannot reach the leader, if no other has room; failed-moves-back-off limits how often.
 func (c *changeCheck) followsRepeatedFault() bool {
 	w := c.o.w
 	if w.retentionOf(c.topic.ID) == nearlyEmpty {
+		return true
+	}
+	isCutOff := func(id int32) bool { return slices.Contains(w.broker(id).cannotFetchFrom, c.before.Leader) }
+	addedOrDropped := slices.Concat(without(c.replicas, c.before.Replicas), without(c.before.Replicas, c.replicas))
+	if slices.ContainsFunc(addedOrDropped, isCutOff) {
 		return true
 	}
 	onlyElects := c.record.Replicas == nil && c.record.Leader >= 0

@@ -295,7 +295,7 @@ var mustHappen = map[Scenario][]string{
 	Policies: {
 		"goals of repair.after", "goals of relieve.above", "policies held back", "moves ended", "leaders handed over",
 		"seconds with a safe move", "shared disks", "crash loops", "lagging followers", "topics deleted", "goals set",
-		"topics exempted",
+		"topics exempted", "new replicas cut off",
 	},
 	Disks: {"starts with other disks", "assignments deferred", "deferred assignments acknowledged", "elections of the best logs"},
 	Elections: {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -37,8 +38,13 @@ func (w *world) drawTroubles(victim *broker) []func() {
 	sometimes(4, w.setOperatorsGoal)
 
 	switch w.plot.IntN(6) {
-	case 0, 1:
+	case 0:
 		troubles = append(troubles, func() { w.killForGood(victim) })
+	case 1:
+		troubles = append(troubles, func() {
+			w.killForGood(victim)
+			w.strandReplacements(victim, 2)
+		})
 	case 2:
 		troubles = append(troubles, func() { w.beginCrashLoop(victim) })
 	case 3:
@@ -85,6 +91,26 @@ func (w *world) leaveRoomOnSharedDisk() {
 func (w *world) killForGood(b *broker) {
 	w.tell("broker %d dies for good", b.id)
 	b.stop(false, forever)
+}
+
+// strandReplacements cuts some new replicas off from their leaders, just after each has joined an ISR in place of a dead broker.
+func (w *world) strandReplacements(dead *broker, count int) {
+	img := w.oracle.head.Stable()
+	img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		newest := w.broker(p.Replicas[len(p.Replicas)-1])
+		hasJustJoined := w.policies.checker.IsMoving(fmt.Sprint(t.Name, "-", id)) && p.InISR(newest.id) && p.Leader != newest.id
+		if hasJustJoined && p.HasReplica(dead.id) && len(p.ISR) == 2 && newest.reaches(w.broker(p.Leader)) {
+			newest.cannotFetchFrom = append(newest.cannotFetchFrom, p.Leader)
+			w.noteFault(2 * lagTime)
+			w.count("new replicas cut off")
+			w.tell("broker %d gets no more records from broker %d", newest.id, p.Leader)
+			count--
+		}
+		return count > 0
+	})
+	if count > 0 && !w.policies.over {
+		w.after(round, func() { w.strandReplacements(dead, count) })
+	}
 }
 
 // cutPowerOfRack hits all brokers if they have no racks.

@@ -36,6 +36,12 @@ type replica struct {
 	broker    int32
 }
 
+// IsMoving reports whether the balancer has added a replica to a partition, and has yet to drop one.
+func (k *Checker) IsMoving(partition string) bool {
+	_, moving := k.running[partition]
+	return moving
+}
+
 // CheckChange checks a change that the balancer makes to the replicas of a partition. c is the cluster before it.
 func (k *Checker) CheckChange(c *Cluster, before, after Partition) *Violation {
 	if added := without(after.Replicas, before.Replicas...); len(added) > 0 {
