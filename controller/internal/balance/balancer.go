@@ -15,6 +15,7 @@
 //	leaders.go     decides which partitions get another leader without a move
 //	actions.go     applies those decisions to the step
 //	handover.go    the evidence that a replica has its leader's records; isrhistory.go has it without the brokers' help
+//	flapping.go    notices an ISR that never becomes steady
 //	reached.go     removes the goals that are reached
 //	progress.go    tells operators how far the goals are
 //	watch.go       polls the disks, and runs the policies; trial.go shows what they would do
@@ -101,6 +102,8 @@ type Balancer struct {
 	agreedAt    int64
 	// electChecker has the comparisons of `yakt elect`, whose next attempt continues them. It is nil while a request uses it.
 	electChecker atomic.Pointer[handoverChecker]
+	// settleWaits says for how long handovers have waited for a steady ISR.
+	settleWaits settleWaits
 	// isrHistory knows which ISRs have changed lately.
 	isrHistory *isrHistory
 
@@ -121,9 +124,10 @@ type Balancer struct {
 func New(img *image.Image, now time.Time, lagTime time.Duration) *Balancer {
 	history := newISRHistory(img, now, lagTime)
 	b := &Balancer{
-		checker:    handoverChecker{history: history},
-		isrHistory: history,
-		policies:   policies.NewEngine(now),
+		checker:     handoverChecker{history: history},
+		isrHistory:  history,
+		settleWaits: settleWaits{},
+		policies:    policies.NewEngine(now),
 	}
 	b.policyMemory.Store(b.policies.ForTrial())
 	return b

@@ -216,12 +216,14 @@ func (r *round) checkHandovers(collector *brokerinfo.Collector) {
 		b.waitingHandovers = nil
 	}
 
+	b.settleWaits.forgetEnded(r.cluster.Now, b.isrHistory.settleTime)
 	for _, h := range quickFirst(r.handovers) {
 		hasEvidence := checksNow && h.finding.blockedReason == ""
 		hasRoom := !h.finding.isSlow || len(r.step.Changes) < maxChanges
 		if len(h.successors) == 0 || (hasEvidence && hasRoom) {
 			r.step.Changes = append(r.step.Changes, h.change)
 			b.noteFallback(h)
+			delete(b.settleWaits, h.partition.at)
 			continue
 		}
 
@@ -260,9 +262,16 @@ func (r *round) showWaitingHandover(p partition, finding handoverFinding) {
 		r.showRunning(p, m, finding.blockedReason)
 	}
 
-	// The waits for a steady ISR and for a slow broker end by themselves, so they never count as blocked.
+	if finding.timeToSettle > 0 {
+		r.balancer.settleWaits.note(p.at, r.cluster.Now)
+	}
+
+	// The waits for a steady ISR and for a slow broker end by themselves, unless the ISR keeps changing.
 	if finding.timeToSettle > 0 || (finding.mayPassLater && finding.responseTime > 0) {
-		if r.progress.Reason == "" {
+		if r.balancer.settleWaits.isFlapping(p.at, r.balancer.isrHistory.settleTime) {
+			counts[proceeding]--
+			r.count(counts, p, outcome{status: blocked, reason: finding.blockedReason + " " + flappingReason})
+		} else if r.progress.Reason == "" {
 			r.progress.Reason = "Some partitions keep their leaders and old replicas for now. " + finding.blockedReason
 		}
 		return
