@@ -86,7 +86,9 @@ var brokerCodes = []codeEntry{
 		code: "BROKER_QUERIES_SUSPENDED", severity: health.Warning,
 		meaning: `A broker has left two requests unanswered, so the controller has
 			[stopped querying it](reference/failures.md#queries-to-brokers). A disk may still hang. {yakt can-stop} and the balancer
-			do not rely on the broker, and elections avoid it.`,
+			do not rely on the broker, and elections avoid it.
+
+			A network that has dropped large packets can cause this too, often for all brokers. The suspension outlasts its repair.`,
 		action: `Check its disks. If one hangs, ask {yakt can-stop ID}, and stop the broker as for {BROKER_STALLED}.
 			If all work, run {yakt brokers resume-queries ID}. During a hang, that would block two more request handlers.`,
 	},

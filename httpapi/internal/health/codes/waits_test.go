@@ -1,0 +1,138 @@
+package codes
+
+// This file keeps the table in docs/reference/waits.md true: each row has a test, and names checks that exist.
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"yakt/httpapi/internal/health"
+)
+
+const moduleRoot = "../../../.."
+
+// wait is what the operator's table does not say about a row.
+type wait struct {
+	// row is how the row begins.
+	row string
+	// endsByItself says that the wait has a time limit. Any other needs a warning or a failure.
+	endsByItself bool
+	// folder has the test, which shows that the wait ends.
+	folder, test string
+}
+
+const (
+	limited   = true
+	unlimited = false
+
+	balance  = "controller/internal/balance"
+	demotion = "controller/internal/demotion"
+	liveness = "controller/internal/liveness"
+	recovery = "controller/internal/recovery"
+)
+
+var waits = []wait{
+	{"The fencing of a silent broker", limited, "controller", "TestOnlyAProvenBrokerMayWaitForNewAddresses"},
+	{"All fencings", limited, liveness, "TestSessionLastsForEnoughTicks"},
+	{"The start of a controlled shutdown", limited, "controller", "TestUnheardBrokerInheritsNothingFromAShutdown"},
+	{"A controlled shutdown", limited, "controller", "TestDelayEndsAtTheOperatorsTime"},
+	{"Responses to the heartbeats", limited, liveness, "TestOnlyStartingBrokersTakeTurnsForTheirResponses"},
+	{"Metadata for a new broker", limited, "raftlog", "TestSnapshotHidesTheAddressesThatVotersHaveLeft"},
+	{"Metadata for a broker whose log is ahead", unlimited, "controller", "TestBrokerWaitsOnAnOlderDirectory"},
+	{"Trust in a broker", unlimited, "controller", "TestNewActiveControllerKnowsNoBrokerUntilItFollows"},
+	{"[Queries]", unlimited, "controller", "TestLostResponsesSuspendQueriesUntilAnOperatorResumesThem"},
+
+	{"An unclean election after", limited, "controller", "TestUncleanElectionsWaitForTheSession"},
+	{"A leader, while [unclean recovery]", limited, "controller", "TestSilentBrokerGetsOneTimeout"},
+	{"A leader, while a replica", unlimited, "controller", "TestEachWayOutOfTheWaitWorks"},
+	{"A leader, if the eligible replica", unlimited, "controller", "TestUncleanElectionFollowsTheReportOfANewReplica"},
+	{"The response to an unclean ElectLeaders", limited, recovery, "TestHeldRequestElectsOnceWithTheAnswersOrAfterItsTime"},
+	{"Leadership or a place in the ISR", unlimited, "controller", "TestUnassignedLeaderIsReplacedAfterADiskFailure"},
+	{"The end or the cancellation", unlimited, "controller/plan", "TestCancellationWaitsForALostDiskOnlyWhileItsReplicaIsTheLastInSync"},
+	{"The end of a reassignment", unlimited, "httpapi/internal/health", "TestAdvisedCommandEndsAnEndlessReassignment"},
+
+	{"The [automatic election]", limited, balance, "TestTimerWaitsOnlyWhileABrokerMakesProgress"},
+	{"An automatic election that would", unlimited, balance, "TestUnsteadyBrokerGetsNoLeadersAndSettlesAgain"},
+
+	{"A change of leader", unlimited, balance, "TestDemotionAndItsUndoWaitForAFollowerThatLags"},
+	{"The same while the brokers' offsets", unlimited, balance, "TestWaitForAnISRThatKeepsChangingBlocksItsGoalUntilTheBrokerIsStopped"},
+	{"A move, for one of", unlimited, balance, "TestRebalanceWaitsForABrokerThatRestarts"},
+	{"A rebalance that needs", limited, balance, "TestRebalanceWaitsForTheSpaceOfADeletedTopic"},
+	{"The end of a move", unlimited, balance, "TestRateThatIsTooLowIsReportedWithOneThatWorks"},
+	{"The removal of a failed new replica", unlimited, balance, "TestRepairTriesAFewBrokersAndThenNamesARemedyThatWorks"},
+	{"All goals", unlimited, balance, "TestGoalsWaitAfterARestore"},
+
+	{"The repair of a dead broker", limited, balance, "TestDeadBrokerIsDrainedAfterItsTime"},
+	{"Disk balancing", unlimited, balance, "TestReliefWaitsForTheSpaceOfADeletedTopic"},
+	{"Automatic moves", unlimited, balance, "TestRepairHoldsBackAndSaysWhy"},
+	{"The demotion of a sick broker", unlimited, demotion, "TestDemotionEndsNoWritesThatStillSucceed"},
+	{"The leaders of a broker", unlimited, demotion, "TestEachRelapseDoublesTheWaitUntilItIsForgotten"},
+
+	{"The response to a change", limited, "controller", "TestFrozenBrokerDelaysOneResponse"},
+	{"A login", limited, "wire", "TestFailedLoginsDelayTheirNetwork"},
+
+	{"Changes during", limited, "raftlog", "TestChangesOutlastATransferWhoseSuccessorHangs"},
+	{"Changes, while", unlimited, "raftlog", "TestNearlyFullDiskRefusesWrites"},
+	{"Snapshots", limited, "raftlog", "TestLeaderStopsPostponingSnapshots"},
+	{"The vote of a new controller", unlimited, "raftlog", "TestJoiningNodeVotesOnlyAfterCatchingUp"},
+	{"The vote of a controller at a new address", unlimited, "raftlog", "TestOperatorAdmitsAMoveThatNoLeaderHasSeen"},
+	{"All service of a controller", unlimited, "raftlog", "TestVoterThatDiffersFromAMajorityTakesNoPart"},
+	{"A new quorum", unlimited, "raftlog", "TestBootstrapWaitsForAllListedNodes"},
+}
+
+func TestEachWaitHasATestAndEndsOrWarns(t *testing.T) {
+	rows := rowsOfWaits(t)
+	for i, w := range waits {
+		if i >= len(rows) || !strings.HasPrefix(rows[i], w.row) {
+			t.Fatalf("row %d of the page does not begin with %q; list its test in waits, in the page's order", i+1, w.row)
+		}
+		if !hasTest(t, w.folder, w.test) {
+			t.Errorf("%q: %s has no %s", w.row, w.folder, w.test)
+		}
+
+		alerts := strings.Contains(rows[i], "`yakt status` fails") // A node that has not started runs no checks.
+		for _, code := range regexp.MustCompile(`\b[A-Z]+(_[A-Z]+)+\b`).FindAllString(rows[i], -1) {
+			entry, exists := entriesByCode()[code]
+			if !exists {
+				t.Errorf("%q names the unknown check %s", w.row, code)
+			}
+			alerts = alerts || entry.severity == health.Warning || entry.severity == health.Failure || entry.except.severity == health.Warning
+		}
+		if !w.endsByItself && !alerts {
+			t.Errorf("%q has no time limit, and names no warning or failure", w.row)
+		}
+	}
+	for _, row := range rows[len(waits):] {
+		t.Errorf("this row has no test in waits: %s", row)
+	}
+}
+
+// rowsOfWaits returns the rows of the table, without its header and its subheadings.
+func rowsOfWaits(t *testing.T) (rows []string) {
+	page, err := os.ReadFile(filepath.Join(moduleRoot, "docs/reference/waits.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(page)) {
+		if row, inTable := strings.CutPrefix(line, "| "); inTable && !strings.HasPrefix(row, "**") {
+			rows = append(rows, row)
+		}
+	}
+	const headerLines = 2
+	return rows[headerLines:]
+}
+
+func hasTest(t *testing.T, folder, name string) bool {
+	files, _ := filepath.Glob(filepath.Join(moduleRoot, folder, "*_test.go"))
+	return slices.ContainsFunc(files, func(file string) bool {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Contains(string(source), "\nfunc "+name+"(")
+	})
+}
