@@ -60,7 +60,7 @@ func TestPoliciesKeepWritesGoing(t *testing.T) {
 type measuredFault struct {
 	name  string
 	cause sickFault
-	// twoDisks is as in sickOptions.
+	// twoDisks is as in sickOptions. The sick broker's leaders then go on working, and no policy may move them.
 	twoDisks bool
 }
 
@@ -89,53 +89,106 @@ func TestWriteOutagesOfBrokenLinks(t *testing.T) {
 func TestWriteOutagesOfARollingRestart(t *testing.T) {
 	tier.Soak(t, "outages")
 	table := newOutageTable(t)
-	table.measure("apache/rolling-restart", restartUnderApache)
-	table.measure("policies/rolling-restart", restartUnderPolicies)
+	const fault = "rolling-restart"
+	table.measure(underApache, fault, func(t *testing.T) (*sickCluster, string) { return restartUnaided(t, underApache) })
+	table.measure(underDefaults, fault, func(t *testing.T) (*sickCluster, string) { return restartUnaided(t, underDefaults) })
+	table.measure(underPolicies, fault, restartUnderPolicies)
 }
 
-// outageTable has a row for each trial. A trial is a subtest with a new cluster that has the default timeouts.
+// regime says who looks after a cluster. Each is a column of an outageTable.
+type regime string
+
+const (
+	underApache   regime = "apache"
+	underDefaults regime = "defaults"
+	underPolicies regime = "policies"
+	// underOperator has YAKt's defaults, and an operator whom the alerts page.
+	underOperator regime = "operator"
+)
+
+var regimes = []regime{underApache, underDefaults, underPolicies, underOperator}
+
+// outageTable has rows for each fault, and a column for each regime. A trial is a subtest with a new cluster that has the
+// default timeouts.
 //
 // Three brokers hold six partitions with three replicas and min.insync.replicas=2. Each partition has a Java consumer and
 // two producers, which send ten messages a second with acks=all and acks=1.
 type outageTable struct {
-	t    *testing.T
-	rows []string
+	t      *testing.T
+	faults []string
+	// cells has the figures of each trial, in the order of outageFigures.
+	cells map[string]map[regime][]string
 }
+
+var outageFigures = []string{"longest stall of acks=all", "of consumers", "lost acks=1", "refused batches", "acks=all, read back", "notes"}
 
 // newOutageTable returns a table that is printed at the end of the test.
 func newOutageTable(t *testing.T) *outageTable {
-	table := &outageTable{t: t, rows: []string{
-		"| trial | longest stall of acks=all | of consumers | lost acks=1 | refused batches | acks=all, read back | notes |",
-		"| --- | --- | --- | --- | --- | --- | --- |",
-	}}
-	t.Cleanup(func() { t.Log("\n" + strings.Join(table.rows, "\n")) })
+	table := &outageTable{t: t, cells: map[string]map[regime][]string{}}
+	t.Cleanup(func() { t.Log("\n" + table.String()) })
 	return table
 }
 
-// compare measures a fault under Apache's controller, under YAKt with the policies, and under YAKt with an operator whom the
-// alerts page. The fault lasts 150 s, and under YAKt at least until writes resume.
-func (o *outageTable) compare(fault measuredFault) {
-	o.measure("apache/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderApache(t, fault) })
-	o.measure("policies/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderPolicies(t, fault) })
-	o.measure("operator/"+fault.name, func(t *testing.T) (*sickCluster, string) { return faultUnderOperator(t, fault) })
+func (o *outageTable) String() string {
+	lines := []string{
+		"| fault | figure | Apache | YAKt's defaults | the policies | an operator |",
+		"| --- | --- | --- | --- | --- | --- |",
+	}
+	for _, fault := range o.faults {
+		for i, figure := range outageFigures {
+			row := []string{fault, figure}
+			for _, column := range regimes {
+				cell := "not run"
+				if figures := o.cells[fault][column]; figures != nil {
+					cell = figures[i]
+				}
+				row = append(row, cell)
+			}
+			lines = append(lines, "| "+strings.Join(row, " | ")+" |")
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
-// measure runs a trial, checks that it has lost nothing, and adds its row.
-func (o *outageTable) measure(name string, trial func(*testing.T) (c *sickCluster, notes string)) {
-	o.t.Run(name, func(t *testing.T) {
+// compare measures a fault under each regime. The fault lasts 150 s, and with the policies or an operator at least until writes resume.
+func (o *outageTable) compare(fault measuredFault) {
+	for _, column := range regimes {
+		o.measure(column, fault.name, func(t *testing.T) (*sickCluster, string) {
+			switch {
+			case column == underOperator:
+				return faultUnderOperator(t, fault)
+			case column == underPolicies && fault.twoDisks:
+				return faultThatPoliciesLeaveAlone(t, fault)
+			case column == underPolicies:
+				return faultUnderPolicies(t, fault)
+			}
+			return faultUnaided(t, column, fault)
+		})
+	}
+}
+
+// measure runs a trial, checks that it has lost no acks=all message, and enters its figures.
+func (o *outageTable) measure(column regime, fault string, trial func(*testing.T) (c *sickCluster, notes string)) {
+	o.t.Run(string(column)+"/"+fault, func(t *testing.T) {
 		c, notes := trial(t)
 		figures := c.writers.takeFigures(t)
 		t.Log(figures)
 		c.awaitInSync(t)
 		lost := c.checkNothingLost(t)
-		o.rows = append(o.rows, fmt.Sprintf("| %s | %.1f s | %.1f s | %d | %d | %d | %s |",
-			name, slices.Max(figures.stalls).Seconds(), slices.Max(figures.readStalls).Seconds(),
-			lost, figures.refusals(), len(c.writers.acknowledged), notes))
+
+		if o.cells[fault] == nil {
+			o.faults = append(o.faults, fault)
+			o.cells[fault] = map[regime][]string{}
+		}
+		longest := func(stalls []time.Duration) string { return fmt.Sprintf("%.1f s", slices.Max(stalls).Seconds()) }
+		o.cells[fault][column] = []string{longest(figures.stalls), longest(figures.readStalls),
+			fmt.Sprint(lost), fmt.Sprint(figures.refusals()), fmt.Sprint(len(c.writers.acknowledged)), notes}
 	})
 }
 
-func faultUnderApache(t *testing.T, fault measuredFault) (_ *sickCluster, notes string) {
-	c := startSickCluster(t, sickOptions{apache: true, twoDisks: fault.twoDisks, allClients: true})
+// faultUnaided lets a fault pass under Apache's controller, or under YAKt's defaults.
+func faultUnaided(t *testing.T, column regime, fault measuredFault) (_ *sickCluster, notes string) {
+	c := startSickCluster(t, sickOptions{apache: column == underApache, twoDisks: fault.twoDisks, allClients: true})
 	heal := fault.cause(c, t)
 	began := time.Now()
 	harness.Pause(t.Context(), faultLength)
@@ -166,6 +219,23 @@ func faultUnderPolicies(t *testing.T, fault measuredFault) (_ *sickCluster, note
 	c.awaitPreferredLeaders(t)
 	return c, fmt.Sprintf("resumed after %.0f s; the broker led again %.0f s after the fault had ended",
 		resumed.Seconds(), time.Since(healed).Seconds())
+}
+
+// faultThatPoliciesLeaveAlone expects that the stalled broker keeps its leaders and its clients, and that `yakt status` fails.
+func faultThatPoliciesLeaveAlone(t *testing.T, fault measuredFault) (_ *sickCluster, notes string) {
+	c := startSickCluster(t, sickOptions{twoDisks: fault.twoDisks, allClients: true})
+	c.setPolicies(t)
+	heal := fault.cause(c, t)
+	harness.Pause(t.Context(), faultLength)
+	c.writers.awaitService(t)
+
+	status := c.status(t)
+	t.Log(status)
+	if !c.leads(t, c.brokers[0]) || !strings.Contains(status, "BROKER_STALLED") || !strings.Contains(status, "DEMOTION_BLOCKED") {
+		t.Errorf("the partitions are %+v; expected that the broker leads, and that the status says why", c.partitions(t))
+	}
+	heal()
+	return c, "resumed during the fault; the broker kept its leaders"
 }
 
 // awaitDemotion waits until the first broker leads nothing, and all partitions take writes.
@@ -211,9 +281,6 @@ func (c *sickCluster) checkStaysDemoted(t *testing.T, length time.Duration) {
 func faultUnderOperator(t *testing.T, fault measuredFault) (_ *sickCluster, notes string) {
 	prometheus := findPrometheus(t)
 	c := startSickCluster(t, sickOptions{twoDisks: fault.twoDisks, allClients: true})
-	if fault.twoDisks {
-		c.setPolicies(t) // This fault strands clients only after a demotion.
-	}
 	pager := startPager(t, prometheus, c.q)
 	c.await(t, "Prometheus sees a healthy cluster", pager.calm)
 
@@ -225,7 +292,7 @@ func faultUnderOperator(t *testing.T, fault measuredFault) (_ *sickCluster, note
 		return err
 	})
 	paged := time.Now()
-	if c.writers.servedSince(paged.Add(-10*time.Second)) == nil {
+	if !fault.twoDisks && c.writers.servedSince(paged.Add(-10*time.Second)) == nil {
 		t.Fatal("all clients have resumed without the operator")
 	}
 
@@ -332,11 +399,12 @@ func (c *sickCluster) followStep(t *testing.T, step remedyStep, remedy string) b
 	return true
 }
 
-func restartUnderApache(t *testing.T) (_ *sickCluster, notes string) {
-	c := startSickCluster(t, sickOptions{apache: true, allClients: true})
+// restartUnaided restarts the brokers under Apache's controller, or under YAKt's defaults.
+func restartUnaided(t *testing.T, column regime) (_ *sickCluster, notes string) {
+	c := startSickCluster(t, sickOptions{apache: column == underApache, allClients: true})
 	stops := c.restartInTurn(t, catchUpLength)
 	c.awaitWrites(t)
-	if c.writers.figures.refusals() == 0 {
+	if column == underApache && c.writers.figures.refusals() == 0 {
 		t.Error("no write was refused, so this load cannot show what the policy prevents")
 	}
 	return c, fmt.Sprint("the brokers stopped after ", stops)
