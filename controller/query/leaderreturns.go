@@ -10,4 +10,6 @@ type LeaderReturn struct {
 	Away      int `json:"away"`
 	// Wait says in whole sentences what they wait for, and names no topic. It is empty while they return.
 	Wait string `json:"wait,omitempty"`
+	// Overdue says that the timer has asked for some of them long ago, although the broker was in their ISRs.
+	Overdue bool `json:"overdue,omitempty"`
 }

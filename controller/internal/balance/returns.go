@@ -30,6 +30,9 @@ const (
 	earlyReturnInterval = time.Hour
 	// slowRoundTrips lengthens a return by so many response times of a slow broker. It allows two comparisons behind other queries.
 	slowRoundTrips = 12
+	// overdueAfter is how long an election that the timer has asked for may wait until operators are warned. It is three default
+	// intervals, and well above the time that a slow broker or a broker's readiness may take.
+	overdueAfter = 15 * time.Minute
 	// surveyIntervalPerPartition spaces the passes over all partitions, so that they take little of the CPU.
 	surveyIntervalPerPartition = 10 * time.Microsecond
 )
@@ -85,6 +88,8 @@ type returningBroker struct {
 	responseTime time.Duration
 	// dueByTimer has those that Apache's controller would have elected when the timer last fired.
 	dueByTimer map[image.PartitionKey]bool
+	// dueSince is the latest firing at which none of them was left over from the one before.
+	dueSince time.Time
 	// progressAt is when its return last began, gained a leader, or had to wait as a whole.
 	progressAt time.Time
 	// obstacle says why a partition has lost its turn since the last gain. It may be empty.
@@ -178,7 +183,9 @@ func (r *LeaderReturner) Round(c Cluster, collector *brokerinfo.Collector) func(
 			ready = append(ready, b)
 		}
 		_, preferred := c.Image.NumReplicas(id)
-		report = append(report, query.LeaderReturn{Broker: id, Away: b.away, Preferred: preferred, Wait: cmp.Or(wait, b.obstacle)})
+		report = append(report, query.LeaderReturn{
+			Broker: id, Away: b.away, Preferred: preferred, Wait: cmp.Or(wait, b.obstacle), Overdue: b.isOverdue(&c),
+		})
 	}
 	r.report.Store(&report)
 	return r.nextBatch(&c, collector, ready)
@@ -242,11 +249,17 @@ func (b *returningBroker) noteAway(away []image.PartitionKey, now time.Time) {
 
 // noteTimer begins the return that the timer asks for. The queue must have all partitions that are away.
 func (b *returningBroker) noteTimer(c *Cluster) {
+	dueBefore := b.dueByTimer
 	b.dueByTimer = nil
+	someAreLeftOver := false
 	for _, at := range b.queue {
 		if _, p := c.Partition(at); p.InISR(b.id) {
 			collections.Put(&b.dueByTimer, at, true)
+			someAreLeftOver = someAreLeftOver || dueBefore[at]
 		}
+	}
+	if !someAreLeftOver {
+		b.dueSince = c.Now
 	}
 
 	switch {
@@ -256,6 +269,19 @@ func (b *returningBroker) noteTimer(c *Cluster) {
 	case b.isReturning():
 		b.phase = awaitingTimer // Only an early return that has not begun outlasts the timer.
 	}
+}
+
+// isOverdue reports whether the broker still lacks a leader that Apache's controller would have given it long ago.
+func (b *returningBroker) isOverdue(c *Cluster) bool {
+	if !hasPassed(overdueAfter, b.dueSince, c.Now) {
+		return false
+	}
+	for at := range b.dueByTimer {
+		if _, p := c.Partition(at); p != nil && p.Leader != b.id {
+			return true
+		}
+	}
+	return false
 }
 
 // leadersAway returns the partitions that another broker leads, by their preferred leader, if that is active and not demoted.

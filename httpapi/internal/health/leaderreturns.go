@@ -9,13 +9,22 @@ import (
 	"yakt/controller/query"
 )
 
-// checkLeadersAway notes the brokers that wait for automatic preferred leader elections.
+// checkLeadersAway notes the brokers that wait for automatic preferred leader elections, and warns of those that have waited too long.
 func checkLeadersAway(checks *checkList, returns []query.LeaderReturn) {
-	var found finding
+	var found, overdue finding
 	for _, r := range returns {
 		state := asClause(cmp.Or(r.Wait, "They are returning now."))
-		found.addNode(kindBroker, r.Broker, fmt.Sprintf("other brokers lead %d of its %s; %s", r.Away, counted(r.Preferred, "partition"), state))
+		detail := fmt.Sprintf("other brokers lead %d of its %s; %s", r.Away, counted(r.Preferred, "partition"), state)
+		if r.Overdue {
+			overdue.addNode(kindBroker, r.Broker, detail)
+		} else {
+			found.addNode(kindBroker, r.Broker, detail)
+		}
 	}
+
+	checks.add("LEADERS_OVERDUE", Warning, overdue, overdue.subjectWith("has", "have")+" waited too long for preferred leader elections.",
+		remedy{}.withHint("Remove the cause, such as a replica that lags or a broker that keeps pausing; the next periodic election "+
+			"then returns the leaders. To leave them where they are, run `yakt demote ID --yes`."))
 
 	summary := found.subjectWith("is", "are") + " waiting for preferred leader elections."
 	fix := remedy{}.withHint("The leaders return automatically. To return them now, run `yakt elect`.")

@@ -23,3 +23,14 @@ func TestLeadersThatAreAwayAreOnlyANote(t *testing.T) {
 		t.Errorf("the answer is %+v", stop)
 	}
 }
+
+func TestOverdueLeadersAreAWarning(t *testing.T) {
+	w := newWorld(true)
+	w.setMinISR(image.ConfigBroker, "", 2)
+	w.add(allThree, allThree)
+	w.Members[0].Node.LeaderReturns = []query.LeaderReturn{{Broker: 102, Preferred: 3, Away: 2, Overdue: true}}
+
+	if status := w.Status(w.img); status.Verdict != Warning || status.Checks[0].Code != "LEADERS_OVERDUE" {
+		t.Errorf("the status is %+v", status)
+	}
+}

@@ -107,6 +107,13 @@ var balancerCodes = []codeEntry{
 		action: `Wait, or run {yakt elect}.`,
 	},
 	{
+		code: "LEADERS_OVERDUE", severity: health.Warning,
+		meaning: `A broker is in the ISRs of partitions whose preferred leader it is, but their periodic election has been withheld for 15 minutes.
+			For example, its replicas keep lagging, so that the election would lose {acks=1} messages, or a broker keeps pausing.`,
+		action: `Remove the cause that the check names, and wait for the next periodic election or run {yakt elect}. To leave the leaders
+			where they are, run {yakt demote ID --yes}.`,
+	},
+	{
 		code: "PARTITIONS_IN_ONE_RACK", severity: health.Note,
 		meaning: `All replicas of a replicated partition are in one of several racks, so it goes offline if that rack fails.`,
 		action:  `Unless that is intended, [reassign](administration.md#reassignments) a replica to another rack.`,

@@ -48,6 +48,7 @@ var waits = []wait{
 
 	{"An unclean election after", limited, "controller", "TestUncleanElectionsWaitForTheSession"},
 	{"A leader, while [unclean recovery]", limited, "controller", "TestSilentBrokerGetsOneTimeout"},
+	{"A leader, while a slow broker", limited, "controller", "TestSlowBrokerThatAlwaysFailsDoesNotKeepAPartitionOffline"},
 	{"A leader, while a replica", unlimited, "controller", "TestEachWayOutOfTheWaitWorks"},
 	{"A leader, if the eligible replica", unlimited, "controller", "TestUncleanElectionFollowsTheReportOfANewReplica"},
 	{"The response to an unclean ElectLeaders", limited, recovery, "TestHeldRequestElectsOnceWithTheAnswersOrAfterItsTime"},
@@ -56,9 +57,14 @@ var waits = []wait{
 	{"The end of a reassignment", unlimited, "httpapi/internal/health", "TestAdvisedCommandEndsAnEndlessReassignment"},
 
 	{"The [automatic election]", limited, balance, "TestTimerWaitsOnlyWhileABrokerMakesProgress"},
+	{"An automatic election whose brokers", limited, balance, "TestLateAnswersSufficeOnlyOnceTheTimerHasFired"},
+	{"An automatic election whose successor", unlimited, balance, "TestWithheldElectionBecomesOverdueUntilItsRemedy"},
 	{"An automatic election that would", unlimited, balance, "TestUnsteadyBrokerGetsNoLeadersAndSettlesAgain"},
+	{"An early return", limited, balance, "TestAnotherUnsteadyBrokerHoldsOnlyEarlyReturns"},
 
 	{"A change of leader", unlimited, balance, "TestDemotionAndItsUndoWaitForAFollowerThatLags"},
+	{"The same while a broker answers late", limited, balance, "TestDemotionOfASlowBrokerEndsAndSaysHow"},
+	{"The same while a broker does not answer", unlimited, balance, "TestWithheldRequestHoldsAHandoverAlthoughTheISRIsSteady"},
 	{"The same while the brokers' offsets", unlimited, balance, "TestWaitForAnISRThatKeepsChangingBlocksItsGoalUntilTheBrokerIsStopped"},
 	{"A move, for one of", unlimited, balance, "TestRebalanceWaitsForABrokerThatRestarts"},
 	{"A rebalance that needs", limited, balance, "TestRebalanceWaitsForTheSpaceOfADeletedTopic"},
