@@ -81,6 +81,9 @@ var outageKinds = []outageKind{
 		if n := w.leader(); n != nil && w.unavailable() < 2 {
 			n.crash()
 			n.bootAfter(o.length)
+			if slices.ContainsFunc(w.brokers, func(b *broker) bool { return b.starved }) {
+				w.hiddenUntil = max(w.hiddenUntil, w.now+untilStarving) // The next controller has to notice that again.
+			}
 		}
 	}},
 	{"the active controller pauses", weights{Outages: 1}, 0, func(w *world, o outage) {
