@@ -283,10 +283,22 @@ func (w *world) checkWorthWaiting(key partitionKey, p *image.Partition) {
 	}
 }
 
+// noteGuess notes the records that `yakt elect` gives up if it has to choose among logs whose last epochs are hidden. It tells
+// the operator so, and no empty disk is to blame.
+func (c *changeCheck) noteGuess() {
+	w, key := c.o.w, c.key()
+	winner := w.broker(c.record.Leader).storage.replica(key)
+	hidesEpoch := func(id int32) bool { return w.broker(id).hidesLastEpoch(key) }
+	if c.client == electCommand && winner != nil && winner.retainsRecords() && slices.ContainsFunc(c.before.Replicas, hidesEpoch) {
+		past := w.pastOf(key)
+		past.guessedAway = append(past.guessedAway, w.lostRecords(key, c.record.Leader)...)
+	}
+}
+
 // checkTruncation checks that a follower deletes no acknowledged record from an offset on.
 func (b *broker) checkTruncation(r *replica, from int) {
 	for _, a := range b.w.ledger[r.key] {
-		if a.offset >= from && r.has(a) {
+		if a.offset >= from && r.has(a) && !slices.Contains(b.w.pastOf(r.key).guessedAway, a) {
 			violate("empty-disks-wipe-nothing", "broker %d deletes the acknowledged offset %d of %s, which its leader lacks",
 				b.id, a.offset, b.w.describePartition(r.key))
 		}

@@ -110,7 +110,8 @@
 //     that is being fenced.
 //   - lost-records-have-an-event: A partitions.unclean event follows each acknowledged record that is lost.
 //   - empty-disks-wipe-nothing: Without power failures and unclean.leader.election.enable, no replica deletes an
-//     acknowledged record, whichever disks are replaced. A follower copies only once its directory is known.
+//     acknowledged record, whichever disks are replaced, unless yakt elect has had to guess between logs with records. A
+//     follower copies only once its directory is known.
 //   - only-old-disks-are-awaited: A partition needs the operator only if one of several replicas still has its disk.
 //   - ok-means-it-works: After the status ok, every partition takes a record and a change commits.
 //   - yes-means-no-harm: After a yes from can-stop, the nodes stop. Changes still commit, and no partition stalls that works

@@ -20,9 +20,10 @@ type Records struct {
 // partitionPast is what has happened to a partition.
 type partitionPast struct {
 	exposure
-	wait    electionWait
-	changes []string
-	warned  int32 // the history warns about the records of all leader epochs below this one
+	wait        electionWait
+	changes     []string
+	guessedAway []acknowledged // see noteGuess
+	warned      int32          // the history warns about the records of all leader epochs below this one
 }
 
 func (w *world) pastOf(key partitionKey) *partitionPast {

@@ -140,6 +140,7 @@ func seeds() (first uint64, count int) {
 // pinnedSeeds have failed before.
 var pinnedSeeds = map[Scenario][]uint64{
 	Chaos:      {127, 130589177},
+	Disks:      {249779505},
 	Judgements: {1825, 1970, 2162, 249779437},
 	Policies:   {9976012, 9976068, 9976074, 9976612, 249779332, 796637479, 796637624, 796637966, 1058368077, 1058368552},
 }
