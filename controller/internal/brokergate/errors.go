@@ -37,8 +37,11 @@ func (g *Gate) connectTimedOut(p *process, err error) error {
 	isSilent := brokerinfo.IsSilence(err)
 	mayAnswer := g.isWithinReach(p) || (isSilent && g.anyAnswers)
 	p.contact.needsPing = p.contact.needsPing || mayAnswer || isSilent
-	if mayAnswer {
+	switch {
+	case mayAnswer && isSilent:
 		return &brokerinfo.PendingError{Reason: err.Error()}
+	case mayAnswer:
+		return errNoAnswerYet // The transport's error would blame the settings for what may only be a slow broker.
 	}
 	return err
 }
