@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/image"
 	"yakt/controller/internal/brokerapis"
 	"yakt/controller/internal/clients"
 	"yakt/controller/internal/dummies"
@@ -70,7 +71,7 @@ func (c *Controller) askerOf(from access.Caller) brokerapis.Asker {
 // Brokers never list a controller. librdkafka drops a node that the next response lacks, together with its requests there.
 // So a client that can ask a broker must get the same nodes here.
 func (c *Controller) listsController(from access.Caller) bool {
-	if c.listController || isInNetworks(from.Host, c.listControllerFor) {
+	if c.operatorListsController(from) {
 		return true
 	}
 	if c.hideController {
@@ -84,6 +85,11 @@ func (c *Controller) listsController(from access.Caller) bool {
 		OwnEndpoints: c.ownEndpoints, BrokerLists: &c.brokerLists,
 	}
 	return !q.BrokerCanServe() || c.brokerPorts.AllClosed(q.Image)
+}
+
+// operatorListsController reports whether a setting says that a caller needs the active controller, and can reach it.
+func (c *Controller) operatorListsController(from access.Caller) bool {
+	return c.listController || isInNetworks(from.Host, c.listControllerFor)
 }
 
 // isInNetworks reports whether the IP address of a caller is in one of the networks.
@@ -101,30 +107,75 @@ func isInNetworks(host string, networks []netip.Prefix) bool {
 	return slices.ContainsFunc(networks, func(network netip.Prefix) bool { return network.Contains(ip) })
 }
 
-// listsControllerInMetadata is listsController for Metadata. Clients choose their connections by it, so it also has the
-// active controller for a client that has shown that it cannot reach any broker.
-func (c *Controller) listsControllerInMetadata(ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) bool {
-	listed := c.listsController(from)
-	if _, hasReal := dummies.FirstReal(c.Image()); !hasReal {
-		return listed
-	}
-	if !listed && !c.hideController {
-		listed = c.visitors.KeepsComingBack(ctx, from, req)
+// nodeList says which nodes a Metadata response lists.
+type nodeList int
+
+const (
+	// unfencedBrokers is what a broker lists. In an outage it is empty, so a client keeps its bootstrap address and asks again.
+	unfencedBrokers nodeList = iota
+	// withController adds the active controller.
+	withController
+	// withControllerAndFenced adds the active controller and a few fenced brokers.
+	withControllerAndFenced
+)
+
+// nodesFor decides which nodes a client sees in Metadata, by which it chooses its connections. It may wait for a moment.
+// "Which nodes a client sees" in docs/reference/configuration.md has the same cases as a table.
+//
+// An admin client that cannot use a broker needs the controller. A producer or a consumer has no use for it, and can be lost
+// if it sees nothing else: several libraries replace their bootstrap address by the listed nodes, and behind a forwarded port
+// the controller's own address leads nowhere.
+func (c *Controller) nodesFor(ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) nodeList {
+	img := c.Image()
+	_, hasReal := dummies.FirstReal(img)
+	isStuck := func() bool { return hasReal && !c.hideController && c.visitors.KeepsComingBack(ctx, from, req) }
+	if !c.listsController(from) && !isStuck() {
+		return unfencedBrokers
 	}
 
-	// Producers and consumers have no use for a controller. The following ones could hang, so they are spared whatever the
-	// reason for the listing is, and even if that is a mistake.
-	//   - Java's forget their bootstrap server for the listed nodes. If they cannot reach the controller's advertised address,
-	//     they miss the return of the brokers for minutes. They ignore a response without nodes, and ask again.
-	//   - A consumer of librdkafka hangs as soon as it gets through to a broker.
-	return listed && !c.visitors.IsJavaAskingForTopics(ctx, from, req) && !c.visitors.IsLibrdkafkaConsumer(ctx, from)
+	// A cluster without any broker is taken to wait for real ones, unless the operator asks for the controller.
+	isByOperator := c.operatorListsController(from)
+	expectsReal := hasReal || (img.NumBrokers() == 0 && !isByOperator)
+
+	switch {
+	case !expectsReal:
+		return withController
+
+	case c.visitors.IsJavaAskingForTopics(ctx, from, req), c.visitors.IsLibrdkafkaConsumer(ctx, from):
+		// These are spared whatever the reason for the listing is, and even if that is a mistake.
+		return unfencedBrokers
+
+	case isByOperator, !isOutage(img):
+		return withController
+
+	case c.visitors.MayBeNewProducer(ctx, from):
+		// If it is Java's admin client instead, it asks again.
+		return unfencedBrokers
+
+	case query.AllowsTopicCreation(req), c.visitors.IsKafkaPython(ctx, from):
+		// This may be a producer or a consumer, which finds its way back through a fenced broker. Other requests get none,
+		// because some admin clients fail if they pick a node that is down.
+		return withControllerAndFenced
+	}
+	return withController
 }
 
-// mayWaitForListing reports whether listsControllerInMetadata may have to wait.
+// isOutage reports whether no broker is unfenced. That includes the time before the first broker has registered.
+func isOutage(img *image.Image) bool {
+	for b := range img.Brokers() {
+		if !b.Fenced {
+			return false
+		}
+	}
+	return true
+}
+
+// mayWaitForListing reports whether nodesFor may have to wait.
 func mayWaitForListing(c *Controller, ctx context.Context, from access.Caller) bool {
 	img := c.Image()
 	_, hasReal := dummies.FirstReal(img)
-	return hasReal && (!c.brokerPorts.Known(img) || c.visitors.IsLibrdkafka(ctx, from))
+	mayExpectReal := hasReal || img.NumBrokers() == 0
+	return (hasReal && !c.brokerPorts.Known(img)) || (mayExpectReal && c.visitors.IsLibrdkafka(ctx, from))
 }
 
 // describeConfigs serves DescribeConfigs v1–4. Topics and groups inherit from the files of the real brokers, if there are any.

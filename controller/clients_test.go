@@ -121,9 +121,13 @@ func TestControllerIsListedOnlyWhileNoBrokerServes(t *testing.T) {
 	client.expectNodes("with all brokers down", 1, 1)
 }
 
+func refuseProbe(_ context.Context, _ string, done func(string, error)) {
+	done("", syscall.ECONNREFUSED)
+}
+
 func TestControllerIsListedWhileNoBrokerHasAnOpenPort(t *testing.T) {
 	for name, probe := range map[string]func(context.Context, string, func(string, error)){
-		"refused": func(_ context.Context, _ string, done func(string, error)) { done("", syscall.ECONNREFUSED) },
+		"refused": refuseProbe,
 		"silent":  func(context.Context, string, func(string, error)) {},
 	} {
 		c := startWithOrders(t, func(cfg *Config) { cfg.ProbeForClients = probe })
@@ -189,7 +193,9 @@ func TestProducerOfJavaIsNotToldOfTheControllerWhileAllBrokersAreDown(t *testing
 	fenceBroker(t, c)
 	visit(t, c, elsewhere, "app", clients.Java).expectNodesIn(oneTopic, "a producer", noController)
 	visit(t, c, elsewhere, "app", clients.Java).expectNodes("a consumer with a pattern", noController)
-	visit(t, c, elsewhere, "app", clients.Java).expectNodesIn(onlyNodes, "an admin client", 1, 1)
+	admin := visit(t, c, elsewhere, "app", clients.Java)
+	admin.ask(onlyNodes)
+	admin.expectNodesIn(onlyNodes, "an admin client that asks again", 1, 1)
 	visit(t, c, elsewhere, "app", "kgo").expectNodesIn(oneTopic, "another library, whose one client does both", 1, 1)
 }
 

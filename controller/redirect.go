@@ -77,11 +77,20 @@ func describeCluster(
 func metadata(c *Controller, ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) (answer, error) {
 	referral := c.referrals.Creation(ctx, c.Image(), from, req)
 
-	// A client that must repeat its request at a broker sees only brokers.
-	listed := !referral.ByClient && c.listsControllerInMetadata(ctx, from, req)
 	isLibrdkafka := c.visitors.IsLibrdkafka(ctx, from)
+	if isLibrdkafka && isOutage(c.Image()) {
+		c.visitors.NoteOutage(ctx, from) // for findCoordinator
+	}
+
+	// A client that must repeat its request at a broker sees only brokers.
+	nodes := unfencedBrokers
+	if !referral.ByClient {
+		nodes = c.nodesFor(ctx, from, req)
+	}
+
 	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {
-		q.HideController = !listed
+		q.HideController = nodes == unfencedBrokers
+		q.ListFenced = nodes == withControllerAndFenced
 
 		// librdkafka takes a response with topics for complete, and drops each node that it lacks. Without any node, it never
 		// connects again (its issue 5301). It asks again after an empty response.
@@ -103,6 +112,15 @@ func findCoordinator(
 	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {
 		return query.FindCoordinator(q, req)
 	})
+
+	// A consumer of librdkafka that has waited here must learn the brokers before its coordinator, and asks for them only on a new
+	// connection. Otherwise it begins to join its group with a Metadata request to this node, and drops this node with that
+	// request as soon as a broker lists the others. It then waits five minutes for the response.
+	if isOutage(c.Image()) {
+		c.visitors.NoteOutage(ctx, from)
+	} else if c.visitors.IsLibrdkafkaFromOutage(ctx, from) {
+		return answer{response: query.NoCoordinator(req)}, errAskAnotherNode
+	}
 
 	referral := c.referrals.Coordinator(ctx, c.Image(), from, req)
 	return redirectIf(resp, referral.Disconnect)

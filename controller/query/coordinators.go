@@ -66,6 +66,20 @@ func FindCoordinator(q *Context, req *kmsg.FindCoordinatorRequest) kmsg.Response
 	return resp
 }
 
+// NoCoordinator answers FindCoordinator with an error after which a client retries.
+func NoCoordinator(req *kmsg.FindCoordinatorRequest) kmsg.Response {
+	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
+	resp.NodeID = noCoordinator.id
+	resp.Port = noCoordinator.port
+	resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
+
+	// Since version 4, the response has only this list.
+	for _, key := range req.CoordinatorKeys {
+		resp.Coordinators = append(resp.Coordinators, coordinatorEntry(key, noCoordinator, kerr.CoordinatorNotAvailable, nil))
+	}
+	return resp
+}
+
 // coordinators answers a request with several keys. Each key gets one entry, even if the request repeats it.
 func (q *Context) coordinators(kind int8, keys []string, version int16) []kmsg.FindCoordinatorResponseCoordinator {
 	size := q.startSizeCount()

@@ -114,3 +114,16 @@ func TestGroupMembersMustAskTheirCoordinator(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestNoCoordinatorRefusesEachKey(t *testing.T) {
+	req := &kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: []string{"a", "b"}}
+	resp := kmsg.FindCoordinatorResponse{Version: req.Version}
+	if err := resp.ReadFrom(NoCoordinator(req).AppendTo(nil)); err != nil || len(resp.Coordinators) != 2 {
+		t.Fatalf("got %+v and %v, want two entries", resp, err)
+	}
+	for i, entry := range resp.Coordinators {
+		if entry.Key != req.CoordinatorKeys[i] || entry.ErrorCode != kerr.CoordinatorNotAvailable.Code {
+			t.Errorf("got %+v, want COORDINATOR_NOT_AVAILABLE for %s", entry, req.CoordinatorKeys[i])
+		}
+	}
+}

@@ -56,13 +56,13 @@ func TestNoLibrdkafkaConsumerHangs(t *testing.T) {
 	}
 }
 
-// TestLibrdkafkaConsumerOutlivesATimeWithoutBrokers starts a consumer before any broker, so that the controller is the only
+// TestLibrdkafkaConsumerOutlivesATimeWithoutBrokers starts a consumer before any broker, and has YAKt list the controller as the only
 // node that it knows. It refreshes its metadata while the only broker is still fenced, and must find a later one.
 func TestLibrdkafkaConsumerOutlivesATimeWithoutBrokers(t *testing.T) {
 	tier.Soak(t, "clients")
 	const topic = "awaited-topic"
 	needJava(t)
-	y := harness.StartYakt(t)
+	y := harness.StartYakt(t, "--list-controller")
 	program := exec.Command(pythonWithLibrdkafka(t), filepath.Join(applicationDir, "early_consumer.py"))
 	consumer := startApplication(t, topic, program, y.Addr)
 	waitForNodes := func(want string) {

@@ -27,6 +27,9 @@ const (
 	// coordinatorWait is how long a consumer of librdkafka may take to ask for its coordinator on a new connection. It does not
 	// wait for the answer to its first Metadata, so this has nothing to do with the network. A busy machine needs 20 ms.
 	coordinatorWait = 200 * time.Millisecond
+	// droppingMetadataVersion is the version of Metadata in librdkafka 2.10, the first release that drops nodes. Releases with an
+	// earlier version must keep their connection, because kcat exits when it loses its only one.
+	droppingMetadataVersion = 12
 	// maxClients limits the clients that are remembered. Beyond it, all are forgotten.
 	maxClients = 10_000
 	// maxClientID is how much of a client id is remembered.
@@ -46,11 +49,18 @@ type Visitors struct {
 
 // connection is what the requests on one connection have shown.
 type connection struct {
-	isJava       bool
-	isLibrdkafka bool
+	isJava        bool
+	isLibrdkafka  bool
+	isKafkaPython bool
 
 	askedForBrokers     bool
 	askedForCoordinator bool
+	askedForProducerID  bool
+	// metadataRequests counts those requests, and metadataVersion is that of the latest.
+	metadataRequests int
+	metadataVersion  int16
+	// sawOutage says that it got a response while no broker was unfenced.
+	sawOutage bool
 	// awaitedCoordinator says that a response has waited for coordinatorWait already.
 	awaitedCoordinator bool
 
@@ -76,6 +86,7 @@ func (v *Visitors) Note(ctx context.Context, from access.Caller, req kmsg.Reques
 	case *kmsg.ApiVersionsRequest:
 		v.with(ctx, from, func(conn *connection, _ *client) {
 			conn.isJava = req.ClientSoftwareName == Java
+			conn.isKafkaPython = req.ClientSoftwareName == "kafka-python"
 			// Wrappers have names of their own. Most add librdkafka's version to theirs, or keep its default client id.
 			names := req.ClientSoftwareName + req.ClientSoftwareVersion + from.ClientID
 			conn.isLibrdkafka = strings.Contains(names, "rdkafka") || strings.HasPrefix(names, "confluent-kafka")
@@ -84,6 +95,8 @@ func (v *Visitors) Note(ctx context.Context, from access.Caller, req kmsg.Reques
 	case *kmsg.MetadataRequest:
 		v.with(ctx, from, func(conn *connection, c *client) {
 			conn.askedForBrokers = true
+			conn.metadataRequests++
+			conn.metadataVersion = req.Version
 			c.wantsControllers = false
 		})
 
@@ -95,6 +108,9 @@ func (v *Visitors) Note(ctx context.Context, from access.Caller, req kmsg.Reques
 
 	case *kmsg.FindCoordinatorRequest:
 		v.with(ctx, from, func(conn *connection, _ *client) { conn.askedForCoordinator = true })
+
+	case *kmsg.InitProducerIDRequest:
+		v.with(ctx, from, func(conn *connection, _ *client) { conn.askedForProducerID = true })
 	}
 }
 
@@ -135,6 +151,42 @@ func (v *Visitors) with(ctx context.Context, from access.Caller, use func(*conne
 // or a consumer chooses its connections by the response. The admin client has a request without topics for that.
 func (v *Visitors) IsJavaAskingForTopics(ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) (is bool) {
 	v.with(ctx, from, func(conn *connection, _ *client) { is = conn.isJava && !asksOnlyForNodes(req) })
+	return is
+}
+
+// MayBeNewProducer reports whether a client may be a producer of Java or kafka-python that has no topic yet. Its first request is
+// the same as an admin client's, and only a default client id tells them apart. But before Java's producer repeats that request, an
+// idempotent one asks for its producer id, and a transactional one for its coordinator.
+func (v *Visitors) MayBeNewProducer(ctx context.Context, from access.Caller) (may bool) {
+	if strings.HasPrefix(from.ClientID, "kafka-python-producer-") {
+		return true
+	}
+
+	hasDefaultID := strings.HasPrefix(from.ClientID, "producer-")
+	v.with(ctx, from, func(conn *connection, _ *client) {
+		may = conn.isJava && (hasDefaultID || conn.metadataRequests == 1 || conn.askedForProducerID || conn.askedForCoordinator)
+	})
+	return may
+}
+
+// NoteOutage records that a connection gets a response while no broker is unfenced.
+func (v *Visitors) NoteOutage(ctx context.Context, from access.Caller) {
+	v.with(ctx, from, func(conn *connection, _ *client) { conn.sawOutage = true })
+}
+
+// IsLibrdkafkaFromOutage reports whether a connection has lasted since an outage, and belongs to a version of librdkafka that may
+// drop the nodes which a response lacks.
+func (v *Visitors) IsLibrdkafkaFromOutage(ctx context.Context, from access.Caller) (is bool) {
+	v.with(ctx, from, func(conn *connection, _ *client) {
+		keepsNodes := conn.metadataRequests > 0 && conn.metadataVersion < droppingMetadataVersion
+		is = conn.isLibrdkafka && conn.sawOutage && !keepsNodes
+	})
+	return is
+}
+
+// IsKafkaPython reports whether a client uses that library, which never returns to its bootstrap address.
+func (v *Visitors) IsKafkaPython(ctx context.Context, from access.Caller) (is bool) {
+	v.with(ctx, from, func(conn *connection, _ *client) { is = conn.isKafkaPython })
 	return is
 }
 
