@@ -36,7 +36,7 @@ func TestNoLibrdkafkaConsumerHangs(t *testing.T) {
 	}
 	t.Cleanup(func() { proxy.Close() })
 	y := harness.NewYakt(t, "--advertise", proxy.Addr().String())
-	go serveSlowly(t.Context(), proxy, y.Addr, topic)
+	go serveSlowly(t.Context(), proxy, y.Addr, topic, 200*time.Millisecond)
 	y.Start(t)
 
 	broker := StartBroker(t, Current, 101, y, ByBootstrapServers(y))
@@ -104,7 +104,7 @@ func TestLibrdkafkaConsumerOutlivesATimeWithoutBrokers(t *testing.T) {
 }
 
 // serveSlowly passes connections on to an address until the listener is closed.
-func serveSlowly(ctx context.Context, l net.Listener, to, topic string) {
+func serveSlowly(ctx context.Context, l net.Listener, to, topic string, topicDelay time.Duration) {
 	for {
 		client, err := l.Accept()
 		if err != nil {
@@ -120,22 +120,23 @@ func serveSlowly(ctx context.Context, l net.Listener, to, topic string) {
 				defer server.Close()
 				io.Copy(server, client)
 			}()
-			io.Copy(lateWriter{ctx: ctx, to: client, topic: []byte(topic)}, server)
+			io.Copy(lateWriter{ctx: ctx, to: client, topic: []byte(topic), topicDelay: topicDelay}, server)
 		}()
 	}
 }
 
 // lateWriter delays responses. Those about its topic wait longest, so that the broker overtakes them.
 type lateWriter struct {
-	ctx   context.Context
-	to    io.Writer
-	topic []byte
+	ctx        context.Context
+	to         io.Writer
+	topic      []byte
+	topicDelay time.Duration
 }
 
 func (w lateWriter) Write(response []byte) (int, error) {
 	delay := 10 * time.Millisecond
 	if bytes.Contains(response, w.topic) {
-		delay = 200 * time.Millisecond
+		delay = w.topicDelay
 	}
 	harness.Pause(w.ctx, delay)
 	return w.to.Write(response)

@@ -35,6 +35,7 @@
 //	brokers             brokers with clients, listeners, security, changes of the quorum and a restore
 //	tools               Kafka's tools against both controllers, Kafka's readers of a log, and /openapi.json
 //	clients             seven client libraries that bootstrap at a standby, on three routes; needs npm
+//	bootstrap           producers, consumers and admin clients of seven libraries while no broker serves; needs npm
 //	versions            each older release of Kafka, each metadata.version, and the upgrade from Kafka 3.9
 //	migrations          a rolling migration of each kind of cluster, the manual's steps, and Kafka's scripts
 //	migration_orders    migrations in wrong orders, and old controllers that return

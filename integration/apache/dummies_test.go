@@ -23,7 +23,7 @@ func TestAdminClientsOfDummiesSurviveTheKillOfAnyController(t *testing.T) {
 	needJava(t)
 	programs := maps.Clone(libraries)
 	programs["kafka-python"] = func(t *testing.T) *exec.Cmd {
-		return exec.Command(pythonWith(t, "kafka", "kafka-python==3.0.13"), filepath.Join(applicationDir, "with_kafka_python.py"))
+		return exec.Command(pythonWith(t, "kafka", "kafka-python=="+kafkaPythonVersion), filepath.Join(applicationDir, "with_kafka_python.py"))
 	}
 
 	q := harness.ListedQuorum(t)

@@ -50,9 +50,9 @@ var libraries = map[string]func(*testing.T) *exec.Cmd{
 		cmd.Env = append(os.Environ(), "NODE_PATH="+installKafkaJS(t))
 		return cmd
 	},
-	"franz-go": func(t *testing.T) *exec.Cmd { return exec.Command(buildGoApplication(t), "franz-go") },
-	"sarama":   func(t *testing.T) *exec.Cmd { return exec.Command(buildGoApplication(t), "sarama") },
-	"kafka-go": func(t *testing.T) *exec.Cmd { return exec.Command(buildGoApplication(t), "kafka-go") },
+	"franz-go": func(t *testing.T) *exec.Cmd { return exec.Command(buildGoProgram(t, "."), "franz-go") },
+	"sarama":   func(t *testing.T) *exec.Cmd { return exec.Command(buildGoProgram(t, "."), "sarama") },
+	"kafka-go": func(t *testing.T) *exec.Cmd { return exec.Command(buildGoProgram(t, "."), "kafka-go") },
 }
 
 // clientRoute is the way by which the applications reach their bootstrap server.
@@ -322,11 +322,11 @@ func (a *application) ask(t *testing.T, command string) (result string, err erro
 	return strings.TrimSpace(result), nil
 }
 
-// buildGoApplication returns the path of the program for the libraries of Go.
-func buildGoApplication(t *testing.T) string {
+// buildGoProgram builds a package of the module with the libraries of Go, and returns the path of the program.
+func buildGoProgram(t *testing.T, pkg string) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "application")
-	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", program, ".")
+	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", program, pkg)
 	build.Dir = filepath.Join(applicationDir, "go")
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go build in %s: %v\n%s", build.Dir, err, output)

@@ -90,6 +90,16 @@ func (n *Network) StartQuorum(t testing.TB, args ...string) *Quorum {
 	})
 }
 
+// StartYakt is like the function of the same name. The server runs in the namespace of a node.
+func (n *Network) StartYakt(t testing.TB, i int, args ...string) *Yakt {
+	t.Helper()
+	y := NewYakt(t, args...)
+	y.Addr = n.Addr(i)
+	_, y.prefix = n.Node(i)
+	y.Start(t)
+	return y
+}
+
 // Addr returns the HOST:PORT for a server in the namespace of a node.
 func (n *Network) Addr(i int) string { return n.addr(i) + ":5010" }
 
