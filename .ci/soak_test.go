@@ -102,7 +102,8 @@ func TestEachTestOfTheSoakRunsInItsPart(t *testing.T) {
 			return c.part == test.place && c.dir == test.dir && slices.Contains(c.tests, test.name)
 		}
 		if test.place != quick && test.place != gate && !slices.ContainsFunc(checks, runs) {
-			t.Errorf("%s of %s belongs to the part %s, but .ci/soak does not run it there", test.name, test.dir, test.place)
+			t.Errorf("%s of %s belongs to the part %s, but .ci/soak does not run it there; choose a part of `.ci/soak --list` that "+
+				"runs marked tests, or let step_%[3]s call `marked %[3]s`", test.name, test.dir, test.place)
 		}
 	}
 }

@@ -46,6 +46,11 @@ start() {
     "${@:4}"
     return
   fi
+  if [[ ${1:-} = --help || ${1:-} = -h ]]; then
+    sed -n '2,/^[^#]/s/^# \?//p' "$script"
+    printf '\nChoose among: %s\n' "${steps[*]}"
+    return
+  fi
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
   trap 'exit 130' INT # an interrupt ends the run, not only its step
@@ -56,7 +61,7 @@ start() {
 require_steps() {
   local step
   for step in "$@"; do
-    declare -F "step_$step" >/dev/null || fail "there is no step $step; use these: ${steps[*]}"
+    declare -F "step_$step" >/dev/null || fail "$script has no $step; choose among: ${steps[*]}"
   done
 }
 

@@ -95,7 +95,8 @@ func (r *testReader) readFile(file string) error {
 			continue
 		}
 		if !r.isBuiltOnLinux(file) {
-			r.complain(function, "%s belongs to no tier, because `go test` does not build this file on Linux", function.Name)
+			r.complain(function, "%s belongs to no tier, because `go test` does not build this file on Linux; "+
+				"replace its build constraint with tier.Soak or tier.Lacks", function.Name)
 		}
 		place, marker := r.placeOf(function)
 		markers = append(markers, marker)

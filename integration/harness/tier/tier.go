@@ -41,7 +41,7 @@ func selected() level {
 	case "soak":
 		return soak
 	default:
-		panic(fmt.Sprintf("%s=%s: use quick, gate or soak", Variable, value))
+		panic(fmt.Sprintf("%s=%s: use quick, gate or soak; `.ci/soak PART` runs one part of the soak", Variable, value))
 	}
 }
 
