@@ -43,7 +43,7 @@ type slowWorld struct {
 func inSlowWorld(t *testing.T, numBrokers int, test func(*slowWorld)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &slowWorld{returnWorld: newReturnWorld(t, numBrokers), habits: map[int32]habits{}}
-		offset := w.now.Sub(time.Now())
+		offset := time.Until(w.now)
 		w.collector.Clock = func() time.Time { return time.Now().Add(offset) }
 		w.collector.Reachability = func(b *image.Broker) (r brokerinfo.Reachability) {
 			r.NoteResponse(min(w.habitsOf(b.ID).delay, brokerinfo.MaxAnswerTimeout), 0)
