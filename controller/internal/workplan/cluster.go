@@ -204,9 +204,15 @@ func (c *Cluster) ReplicaToReplace(s goals.State, p *image.Partition, m goals.Mo
 func (c *Cluster) MayHaveSecondCopy(t *image.Topic, p *image.Partition, m goals.Move) bool {
 	hasLeftISR := m.Stage(p) == goals.Copying && !p.Reassigning()
 
+	// A file that cannot be read may demand two replicas, whatever the controller's own setting is.
+	minimum := c.MinISROf(t, p.Leader)
+	if !minimum.Known {
+		minimum.Needed = max(minimum.Needed, 2)
+	}
+
 	// Brokers lower min.insync.replicas to the number of replicas, so new replicas that stay could be all that blocks writes.
 	factor := len(p.Replicas) - len(m.NewReplicas())
-	needed := min(c.MinISROf(t, p.Leader).Needed, max(factor, 2))
+	needed := min(minimum.Needed, max(factor, 2))
 	return hasLeftISR && len(p.ISR) < needed
 }
 
