@@ -142,7 +142,7 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 	}
 
 	// A slow move that still comes closer to its leader will end by itself.
-	if problem != "" && !progress.lastPace.catchesUp {
+	if problem != "" && !progress.catchesUp() {
 		return block(problem)
 	}
 	return waitAs(proceeding)

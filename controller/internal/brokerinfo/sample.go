@@ -40,6 +40,9 @@ func (s Sample) bytesLeft() int64 {
 	return s.bytesOf(s.offsets.leaderEnd - next)
 }
 
+// HasOffsets reports whether both brokers have told their log end offsets. Sizes alone can hide the pace of a move.
+func (s Sample) HasOffsets() bool { return s.offsets != nil }
+
 // Follows reports whether the sample can be compared with an earlier one. Either both must have offsets or none, and
 // the new replica must not have gone back. Without offsets, retention at the new replica hides what it has gained.
 func (s Sample) Follows(earlier Sample) bool {

@@ -214,14 +214,22 @@ func (s *Sizes) LeftToCopy(at image.PartitionKey, broker int32) int64 {
 	return s.CopySize(at) - s.Copied(at, broker)
 }
 
-// Sample returns how far a new replica was. ok is false unless the sizes are complete, and have that replica outside
-// the ISR.
+// Sample returns how far a new replica was. ok is false unless it was outside the ISR, and both its broker and the leader have
+// answered. Other brokers do not matter: one in a crash loop would keep the pace of each move from ever being measured.
 func (s *Sizes) Sample(at image.PartitionKey, broker int32) (_ Sample, ok bool) {
 	report, reported := s.report(at, broker)
-	if !reported || !s.Complete() || s.wasInSync(at, broker) {
+	if !reported || s.wasInSync(at, broker) {
+		return Sample{}, false
+	}
+	if _, p := at.Lookup(s.image); p == nil || !s.hasAnswerOf(broker) || !s.hasAnswerOf(p.Leader) {
 		return Sample{}, false
 	}
 	return s.sampleOf(at, report), true
+}
+
+// hasAnswerOf reports whether the sizes of a broker are from this collection, and not kept from an earlier one.
+func (s *Sizes) hasAnswerOf(broker int32) bool {
+	return slices.Contains(s.asked, broker) && s.failures[broker] == nil
 }
 
 func (s *Sizes) sampleOf(at image.PartitionKey, report replicaReport) Sample {
