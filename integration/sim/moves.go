@@ -114,6 +114,12 @@ func (w *world) setGoal(goal query.Goal) {
 			change.Add = append(change.Add, query.Goal{Kind: query.GoalReplicas, Topic: t.Name, Replicas: 2})
 		}
 	}
+	w.storeGoals(change)
+	w.tell("the goals %s are stored", goalsText(change.Add))
+}
+
+// storeGoals repeats a change of the goals until the active controller has accepted it.
+func (w *world) storeGoals(change query.GoalChange) {
 	state := "no node is active"
 	w.await("the goal is stored", func() string {
 		if n := w.leader(); n != nil && n.ctl.Active() && state != "" && state != "no answer" {
@@ -126,7 +132,6 @@ func (w *world) setGoal(goal query.Goal) {
 		}
 		return state
 	})
-	w.tell("the goals %s are stored", goalsText(change.Add))
 }
 
 // disturbMoves causes a fault.

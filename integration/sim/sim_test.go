@@ -142,7 +142,9 @@ var pinnedSeeds = map[Scenario][]uint64{
 	Chaos:      {127, 130589177},
 	Disks:      {249779505},
 	Judgements: {1825, 1970, 2162, 249779437},
-	Policies:   {9976012, 9976068, 9976074, 9976612, 249779332, 796637479, 796637624, 796637966, 1058368077, 1058368552},
+	Policies: {9976012, 9976068, 9976074, 9976612, 249779332, 256619704, 796637479, 796637624, 796637966, 1058367720, 1058367793, 1058368008,
+		1058368077, 1058368179, 1058368552},
+	Slowness: {1058367868},
 }
 
 func runSeeds(t *testing.T, scenario Scenario) {
@@ -160,13 +162,22 @@ func runPinned(t *testing.T, options func(seed uint64) Options, pinned ...uint64
 	}
 }
 
+// maxFailures is the number of failed seeds after which a test ends. If it ended at the first, that would hide the others until the next run.
+const maxFailures = 5
+
 func runAll(t *testing.T, options func(seed uint64) Options, mustHappen []string) {
 	first, count := seeds()
 	start := time.Now()
 	totals := map[string]int{}
 	var simulated time.Duration
+	failures := 0
 	for report := range reports(first, count, func(seed uint64) Report { return Run(options(seed)) }) {
 		checkReport(t, report)
+		if report.Failure != nil {
+			if failures++; failures == maxFailures {
+				t.FailNow()
+			}
+		}
 		for name, n := range report.Stats {
 			totals[name] += n
 		}
@@ -196,8 +207,9 @@ func runAll(t *testing.T, options func(seed uint64) Options, mustHappen []string
 func checkReport(t *testing.T, r Report) {
 	t.Helper()
 	if f := r.Failure; f != nil {
-		t.Fatalf("%s\nseed %d, step %d: invariant %s is broken: %s\nto repeat it: %s",
+		t.Errorf("%s\nseed %d, step %d: invariant %s is broken: %s\nto repeat it: %s",
 			strings.Join(slices.Concat(f.Tail, r.Story), "\n"), r.Seed, f.Step, f.Invariant, f.Message, r.command())
+		return
 	}
 	if r.Time >= 10*time.Minute && r.Stats["faults"] < 5 {
 		t.Errorf("seed %d: %d faults in %v, expected at least 5", r.Seed, r.Stats["faults"], r.Time)

@@ -6,6 +6,7 @@ package sim
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -152,7 +153,15 @@ func (w *world) reachGoalDespite(slow *broker) {
 		goal, limit = query.Goal{Kind: query.GoalDrain, Broker: &w.drawBroker().id}, 10*limit
 	}
 	w.setGoal(goal)
-	if missing := w.within(limit, w.missingMoves); missing != "" {
+	missing := w.within(limit, w.missingMoves)
+
+	// The sizes of a very slow broker come too late. The moves then wait for the operator, and their remedy must work.
+	if strings.Contains(missing, "yakt goals --resume") {
+		w.tell("the operator resumes the goals")
+		w.storeGoals(query.GoalChange{Pause: new(false), Rate: moveRate, AcceptStalls: true})
+		missing = w.within(limit, w.missingMoves)
+	}
+	if missing != "" {
 		violate("slow-brokers-hand-over", "after %v, %s", limit, missing)
 	}
 	w.count("goals reached despite a slow broker")

@@ -30,6 +30,11 @@ func (k *Checker) safeMove(c *Cluster, source *Broker) string {
 			tookWrites := p.takesWrites()
 			p.Replicas = move.from
 			p.ISR = without(p.ISR, move.target)
+
+			// A stranded replica goes in the end, so it adds nothing to the spread over the racks.
+			for earlier := move.interrupted; earlier != nil && !slices.Contains(p.ISR, earlier.target); earlier = earlier.interrupted {
+				p.Replicas = earlier.from
+			}
 			if tookWrites && !p.takesWrites() && source.serves() {
 				continue
 			}
