@@ -34,7 +34,8 @@ type story struct {
 
 func TestRandomGoalsUnderRandomFaults(t *testing.T) {
 	tier.Gate(t)
-	all := []uint64{1058367719, 1058367861} // In these, a partition is newer than the sizes when its move is due.
+	// These seeds have failed before. A partition is newer than the sizes when its move is due, or has no leader after a failover.
+	all := []uint64{256619767, 1058367719, 1058367861}
 	for i := range *seeds {
 		all = append(all, *firstSeed+i)
 	}
@@ -157,7 +158,13 @@ func (s *story) checkedStep() {
 	state, reached, held := goals.Read(s.img), s.progress().State == query.GoalsReached, map[int32]int64{}
 	s.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		for _, broker := range p.Replicas {
-			if held[broker] += s.size[t.Name]; held[broker] > s.disks[broker][0]/10*8 || reached && state.Drain[broker] {
+			// A replica will grow to its partition's size, unless it has no leader. A new controller cannot even know that size.
+			if p.HasLeader() {
+				held[broker] += s.size[t.Name]
+			} else {
+				held[broker] += s.end(image.PartitionKey{Topic: t.ID, ID: id}, p, broker)
+			}
+			if held[broker] > s.disks[broker][0]/10*8 || reached && state.Drain[broker] {
 				s.Fatalf("broker %d has %s-%d and %d bytes: %+v", broker, t.Name, id, held[broker], s.progress())
 			}
 		}
