@@ -38,6 +38,37 @@ func TestRetentionMakesNoMoveLookSlow(t *testing.T) {
 	}
 }
 
+// Retention takes more from the new replica in each window than it gains, so its sizes never show a pace.
+func TestMoveThatOnlyKeepsUpIsReportedAlthoughRetentionHidesItsPace(t *testing.T) {
+	tier.Gate(t)
+	w := newWorld(t, brokers(2)...)
+	w.topic("orders", 200*mib, []int32{1})
+	w.shy = []int32{1, 2}
+	w.store(add(drain(1)))
+	w.untilMoving(1)
+	w.inflow["orders"] = 10 * mib // That is the rate.
+
+	passWithRetention := func(d time.Duration) {
+		const interval = 20 * time.Second
+		for range d / interval {
+			w.pass(interval)
+			w.deleted["orders"] = w.size["orders"] - 250*mib
+		}
+	}
+	passWithRetention(maxTrailTime)
+	if p := w.progress(); w.moves() > 0 || p.RateNeeded > 0 {
+		t.Fatalf("the move has ended or is judged already: %+v", p)
+	}
+	passWithRetention(maxTrailTime + time.Minute)
+	advised := w.progress().RateNeeded
+	if advised == 0 {
+		t.Fatalf("no higher rate is advised: %+v", w.progress())
+	}
+
+	w.store(query.GoalChange{Rate: advised})
+	w.until("it has moved", func() bool { return w.moves() == 1 })
+}
+
 func TestTargetThatGainsNothingIsNotBlamedOnTheRate(t *testing.T) {
 	tier.Gate(t)
 	for _, shy := range [][]int32{nil, {1, 2}} {
