@@ -50,8 +50,8 @@ func (r *round) decidePolicyWait(source int32) (_ action, waits bool) {
 
 // noteStuck notes whether an automatic move gets on. problem says why it is slow, if it is.
 func (r *round) noteStuck(p partition, m goals.Move, progress *moveProgress, problem string) {
-	isStuck := problem != "" && !progress.catchesUp()
-	if problem != "" && progress.catchesUp() && r.crawls(p, m, progress.lastPace) {
+	isStuck := problem != "" && !progress.lastPace.catchesUp
+	if problem != "" && r.crawls(p, m, progress.lastPace) {
 		collections.Put(&r.stuck, m.Remove, problem)
 
 		// All brokers may be that slow. So a move is given up only early, and not for a target that was the second choice.
@@ -73,17 +73,17 @@ func (r *round) noteStuck(p partition, m goals.Move, progress *moveProgress, pro
 	}
 }
 
-// crawls reports whether a move that comes closer to its end would need more than crawlTime at its pace.
+// crawls reports whether a move comes closer to its end, but would need more than crawlTime at its pace.
 func (r *round) crawls(p partition, m goals.Move, last *pace) bool {
 	reachable := max(last.gained-last.written, 0) * int64(crawlTime/time.Second)
-	return reachable < r.sizes.LeftToCopy(p.at, m.Add)
+	return last.catchesUp && reachable < r.sizes.LeftToCopy(p.at, m.Add)
 }
 
 // whyPolicyGivesUp says why an automatic move that copies is to be cancelled, or returns "".
 func (r *round) whyPolicyGivesUp(p partition, m goals.Move, progress *moveProgress, problem string) string {
 	if !progress.stuckSince.IsZero() {
 		timeout := fallingBehindTimeout
-		if last := progress.lastPace; last != nil && (last.gained == 0 || last.catchesUp) {
+		if progress.lastPace.gained == 0 || progress.lastPace.catchesUp {
 			timeout = standstillTimeout
 		}
 		if r.cluster.Now.Sub(progress.stuckSince) > timeout {

@@ -87,7 +87,7 @@ func (r *round) superviseCopying(p partition, m goals.Move, reserved map[int32]b
 
 	r.storeAndTakeSlots(p, m)
 	r.progress.RateNeeded = max(r.progress.RateNeeded, found.rateNeeded)
-	r.showRunning(p, m, found.problem)
+	r.showRunning(p, m, cmp.Or(found.problem, r.whyPaceIsUnknown(m, progress)))
 
 	reason, endless := r.cluster.WhyNoCatchUp(m.Add)
 	r.progress.Reason = cmp.Or(r.progress.Reason, reason)
@@ -142,7 +142,7 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 	}
 
 	// A slow move that still comes closer to its leader will end by itself.
-	if problem != "" && !progress.catchesUp() {
+	if problem != "" && !progress.lastPace.catchesUp {
 		return block(problem)
 	}
 	return waitAs(proceeding)

@@ -20,9 +20,8 @@ import (
 // every eleven seconds, however low its rate is.
 const paceWindow = 30 * time.Second
 
-// maxTrailTime is how long a new replica may be nearly as large as its leader without joining the ISR. Without offsets, that is
-// the only sign of a move that just keeps up with the producers: retention cuts both logs, so their sizes show no pace.
-const maxTrailTime = 10 * paceWindow
+// maxTrailTime is how long a new replica may be nearly as large as its leader, and outside the ISR, before the operator is told.
+const maxTrailTime = 10 * time.Minute
 
 // The configs of the throttle on the leader's side, which the balancer never sets.
 const (
@@ -43,8 +42,8 @@ type moveProgress struct {
 	needsFullRate bool
 	// lacksLeader says that the partition has no live leader, so the move copies nothing.
 	lacksLeader bool
-	// trailsSince is since when the full rate could have closed the gap between the sizes within a window. It is zero while the
-	// gap is larger, or the offsets are known.
+	// trailsSince is since when the rate could have closed the gap between the sizes within a window. It is zero while the gap is
+	// larger, or the offsets are known.
 	trailsSince time.Time
 	// stuckSince is since when an automatic move has been known not to get on. It is zero for any other.
 	stuckSince time.Time
@@ -157,9 +156,6 @@ func (w measurement) isComparable(next measurement) bool {
 	return sameThrottles && next.first.Follows(w.first)
 }
 
-// catchesUp reports whether the new replica is known to have come closer to its leader in the last window.
-func (m *moveProgress) catchesUp() bool { return m.lastPace != nil && m.lastPace.catchesUp }
-
 // endWindow computes the pace from the first sample of the window and its last one.
 func (m *moveProgress) endWindow(last brokerinfo.Sample, elapsed time.Duration) {
 	gained, written := last.Since(m.window.first)
@@ -204,23 +200,6 @@ type diagnosis struct {
 
 // diagnose says why a move is slow. Only one that falls behind while it has the whole rate gets the advice to raise that.
 func (r *round) diagnose(p partition, m goals.Move, progress *moveProgress) diagnosis {
-	found := r.diagnosePace(p, m, progress)
-	if found.problem != "" || progress.trailsSince.IsZero() {
-		return found
-	}
-
-	// A move whose pace is hidden would otherwise trail its leader for ever, without a reason.
-	switch trailsFor := r.cluster.Now.Sub(progress.trailsSince); {
-	case trailsFor > 2*maxTrailTime:
-		return r.blameRate(m, 0, progress.window.otherThrottles)
-	case trailsFor > maxTrailTime:
-		return diagnosis{needsFullRate: true}
-	}
-	return found
-}
-
-// diagnosePace judges a move by its last window.
-func (r *round) diagnosePace(p partition, m goals.Move, progress *moveProgress) diagnosis {
 	last := progress.lastPace
 	if last == nil {
 		return diagnosis{}
@@ -246,13 +225,9 @@ func (r *round) diagnosePace(p partition, m goals.Move, progress *moveProgress) 
 	if !last.hadFullRate {
 		return diagnosis{needsFullRate: true}
 	}
-	return r.blameRate(m, last.written, throttles)
-}
 
-// blameRate advises a higher rate for a move whose leader gets some bytes a second. throttles describes those of others.
-func (r *round) blameRate(m goals.Move, written int64, throttles string) diagnosis {
 	// The advice is half as much again as is written, because a move reaches only four fifths of its rate.
-	rateNeeded := max(written, r.state.BytesPerSecond()) * 3 / 2
+	rateNeeded := max(last.written, r.state.BytesPerSecond()) * 3 / 2
 	mebibytes := (rateNeeded >> 20) + 1
 	command := fmt.Sprintf("yakt goals --rate %dMiB", mebibytes)
 	if m.Automatic && r.state.Rate == 0 {
@@ -260,6 +235,16 @@ func (r *round) blameRate(m goals.Move, written int64, throttles string) diagnos
 	}
 	problem := fmt.Sprintf("The replica on broker %d cannot catch up at this throttle rate; run `%s`.%s", m.Add, command, throttles)
 	return diagnosis{problem: problem, rateNeeded: rateNeeded}
+}
+
+// whyPaceIsUnknown explains a move that has long looked nearly done, or returns "". Without offsets, retention can make one that
+// catches up slowly look like one that never will. So this is only shown: a cancellation could throw a good copy away.
+func (r *round) whyPaceIsUnknown(m goals.Move, progress *moveProgress) string {
+	if progress.trailsSince.IsZero() || r.cluster.Now.Sub(progress.trailsSince) < maxTrailTime {
+		return ""
+	}
+	return fmt.Sprintf("The new replica on broker %d has long been nearly as large as its leader, but is not in sync. Without the "+
+		"brokers' log end offsets, it is unknown whether it catches up; if this lasts, raise the rate with `yakt goals --rate RATE`.", m.Add)
 }
 
 // isSlowedByOthers reports whether something else than the balancer's rate limits a move, so that a higher rate would not

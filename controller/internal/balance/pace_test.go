@@ -55,17 +55,16 @@ func TestMoveThatOnlyKeepsUpIsReportedAlthoughRetentionHidesItsPace(t *testing.T
 			w.deleted["orders"] = w.size["orders"] - 250*mib
 		}
 	}
-	passWithRetention(maxTrailTime)
-	if p := w.progress(); w.moves() > 0 || p.RateNeeded > 0 {
-		t.Fatalf("the move has ended or is judged already: %+v", p)
+	passWithRetention(maxTrailTime - time.Minute)
+	if p := w.progress(); w.moves() > 0 || p.Slow().Count > 0 {
+		t.Fatalf("the move has ended or is reported already: %+v", p)
 	}
-	passWithRetention(maxTrailTime + time.Minute)
-	advised := w.progress().RateNeeded
-	if advised == 0 {
-		t.Fatalf("no higher rate is advised: %+v", w.progress())
+	passWithRetention(2 * time.Minute)
+	if p := w.progress(); p.Slow().Count != 1 || p.RateNeeded > 0 {
+		t.Fatalf("expected a slow move, for which the rate is not blamed: %+v", p)
 	}
 
-	w.store(query.GoalChange{Rate: advised})
+	w.store(query.GoalChange{Rate: 20 * mib})
 	w.until("it has moved", func() bool { return w.moves() == 1 })
 }
 
