@@ -81,9 +81,7 @@ var outageKinds = []outageKind{
 		if n := w.leader(); n != nil && w.unavailable() < 2 {
 			n.crash()
 			n.bootAfter(o.length)
-			if slices.ContainsFunc(w.brokers, func(b *broker) bool { return b.starved }) {
-				w.hiddenUntil = max(w.hiddenUntil, w.now+untilStarving) // The next controller has to notice that again.
-			}
+			w.noteNewController()
 		}
 	}},
 	{"the active controller pauses", weights{Outages: 1}, 0, func(w *world, o outage) {
@@ -269,5 +267,12 @@ func (w *world) await(what string, missing func() string) {
 	limit := 20 * w.pace.session
 	if m := w.within(limit, missing); m != "" {
 		violate("recovers-within-bound", "after %v, expected that %s: %s", limit, what, m)
+	}
+}
+
+// noteNewController gives the next active controller the time to notice again that a broker gets no metadata.
+func (w *world) noteNewController() {
+	if slices.ContainsFunc(w.brokers, func(b *broker) bool { return b.starved }) {
+		w.hiddenUntil = max(w.hiddenUntil, w.now+untilStarving)
 	}
 }

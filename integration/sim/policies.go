@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"yakt/controller/plan"
@@ -89,7 +90,13 @@ func (w *world) runPolicies() {
 		w.noteFault(0)
 		w.runFor(w.upToOneOf(time.Second, 20*time.Second, policycheck.RepairAfter+20*time.Second))
 	}
-	if missing := w.within(30*time.Minute, w.missingRest); missing != "" {
+	missing := w.within(30*time.Minute, w.missingRest)
+	if missing != "" && w.isAskedToRaiseTheRate() {
+		w.tell("the operator raises the rate")
+		w.storeGoals(query.GoalChange{Rate: 4 * moveRate})
+		missing = w.within(30*time.Minute, w.missingRest)
+	}
+	if missing != "" {
 		violate("policies-come-to-rest", "after half an hour, %s", missing)
 	}
 
@@ -239,6 +246,13 @@ func (w *world) retentionOf(topic records.UUID) int {
 		return keep
 	}
 	return w.policies.keep
+}
+
+// isAskedToRaiseTheRate reports whether a running move names that remedy.
+func (w *world) isAskedToRaiseTheRate() bool {
+	n := w.leader()
+	namesRemedy := func(m query.RunningMove) bool { return strings.Contains(m.Problem, "yakt goals --rate") }
+	return n != nil && n.ctl.Active() && slices.ContainsFunc(n.ctl.GoalProgress().Running, namesRemedy)
 }
 
 // missingRest waits until the policies owe nothing, and nothing has moved for a long time. What is left undone then must
