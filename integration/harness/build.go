@@ -173,12 +173,20 @@ func KeptSourceOf(t testing.TB, commit string) string {
 	if _, err := os.Stat(kept); err == nil {
 		return kept
 	}
-	source, part := SourceOf(t, commit), fmt.Sprint(kept, "-", os.Getpid())
-	defer os.RemoveAll(part)
-	if err := os.CopyFS(part, os.DirFS(source)); err != nil {
+
+	// Each caller fills a directory of its own, because parallel tests of one process come here at once.
+	if err := os.MkdirAll(filepath.Dir(kept), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Rename(part, kept); err != nil && !errors.Is(err, os.ErrExist) { // another process was quicker
+	part, err := os.MkdirTemp(filepath.Dir(kept), commit+"-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(part)
+	if err := os.CopyFS(part, os.DirFS(SourceOf(t, commit))); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Rename(part, kept); err != nil && !errors.Is(err, os.ErrExist) { // another caller was quicker
 		t.Fatal(err)
 	}
 	return kept
