@@ -112,7 +112,7 @@ type projection struct {
 
 // project returns the projection of a disk. all has the full disks, among which are those of other brokers on the same
 // file system. What those free counts too, or each of them would be relieved by the whole amount.
-func (p *pass) project(disk *contents, all []*contents) projection {
+func (p *pass) project(placer *placer, disk *contents, all []*contents) projection {
 	result := projection{
 		lasting:  p.engine.histories[disk.diskID].otherFiles + disk.staying - p.leftToRelieve(disk),
 		deleting: p.bytesToDelete(disk),
@@ -124,7 +124,12 @@ func (p *pass) project(disk *contents, all []*contents) projection {
 			continue
 		}
 		deleting := p.bytesToDelete(other)
-		leaving := max(other.present-other.staying, 0) + p.leftToRelieve(other)
+		leaving := max(other.present-other.staying, 0)
+
+		// A relief whose replicas cannot move frees nothing. Waiting for it would keep the file system full.
+		if p.Work.hasTaskOff(other.broker) || placer.work.hasTaskOff(other.broker) {
+			leaving += p.leftToRelieve(other)
+		}
 		result.lasting -= deleting + leaving
 		result.deleting += deleting
 		result.leaving += leaving

@@ -190,7 +190,7 @@ func (p *pass) previewReliefs(full []diskID) {
 // is a wait to tell operators of.
 func (p *pass) previewRelief(placer *placer, disk *contents, all []*contents) query.Intent {
 	intent := reliefOf(disk.broker)
-	usage, wait := p.usageToRelieve(disk, p.project(disk, all))
+	usage, wait := p.usageToRelieve(disk, p.project(placer, disk, all))
 	running, runs := p.state.Relieve[disk.broker]
 
 	if usage < disk.dir.BytesAt(threshold(p.state)) {
