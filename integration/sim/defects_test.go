@@ -158,7 +158,7 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "trust-the-isr", // the balancer elects a replica as soon as it is in the ISR
 		File: "controller/internal/balance/comparison.go",
-		Old:  "return max(leader.Offset-successor.Offset, 0)",
+		Old:  "return max(q.target.Offset-answer.Offset, 0)",
 		New:  "return 0",
 	}, "goals-lose-no-records"},
 	{harness.Defect{
@@ -339,8 +339,8 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "overlook-late-lag", // a late answer shows no lag
 		File: "controller/internal/balance/comparison.go",
-		Old:  "if leader.Err != nil || successor.Err != nil {",
-		New:  "if leader.Err != nil || successor.Err != nil || cmp.isSlow {",
+		Old:  "lag > ends.lag {",
+		New:  "lag > ends.lag && !cmp.isSlow {",
 	}, "late-answers-lose-no-records"},
 	{harness.Defect{
 		Name: "wait-for-the-whole-batch", // a round waits for the answers of slow brokers

@@ -127,6 +127,7 @@ func (c *changeCheck) excusedLag() time.Duration {
 		return 0
 	}
 	w.count("handovers with a slow broker")
-	// A successor may take as long as the leader's answer has, and its own answer may wait behind two other requests.
-	return 2*leader.load.responseTime() + 6*successor.load.responseTime()
+	// A successor may take as long as the leader's answer has. Its own answer takes two round trips, and the leader's answer may be
+	// some seconds old when they begin.
+	return 2*leader.load.responseTime() + 2*successor.load.responseTime() + 2*lastMoments
 }

@@ -5,6 +5,7 @@ package balance
 // A comparison with quick brokers usually ends within one check. Otherwise it goes on through later ones, and holds up no other.
 
 import (
+	"slices"
 	"time"
 
 	"yakt/controller/internal/brokerinfo"
@@ -22,13 +23,30 @@ const (
 type comparison struct {
 	beganAt time.Time
 	leader  *brokerinfo.LogEndRequest
-	// successors has the latest request to each successor, in their order. It is empty until the leader has answered.
-	successors []*brokerinfo.LogEndRequest
+	// successors has the latest query of each successor, in their order. It is empty until the leader has answered.
+	successors []successorQuery
+	// nextTarget is a further request to the leader, while a successor's request awaits its turn. Otherwise it is nil.
+	nextTarget *brokerinfo.LogEndRequest
 	// firstLag describes the first successor that was found behind the leader's answer, or is empty. Later answers would
 	// understate the lag, since the leader's log has grown meanwhile.
 	firstLag string
 	// isSlow says that an answer has not come within the check that asked for it.
 	isSlow bool
+}
+
+// successorQuery is a request to a successor, with the leader's answer that it has to reach.
+type successorQuery struct {
+	*brokerinfo.LogEndRequest
+	target *brokerinfo.TimedPosition
+}
+
+// lag returns how many records of its target the successor lacks. It returns 0 if either broker has not told its offset.
+func (q successorQuery) lag() int64 {
+	answer := q.Answer()
+	if answer == nil || answer.Err != nil || q.target.Err != nil {
+		return 0
+	}
+	return max(q.target.Offset-answer.Offset, 0)
 }
 
 // logEnds is what the brokers have answered about one handover so far.
@@ -57,41 +75,55 @@ func (cmp *comparison) askSuccessors(c *Cluster, poller *brokerinfo.LogEndPoller
 	if cmp.leader.Answer() == nil {
 		return
 	}
-	if cmp.successors == nil {
-		cmp.successors = make([]*brokerinfo.LogEndRequest, len(h.successors))
+	ask := func(id int32) *brokerinfo.LogEndRequest {
+		return poller.Queue(c.Image, c.Now, brokerinfo.ReplicaOf(h.partition.at, id))
 	}
-	for i, request := range cmp.successors {
-		if request == nil || cmp.needsRepeat(request, c.Now) {
-			cmp.successors[i] = poller.Queue(c.Image, c.Now, brokerinfo.ReplicaOf(h.partition.at, h.successors[i]))
+	if cmp.successors == nil {
+		for _, id := range h.successors {
+			cmp.successors = append(cmp.successors, successorQuery{LogEndRequest: ask(id), target: cmp.leader.Answer()})
+		}
+		return
+	}
+
+	for i, query := range cmp.successors {
+		if cmp.needsRepeat(query, c.Now) {
+			cmp.successors[i].LogEndRequest = ask(h.successors[i])
+		}
+	}
+	cmp.advanceTargets(c.Now)
+	if cmp.nextTarget == nil && slices.ContainsFunc(cmp.successors, successorQuery.AwaitsTurn) {
+		cmp.nextTarget = ask(h.partition.Leader)
+	}
+}
+
+// advanceTargets gives each request that still awaits its turn a later answer of the leader, once the successor has had its time
+// to reach that. Otherwise a successor that trails by half a minute would seem to have caught up after a wait of that length.
+func (cmp *comparison) advanceTargets(now time.Time) {
+	if cmp.nextTarget == nil {
+		return
+	}
+	next := cmp.nextTarget.Answer()
+	if next == nil || allowsCatchUp(next, now) {
+		return
+	}
+	cmp.nextTarget = nil
+	for i, query := range cmp.successors {
+		if query.AwaitsTurn() && next.Err == nil {
+			cmp.successors[i].target = next
 		}
 	}
 }
 
 // needsRepeat reports whether a check has found a successor behind, and it has had some time since.
-func (cmp *comparison) needsRepeat(request *brokerinfo.LogEndRequest, now time.Time) bool {
-	answer := request.Answer()
-	return cmp.firstLag != "" && answer != nil && cmp.lagOf(answer) > 0 && hasPassed(recheckInterval/2, answer.ArrivedAt, now)
+func (cmp *comparison) needsRepeat(query successorQuery, now time.Time) bool {
+	return cmp.firstLag != "" && query.lag() > 0 && hasPassed(recheckInterval/2, query.Answer().ArrivedAt, now)
 }
 
-// lagOf returns how many records of the leader's answer a successor lacks. It returns 0 if either has not told its offset.
-func (cmp *comparison) lagOf(successor *brokerinfo.TimedPosition) int64 {
-	leader := cmp.leader.Answer()
-	if leader.Err != nil || successor.Err != nil {
-		return 0
-	}
-	return max(leader.Offset-successor.Offset, 0)
-}
-
-// leaderDelay returns how long the leader has taken for its answer.
-func (cmp *comparison) leaderDelay() time.Duration {
-	leader := cmp.leader.Answer()
-	return leader.ArrivedAt.Sub(leader.SentAt)
-}
-
-// allowsCatchUp reports whether the successors may still reach the leader's answer. Their fetches wait at a slow leader as
+// allowsCatchUp reports whether the successors may still reach an answer of the leader. Their fetches wait at a slow leader as
 // long as the controller's request has, so no follower of a busy partition can be closer than that.
-func (cmp *comparison) allowsCatchUp(now time.Time) bool {
-	return now.Sub(cmp.leader.Answer().ArrivedAt).Abs() <= catchUpTime+cmp.leaderDelay()
+func allowsCatchUp(leader *brokerinfo.TimedPosition, now time.Time) bool {
+	leaderDelay := leader.ArrivedAt.Sub(leader.SentAt)
+	return now.Sub(leader.ArrivedAt).Abs() <= catchUpTime+leaderDelay
 }
 
 // isObsolete reports whether the next requests would be about a log end that is too old.
@@ -103,7 +135,7 @@ func (cmp *comparison) isObsolete(h *handover, now time.Time) bool {
 	case cmp.successors == nil:
 		return hasPassed(maxTargetWait, leader.ArrivedAt, now)
 	}
-	return cmp.firstLag != "" && cmp.logEnds(h).lagging != goals.None && !cmp.allowsCatchUp(now)
+	return cmp.firstLag != "" && cmp.logEnds(h).lagging != goals.None && !allowsCatchUp(leader, now)
 }
 
 // logEnds gathers the answers.
@@ -123,7 +155,7 @@ func (cmp *comparison) logEnds(h *handover) logEnds {
 			continue
 		}
 		ends.add(answer, id)
-		if lag := cmp.lagOf(answer); lag > ends.lag {
+		if lag := cmp.successors[i].lag(); lag > ends.lag {
 			ends.lagging, ends.lag = id, lag
 		}
 	}

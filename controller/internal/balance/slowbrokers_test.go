@@ -26,6 +26,8 @@ const never = 1000 * time.Hour
 // habits says how a broker answers.
 type habits struct {
 	delay time.Duration
+	// queued is how long a request waits behind others until it is sent.
+	queued time.Duration
 	// lag is how far its logs are behind. Each partition gets a record a millisecond.
 	lag time.Duration
 	// unknown is a topic for which it answers with an error that is expected to pass.
@@ -69,8 +71,9 @@ func (w *slowWorld) set(broker int32, h habits) {
 func (w *slowWorld) lateOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 	w.requests.Add(1)
 	h := w.habitsOf(b.ID)
+	defer time.AfterFunc(h.queued, func() { brokerinfo.NoteSent(ctx) }).Stop()
 	select {
-	case <-time.After(h.delay):
+	case <-time.After(h.queued + h.delay):
 	case <-ctx.Done():
 		return nil, &brokerinfo.PendingError{Reason: "it has not answered in time"}
 	}
@@ -176,6 +179,18 @@ func TestLateAnswerThatShowsLagForbidsTheElection(t *testing.T) {
 			w.wantAwayWithin(time.Minute, 0)
 		})
 	}
+}
+
+func TestWaitBehindOtherQueriesHidesNoLag(t *testing.T) {
+	tier.Gate(t)
+	const queued = 25 * time.Second
+	afterRestartBeside(t, habits{}, habits{queued: queued, delay: time.Second, lag: 20 * time.Second}, func(w *slowWorld) {
+		w.wantAwayWithin(timerInterval+2*time.Minute, 100)
+
+		// A follower that keeps up is not held against the leader's very latest answer.
+		w.set(1, habits{queued: queued, delay: time.Millisecond, lag: time.Second})
+		w.wantAwayWithin(timerInterval+2*time.Minute, 0)
+	})
 }
 
 func TestReplicaThatJoinsAfterTheTimerNeedsFreshEvidenceUntilTheNext(t *testing.T) {

@@ -32,8 +32,12 @@ type TimedPosition struct {
 // LogEndRequest asks one broker for the end of one log.
 type LogEndRequest struct {
 	subject Subject
+	isSent  atomic.Bool
 	answer  atomic.Pointer[TimedPosition]
 }
+
+// AwaitsTurn reports whether the request still waits behind other queries to its broker, or for a connection.
+func (r *LogEndRequest) AwaitsTurn() bool { return !r.isSent.Load() && r.Answer() == nil }
 
 // Answer returns the result, or nil while the request is under way.
 func (r *LogEndRequest) Answer() *TimedPosition { return r.answer.Load() }
@@ -135,7 +139,12 @@ func (c *Collector) askLogEnds(broker int32, batch *requestBatch) {
 	// The wait for the connection is no part of an answer's age. The gate may report the sending after this call has returned.
 	var sentAt atomic.Pointer[time.Time]
 	sentAt.Store(new(clock()))
-	ctx := context.WithValue(c.Runner.Context(), sentKey{}, func() { sentAt.Store(new(clock())) })
+	ctx := context.WithValue(c.Runner.Context(), sentKey{}, func() {
+		sentAt.Store(new(clock()))
+		for _, request := range batch.requests {
+			request.isSent.Store(true)
+		}
+	})
 
 	call := offsetsCall{client: c.Client, img: batch.img, broker: broker, timeout: timeout, obeysBackoff: true}
 	positions := c.listOffsets(ctx, call, clock(), LogEnd, subjects)
