@@ -118,7 +118,7 @@ func (n *node) awaitTransfer(to *node) {
 }
 
 func TestLargeEntriesArriveOverASlowLink(t *testing.T) {
-	tier.Soak(t, "raftlog")
+	tier.Gate(t)
 	for _, entries := range []int{1, 20} {
 		synctest.Test(t, func(t *testing.T) {
 			c, l, lagging, _ := withLaggingVoter(t, entries)

@@ -102,7 +102,8 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest,
 	if err := p.transport.checkMaySend(req.Term); err != nil {
 		return nil, err
 	}
-	if p.isOvertaken(req) {
+	req = p.unsentPart(req)
+	if req == nil {
 		return nil, nil
 	}
 

@@ -88,6 +88,9 @@ func (r *pipelineRig) follow(requests <-chan raft.RPC) {
 		select {
 		case rpc := <-requests:
 			req := rpc.Command.(*raft.AppendEntriesRequest)
+			if len(req.Entries) > 0 && req.Entries[0].Index != req.PrevLogEntry+1 {
+				r.t.Errorf("entry %d is sent as the successor of entry %d", req.Entries[0].Index, req.PrevLogEntry)
+			}
 			for _, entry := range req.Entries {
 				r.received = append(r.received, entry.Index)
 			}

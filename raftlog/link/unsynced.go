@@ -110,13 +110,22 @@ func (p *pipeline) sendUnsynced() {
 	_, _ = p.send(&req, new(raft.AppendEntriesResponse))
 }
 
-// isOvertaken reports whether sendUnsynced has made a request of raft needless. The caller holds the pipeline's token.
-func (p *pipeline) isOvertaken(req *raft.AppendEntriesRequest) bool {
-	if p.next == nil {
-		return false
+// unsentPart returns a request of raft without the entries that sendUnsynced has sent, or nil if it has sent all of them. A large
+// entry would otherwise cross a slow link twice. The caller holds the pipeline's token.
+func (p *pipeline) unsentPart(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	if p.next == nil || req.PrevLogEntry >= p.next.PrevLogEntry {
+		return req
 	}
 	lastSent := p.next.PrevLogEntry
-	return req.PrevLogEntry < lastSent && lastIndexOf(req) <= lastSent
+	if lastIndexOf(req) <= lastSent {
+		return nil
+	}
+
+	rest := *req
+	rest.PrevLogEntry = lastSent
+	rest.PrevLogTerm = p.next.PrevLogTerm
+	rest.Entries = req.Entries[lastSent-req.PrevLogEntry:]
+	return &rest
 }
 
 // awaitOwnSync waits until the leader has synced the entries that a request names. It returns false after Close.

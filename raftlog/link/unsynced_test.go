@@ -16,9 +16,13 @@ func TestUnsyncedEntriesLeaveOnceAndInOrder(t *testing.T) {
 	}
 	sync := func(*pipelineRig) { synced() }
 	depose := func(r *pipelineRig) { r.leader.deposed.Store(true) }
-	raftSends := func(index uint64) step {
+	raftSends := func(indexes ...uint64) step {
+		req := &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: indexes[0] - 1, PrevLogTerm: 1}
+		for _, index := range indexes {
+			req.Entries = append(req.Entries, &raft.Log{Index: index, Term: 1})
+		}
 		return func(r *pipelineRig) {
-			if err := r.send(index, 0); err != nil {
+			if _, err := r.AppendEntries(req, new(raft.AppendEntriesResponse)); err != nil {
 				r.t.Fatal(err)
 			}
 		}
@@ -30,6 +34,7 @@ func TestUnsyncedEntriesLeaveOnceAndInOrder(t *testing.T) {
 	}{
 		"during the write":          {[]step{raftSends(5), offer(6)}, []uint64{5, 6}},
 		"not again by raft":         {[]step{raftSends(5), offer(6), sync, raftSends(6), raftSends(7)}, []uint64{5, 6, 7}},
+		"nor beside later entries":  {[]step{raftSends(5), offer(6), sync, raftSends(6, 7, 8)}, []uint64{5, 6, 7, 8}},
 		"in a new pipeline":         {[]step{offer(6)}, nil},
 		"after a gap":               {[]step{raftSends(5), offer(7)}, []uint64{5}},
 		"once the gap is closed":    {[]step{raftSends(5), offer(7), raftSends(6)}, []uint64{5, 6, 7}},
