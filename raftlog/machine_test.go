@@ -47,7 +47,8 @@ type machine struct {
 	checkpointErr error         // if not nil, Checkpoint returns it
 	checkpointed  chan struct{} // gets a token, if there is room, after each Checkpoint
 
-	beforeRestoreRead func() // if not nil, Restore calls it before each read of up to 16 KiB
+	beforeRestoreRead func()          // if not nil, Restore calls it before each read of up to 16 KiB
+	beforeWrite       func(io.Writer) // if not nil, the writing of a checkpoint begins with it
 }
 
 func newMachine() *machine {
@@ -104,8 +105,11 @@ func (m *machine) Checkpoint() (records.SnapshotID, func(io.Writer) error, error
 	if m.checkpointErr != nil {
 		return id, nil, m.checkpointErr
 	}
-	state, voters := maps.Clone(m.state), m.voters
+	state, voters, beforeWrite := maps.Clone(m.state), m.voters, m.beforeWrite
 	return id, func(to io.Writer) error {
+		if beforeWrite != nil {
+			beforeWrite(to)
+		}
 		w := records.NewCheckpointWriter(to, id, 1, 2, nil, voters)
 		for _, name := range slices.Sorted(maps.Keys(state)) {
 			if err := w.Append([]records.Record{config(name, state[name])}, records.LatestMetadataVersion); err != nil {

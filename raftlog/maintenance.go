@@ -35,7 +35,9 @@ type snapshotSchedule struct {
 	// lastAt is when the last snapshot began, or else when the log was opened. It is a time.Time, so that it keeps
 	// its monotonic clock.
 	lastAt atomic.Pointer[time.Time]
-	// due has a token while a snapshot is wanted for the log's size, or for a new reader.
+	// readerNeedsEnd is the offset that a snapshot must reach before a waiting reader can begin.
+	readerNeedsEnd atomic.Int64
+	// due has a token if a snapshot may have become due. The fields above say whether it still is.
 	due chan struct{}
 	// inProgress has a token while a snapshot is taken, so that there is one at a time. It is no mutex, because a wait
 	// for that would stop the virtual time of tests.
@@ -69,26 +71,24 @@ func (l *Log) maintenance() {
 	diskTicker := time.NewTicker(l.config.DiskInterval)
 	defer diskTicker.Stop()
 
-	// failedAt is when a requested snapshot last failed. It is still due then, so each batch would cause another one.
+	// failedAt is when a snapshot last failed. It is still due then, so each batch would cause another attempt.
 	var failedAt time.Time
+	snapshotIfDue := func() {
+		why := l.whySnapshotIsDue()
+		mayTry := why != "" && time.Since(failedAt) >= snapshotRetryInterval && !l.postponesSnapshot()
+		if mayTry && !l.trySnapshot(why) {
+			failedAt = time.Now()
+		}
+		snapshotTimer.Reset(l.untilSnapshotDue())
+	}
 
 	l.checkDisk()
 	for {
 		select {
 		case <-l.schedule.due:
-			why := l.whySnapshotRequested()
-			if time.Since(failedAt) >= snapshotRetryInterval && !l.postponesSnapshot() {
-				succeeded := l.trySnapshot(why)
-				if !succeeded {
-					failedAt = time.Now()
-				}
-			}
-			snapshotTimer.Reset(l.untilSnapshotDue())
+			snapshotIfDue()
 		case <-snapshotTimer.C:
-			if l.schedule.bytesSinceLast.Load() > 0 && !l.postponesSnapshot() {
-				l.trySnapshot("age")
-			}
-			snapshotTimer.Reset(l.untilSnapshotDue())
+			snapshotIfDue()
 		case <-diskTicker.C:
 			l.checkDisk()
 			l.config.OnTask("delete an old snapshot", l.snapshots.RetryDeletions())
@@ -134,18 +134,35 @@ func (l *Log) KeepForReaders(needsLogBefore func(offset int64) bool) {
 	l.schedule.readerNeedsLogBefore.Store(&needsLogBefore)
 }
 
-// whySnapshotRequested names the cause of a token in snapshotSchedule.due, for a log line.
-func (l *Log) whySnapshotRequested() string {
-	if l.schedule.bytesSinceLast.Load() < l.config.SnapshotBytes {
+// whySnapshotIsDue names the cause for a log line, or returns "" if no snapshot is due. It goes by the present state, and not by
+// earlier requests. So a snapshot settles all causes that it covers, and none that has come up since it began.
+func (l *Log) whySnapshotIsDue() string {
+	newBytes := l.schedule.bytesSinceLast.Load()
+	switch {
+	case l.readerWaitsForSnapshot():
 		return "a new reader"
+	case newBytes >= l.config.SnapshotBytes:
+		return "size"
+	case newBytes > 0 && time.Since(*l.schedule.lastAt.Load()) >= l.config.SnapshotInterval:
+		return "age"
 	}
-	return "size"
+	return ""
 }
 
-// untilSnapshotDue returns the time until the next snapshot by age. After a failed snapshot by size it is
-// short, so that the snapshot is retried even if no client writes.
+// readerWaitsForSnapshot reports whether StartsWithOldVoters has turned a reader away, and would do so again.
+func (l *Log) readerWaitsForSnapshot() bool {
+	neededEnd := l.schedule.readerNeedsEnd.Load()
+	if neededEnd == 0 {
+		return false
+	}
+	latest, _ := l.LatestSnapshot()
+	return latest.EndOffset < neededEnd
+}
+
+// untilSnapshotDue returns the time until the next snapshot by age. While one is due for its size or for a reader it is
+// short, so that a failed snapshot is retried even if no client writes.
 func (l *Log) untilSnapshotDue() time.Duration {
-	if l.schedule.bytesSinceLast.Load() >= l.config.SnapshotBytes {
+	if l.schedule.bytesSinceLast.Load() >= l.config.SnapshotBytes || l.readerWaitsForSnapshot() {
 		return snapshotRetryInterval
 	}
 

@@ -142,10 +142,12 @@ func (l *Log) readCheckpoint(id records.SnapshotID) (*records.CheckpointReader, 
 func (l *Log) StartsWithOldVoters() bool {
 	// A new reader begins with the latest snapshot, or at offset 0 if there is none.
 	latest, _ := l.LatestSnapshot()
-	if l.retiredAddressEnd.Load() <= latest.EndOffset {
+	neededEnd := l.retiredAddressEnd.Load()
+	if neededEnd <= latest.EndOffset {
 		return false
 	}
 
+	l.schedule.readerNeedsEnd.Store(neededEnd)
 	signal(l.schedule.due)
 	return true
 }
