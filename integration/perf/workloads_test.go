@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -25,7 +27,7 @@ var (
 	windowFlag = flag.Duration("window", 5*time.Second, "time for which Workloads measures each row that creates no topics")
 	onlyFlag   = flag.String("only", "", "regular expression for the rows of Workloads")
 	pprofFlag  = flag.String("pprof", "", "directory for CPU profiles of YAKt's controllers in Workloads, Storm and MassFencing")
-	topicsFlag = flag.Int("topics", 0, "topics with one partition that exist before the first row of Workloads")
+	topicsFlag = flag.String("topics", "0", "topics with one partition that exist before the first row of Workloads; a list compares sizes")
 	createFlag = flag.Int("create", 20_000, "topics that a row of CreateTopics measures, after as many for its warm-up")
 	fleetFlag  = flag.Int("fleet", 0, "simulated brokers in Storm; further ones in Workloads, BrokerLeaves and ReadsBesideFleet")
 )
@@ -82,12 +84,15 @@ var singleCreate = workload{name: "CreateTopics, 1 client, median, ms", latency:
 type result struct {
 	value float64
 	cpu   time.Duration // of all nodes, for each item
+	p99   time.Duration // of the requests
 }
 
 // BenchmarkWorkloads compares three of YAKt's controllers with three of Apache's, or with the systems of -against. The
 // systems take turns, and each run has new nodes. It prints tables for docs/performance.md.
 //
 // YAKt has its default settings, including the history. Apache's JVMs have the options of Kafka's scripts and a 1 GiB heap.
+// With -topics 0,200000, a further table shows how much of its rate each system keeps at the larger size.
+//
 // Both systems start each row with the same number of topics. A CreateTopics row creates 20,000 topics as a warm-up, and
 // then measures 20,000 more. The other rows warm up for ten seconds (Apache) or one second (YAKt).
 func BenchmarkWorkloads(b *testing.B) {
@@ -103,29 +108,58 @@ func BenchmarkWorkloads(b *testing.B) {
 		b.Fatalf("-only %q and -runs %d select nothing to measure", *onlyFlag, *runsFlag)
 	}
 
-	bySystem := make([][]runResults, len(systems))
+	sizes := clusterSizes(b)
+	runs := map[subject][]runResults{}
 	for run := range *runsFlag {
-		for turn := range systems {
-			// Each run begins with another system, so that a machine that becomes slower favors none.
-			i := (run + turn) % len(systems)
-			results := runResults{}
-			b.Run(systems[i].name, func(b *testing.B) { results.measure(b, systems[i], rows) })
-			bySystem[i] = append(bySystem[i], results)
+		for _, topics := range sizes {
+			for turn := range systems {
+				// Each run begins with another system, so that a machine that becomes slower favors none.
+				s := systems[(run+turn)%len(systems)]
+				results := runResults{}
+				b.Run(s.name, func(b *testing.B) { results.measure(b, s, topics, rows) })
+				runs[subject{s.name, topics}] = append(runs[subject{s.name, topics}], results)
+			}
 		}
 	}
-	for i := 1; i < len(systems); i++ {
-		printComparison(rows, systems[i].name, bySystem[i], bySystem[0])
+
+	ours := systems[0].name
+	for _, topics := range sizes {
+		fmt.Printf("\nWith %s topics before the first row:\n", rounded(float64(topics)))
+		for _, other := range systems[1:] {
+			printComparison(rows, other.name, runs[subject{other.name, topics}], runs[subject{ours, topics}])
+		}
+	}
+	for _, topics := range sizes[1:] {
+		printGrowth(rows, runs, sizes[0], topics)
 	}
 	if conditions != nil && only.MatchString(singleCreate.name) {
-		printCommitCost(bySystem[0])
+		printCommitCost(runs[subject{ours, sizes[0]}])
 	}
+}
+
+// subject is a system that has been grown to a number of topics.
+type subject struct {
+	system string
+	topics int
+}
+
+// clusterSizes returns the numbers of -topics.
+func clusterSizes(b *testing.B) (sizes []int) {
+	for word := range strings.SplitSeq(*topicsFlag, ",") {
+		topics, err := strconv.Atoi(word)
+		if err != nil || topics < 0 || slices.Contains(sizes, topics) {
+			b.Fatalf("-topics %q is not a list of different numbers, such as 0,200000", *topicsFlag)
+		}
+		sizes = append(sizes, topics)
+	}
+	return sizes
 }
 
 // runResults has the results of one system in one run, by the name of the row. A row that has failed is missing.
 type runResults map[string]result
 
 // measure starts the nodes of a system, and adds the results of some rows.
-func (results runResults) measure(b *testing.B, s system, rows []workload) {
+func (results runResults) measure(b *testing.B, s system, topics int, rows []workload) {
 	var sharing []workload
 	for _, w := range rows {
 		switch {
@@ -137,13 +171,13 @@ func (results runResults) measure(b *testing.B, s system, rows []workload) {
 		}
 	}
 	if len(sharing) > 0 {
-		b.Run("shared cluster", func(b *testing.B) { results.measureInOneCluster(b, s, sharing) })
+		b.Run("shared cluster", func(b *testing.B) { results.measureInOneCluster(b, s, topics, sharing) })
 	}
 }
 
-func (results runResults) measureInOneCluster(b *testing.B, s system, rows []workload) {
+func (results runResults) measureInOneCluster(b *testing.B, s system, topics int, rows []workload) {
 	c := newListeningCluster(b, s)
-	c.createSmallTopics(b, *topicsFlag)
+	c.createSmallTopics(b, topics)
 	if conditions != nil {
 		c.warmUpCreates(b)
 	}
@@ -165,38 +199,7 @@ func (results runResults) add(b *testing.B, s system, w workload, c *cluster) {
 		return
 	}
 	results[w.name] = r
-	fmt.Printf("%s %-10s%-60s%10.0f%10v\n", time.Now().Format(time.TimeOnly), s.name, w.name, r.value, r.cpu)
-}
-
-// printComparison prints the table for one other system. Each ratio divides two figures of the same run, and the cells
-// have the median and the range of all runs.
-func printComparison(rows []workload, other string, theirRuns, ourRuns []runResults) {
-	fmt.Printf("\n| workload | %[1]s | %[2]s | times as fast | CPU, %[1]s, µs | CPU, %[2]s, µs | times the CPU |\n",
-		other, systems[0].name)
-	fmt.Println("| --- | --- | --- | --- | --- | --- | --- |")
-
-	for _, w := range rows {
-		var theirValues, ourValues, speedups, theirCPU, ourCPU, cpuRatios figures
-		for run := range ourRuns {
-			theirs, haveTheirs := theirRuns[run][w.name]
-			ours, haveOurs := ourRuns[run][w.name]
-			if !haveTheirs || !haveOurs {
-				continue
-			}
-
-			theirValues = append(theirValues, theirs.value)
-			ourValues = append(ourValues, ours.value)
-			if w.latency != nil {
-				speedups = append(speedups, theirs.value/ours.value)
-				continue
-			}
-			speedups = append(speedups, ours.value/theirs.value)
-			theirCPU = append(theirCPU, theirs.cpu.Seconds()*1e6)
-			ourCPU = append(ourCPU, ours.cpu.Seconds()*1e6)
-			cpuRatios = append(cpuRatios, ours.cpu.Seconds()/theirs.cpu.Seconds())
-		}
-		fmt.Printf("| %s | %v | %v | %v | %v | %v | %v |\n", w.name, theirValues, ourValues, speedups, theirCPU, ourCPU, cpuRatios)
-	}
+	fmt.Printf("%s %-10s%-60s%10.0f%10v%10v\n", time.Now().Format(time.TimeOnly), s.name, w.name, r.value, r.cpu, r.p99)
 }
 
 // measure runs the row's clients for the warm-up and then for the window.
@@ -216,10 +219,11 @@ func (w workload) measure(b *testing.B, c *cluster) (result, error) {
 	defer waitForProfiles()
 
 	began, cpu := time.Now(), c.cpuTime(b)
-	count, err := w.load(clients, *windowFlag, *createFlag)
+	requests, err := w.load(clients, *windowFlag, *createFlag)
 	used, took := c.cpuTime(b)-cpu, time.Since(began)
+	count := len(requests) * max(w.items, 1)
 	each := used / time.Duration(max(count, 1))
-	return result{value: float64(count) / took.Seconds(), cpu: each.Round(10 * time.Nanosecond)}, err
+	return result{value: float64(count) / took.Seconds(), cpu: each.Round(10 * time.Nanosecond), p99: requests.p99()}, err
 }
 
 // connect returns the row's clients. Each call of one sends a request on its own connection.
@@ -246,11 +250,11 @@ func (w workload) connect(b *testing.B, c *cluster) (clients []func() error, dis
 }
 
 // load lets each client send one request after another, for a time or until they have created some topics.
-// It returns the number of items in all requests.
-func (w workload) load(clients []func() error, d time.Duration, topics int) (items int64, err error) {
+// It returns how long each request has taken.
+func (w workload) load(clients []func() error, d time.Duration, topics int) (times, error) {
 	inRequest := int64(max(w.items, 1))
 	deadline := time.Now().Add(d)
-	var begun, answered atomic.Int64
+	var begun atomic.Int64
 	goesOn := func() bool {
 		if w.creates {
 			return begun.Add(inRequest) <= int64(topics)
@@ -259,19 +263,23 @@ func (w workload) load(clients []func() error, d time.Duration, topics int) (ite
 	}
 
 	var all errgroup.Group
-	for _, send := range clients {
+	byClient := make([]times, len(clients))
+	for i, send := range clients {
 		all.Go(func() error {
 			for goesOn() {
+				sent := time.Now()
 				if err := send(); err != nil {
 					return err
 				}
-				answered.Add(inRequest)
+				byClient[i] = append(byClient[i], time.Since(sent))
 			}
 			return nil
 		})
 	}
-	err = all.Wait()
-	return answered.Load(), err
+	err := all.Wait()
+	requests := slices.Concat(byClient...)
+	slices.Sort(requests)
+	return requests, err
 }
 
 // saveProfiles lets YAKt's active controller and one standby profile themselves for the window, if -pprof asks for it.
