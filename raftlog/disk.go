@@ -102,6 +102,23 @@ func (l *Log) checkRoomForSnapshot() error {
 	return nil
 }
 
+// watchDisk is the goroutine that checks the disk. It goes on during a snapshot, which a low disk makes urgent.
+func (l *Log) watchDisk() {
+	ticker := time.NewTicker(l.config.DiskInterval)
+	defer ticker.Stop()
+
+	for {
+		l.checkDisk()
+		select {
+		case <-ticker.C:
+			l.config.OnTask("delete an old snapshot", l.snapshots.RetryDeletions())
+		case <-l.disk.checkDue:
+		case <-l.closing:
+			return
+		}
+	}
+}
+
 // checkDisk notices a low or full disk and transfers leadership, as long as the disk still works.
 func (l *Log) checkDisk() {
 	if l.config.MinFreeBytes <= 0 {

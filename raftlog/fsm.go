@@ -251,7 +251,8 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, fmt.Errorf("postponed: the metadata in memory is at offset %d of epoch %d, but the log ends at offset %d of epoch %d",
 			id.EndOffset, id.Epoch, logEnd.EndOffset, logEnd.Epoch)
 	}
-	return &snapshot.State{ID: id, Write: write}, nil
+	writePaced := func(file io.Writer) error { return write(f.log.newPacedWriter(file)) }
+	return &snapshot.State{ID: id, Write: writePaced}, nil
 }
 
 // mustKeepEntries reports whether the log has entries that no snapshot may replace.

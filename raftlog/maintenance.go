@@ -1,8 +1,8 @@
 package raftlog
 
 // This file decides when a node takes a snapshot (KIP-630), which lets it delete the older part of its log. One is due
-// once enough bytes are applied, once the last one is old, or when a new reader needs one (see voters.go). The same
-// goroutine checks the free disk space, see disk.go.
+// once enough bytes are applied, once the last one is old, or when a new reader needs one (see voters.go). snapshotpace.go
+// decides how fast it is written.
 
 import (
 	"errors"
@@ -21,7 +21,7 @@ const (
 	// whether it has anything new.
 	overdueChecksPerInterval = 100
 
-	// maxPostponedSnapshots limits how far the log grows for a follower that catches up, in multiples of
+	// maxPostponedSnapshots limits how far the log grows while a snapshot is postponed or slowed down, in multiples of
 	// Config.SnapshotBytes. A follower whose link is slower than the rate of changes would never finish.
 	maxPostponedSnapshots = 16
 	// catchUpSilence is how long such a follower may be silent, as while it loads a snapshot with a slow processor.
@@ -42,6 +42,8 @@ type snapshotSchedule struct {
 	// inProgress has a token while a snapshot is taken, so that there is one at a time. It is no mutex, because a wait
 	// for that would stop the virtual time of tests.
 	inProgress chan struct{}
+	// waitingCallers counts the calls of Snapshot that have not returned.
+	waitingCallers atomic.Int32
 	// readerNeedsLogBefore has the function that KeepForReaders has set, if any.
 	readerNeedsLogBefore atomic.Pointer[func(offset int64) bool]
 }
@@ -64,12 +66,10 @@ func (l *Log) noteAppliedBytes(bytes int) {
 	l.noteDiskUse(int64(bytes))
 }
 
-// maintenance is the goroutine that takes snapshots by size and age, and watches the disk.
+// maintenance is the goroutine that takes the snapshots that are due.
 func (l *Log) maintenance() {
 	snapshotTimer := time.NewTimer(l.untilSnapshotDue())
 	defer snapshotTimer.Stop()
-	diskTicker := time.NewTicker(l.config.DiskInterval)
-	defer diskTicker.Stop()
 
 	// failedAt is when a snapshot last failed. It is still due then, so each batch would cause another attempt.
 	var failedAt time.Time
@@ -82,18 +82,12 @@ func (l *Log) maintenance() {
 		snapshotTimer.Reset(l.untilSnapshotDue())
 	}
 
-	l.checkDisk()
 	for {
 		select {
 		case <-l.schedule.due:
 			snapshotIfDue()
 		case <-snapshotTimer.C:
 			snapshotIfDue()
-		case <-diskTicker.C:
-			l.checkDisk()
-			l.config.OnTask("delete an old snapshot", l.snapshots.RetryDeletions())
-		case <-l.disk.checkDue:
-			l.checkDisk()
 		case <-l.closing:
 			return
 		}
@@ -106,13 +100,7 @@ func (l *Log) maintenance() {
 func (l *Log) postponesSnapshot() bool {
 	_, leads := l.Leading()
 	newest, hasSnapshot := l.snapshots.Newest()
-	if !leads || !hasSnapshot {
-		return false
-	}
-
-	hasGrownTooMuch := l.schedule.bytesSinceLast.Load()/maxPostponedSnapshots >= l.config.SnapshotBytes
-	brokersWait := l.retiredAddressEnd.Load() > newest.ID.EndOffset // See StartsWithOldVoters.
-	if hasGrownTooMuch || brokersWait || l.Full() {
+	if !leads || !hasSnapshot || l.snapshotIsUrgent() {
 		return false
 	}
 
@@ -126,6 +114,15 @@ func (l *Log) postponesSnapshot() bool {
 		}
 	}
 	return false
+}
+
+// snapshotIsUrgent reports whether nothing may hold the next snapshot back, or slow it down.
+func (l *Log) snapshotIsUrgent() bool {
+	newest, _ := l.snapshots.Newest()
+	hasGrownTooMuch := l.schedule.bytesSinceLast.Load()/maxPostponedSnapshots >= l.config.SnapshotBytes
+	brokersWait := l.retiredAddressEnd.Load() > newest.ID.EndOffset // See StartsWithOldVoters.
+	callerWaits := l.schedule.waitingCallers.Load() > 0
+	return hasGrownTooMuch || brokersWait || callerWaits || l.Full()
 }
 
 // KeepForReaders lets the leader postpone its snapshots for readers such as brokers, as it does for followers.
@@ -179,7 +176,7 @@ func (l *Log) untilSnapshotDue() time.Duration {
 func (l *Log) trySnapshot(why string) bool {
 	err := l.checkRoomForSnapshot()
 	if err == nil {
-		err = l.Snapshot()
+		err = l.takeSnapshot()
 	}
 	if errors.Is(err, ErrClosed) {
 		return false
@@ -195,6 +192,12 @@ func (l *Log) trySnapshot(why string) bool {
 // Snapshot takes a snapshot of the applied state. It deletes the log below the older one of the two
 // snapshots that are kept.
 func (l *Log) Snapshot() error {
+	l.schedule.waitingCallers.Add(1)
+	defer l.schedule.waitingCallers.Add(-1)
+	return l.takeSnapshot()
+}
+
+func (l *Log) takeSnapshot() error {
 	if l.stopped() {
 		return ErrClosed
 	}

@@ -20,7 +20,7 @@ const checkpointStep = 1024
 
 // WriteCheckpoint writes the image as a checkpoint file with the creation time nowMs, in
 // milliseconds since the Unix epoch. It fails during a metadata transaction. Other goroutines can
-// edit later images in the meantime.
+// edit later images in the meantime. If w has a method Yield, that is called about every half millisecond, and may rest.
 func (i *Image) WriteCheckpoint(w io.Writer, nowMs int64) error {
 	if i.InTransaction() {
 		return fmt.Errorf("image: cannot write a metadata snapshot at offset %d: a metadata transaction is open since offset %d",
@@ -32,12 +32,17 @@ func (i *Image) WriteCheckpoint(w io.Writer, nowMs int64) error {
 	header := records.SnapshotHeader{LastContainedLogTimestamp: i.timestamp, Continues: i.quorum.continues}
 	writer := header.NewWriter(w, id, nowMs, kraft, voters)
 
+	yield := runtime.Gosched
+	if paced, ok := w.(interface{ Yield() }); ok {
+		yield = paced.Yield
+	}
+
 	var single [1]records.Record // Append takes a list. All records use this one, which saves an allocation for each.
 	count := 0
 	i.walk(reusePartitionRecord, func(r records.Record) bool {
 		count++
 		if count%checkpointStep == 0 {
-			runtime.Gosched()
+			yield()
 		}
 
 		single[0] = r

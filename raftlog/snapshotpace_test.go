@@ -1,0 +1,98 @@
+package raftlog
+
+import (
+	"fmt"
+	"io"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// All times are virtual, so the time beyond that of the steps is what a snapshot has rested.
+func TestSnapshotRestsOnlyWhileChangesArriveAndNobodyWaitsForIt(t *testing.T) {
+	const (
+		steps    = 20
+		stepTime = time.Millisecond
+	)
+	change := func(n *node, step int) { n.set("a", fmt.Sprint(step)) }
+
+	for name, test := range map[string]struct {
+		// inEachStep runs while the snapshot is written, and atFirst before that.
+		inEachStep func(n *node, step int)
+		atFirst    func(*node)
+		rests      bool
+	}{
+		"an idle log":        {inEachStep: func(*node, int) {}},
+		"constant load":      {inEachStep: change, rests: true},
+		"a low disk":         {inEachStep: change, atFirst: func(n *node) { n.disk.low.Store(true) }},
+		"a reader who waits": {inEachStep: change, atFirst: func(n *node) { n.retiredAddressEnd.Store(n.EndOffset()) }},
+		"a caller who waits": {inEachStep: change, atFirst: func(n *node) { go n.Snapshot() }},
+		"a log that has grown much": {inEachStep: change, atFirst: func(n *node) {
+			n.schedule.bytesSinceLast.Add(maxPostponedSnapshots * snapshotBytes)
+		}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := openNode(t, vfs.NewMem(), "d", smallSnapshots)
+			n.lead()
+			took := make(chan time.Duration)
+			var isLater atomic.Bool
+			n.onCheckpointWrite(func(file io.Writer) {
+				if isLater.Swap(true) {
+					return
+				}
+				if test.atFirst != nil {
+					test.atFirst(n)
+				}
+				began := time.Now()
+				for step := range steps {
+					test.inEachStep(n, step)
+					time.Sleep(stepTime)
+					file.(*pacedWriter).Yield()
+				}
+				took <- time.Since(began)
+			})
+			n.beginSnapshot()
+
+			rested := <-took - steps*stepTime
+			if (rested > 0) != test.rests || rested > steps*restFactor*stepTime {
+				t.Errorf("%s: the snapshot has rested for %v", name, rested)
+			}
+			synctest.Wait()
+			if _, taken := n.LatestSnapshot(); !taken {
+				t.Errorf("%s: the snapshot has not ended", name)
+			}
+		})
+	}
+}
+
+func TestShutdownWaitsForNoRestOfASnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLog(Config{SnapshotBytes: snapshotBytes})
+		close(l.closing)
+		began := time.Now()
+		l.newPacedWriter(io.Discard).rest(maxRest)
+		if rested := time.Since(began); rested > 0 {
+			t.Errorf("the snapshot of a closing log has rested for %v", rested)
+		}
+	})
+}
+
+func TestLowDiskIsNoticedDuringASnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &measuredDisk{FS: vfs.NewMem()}
+		disk.free.Store(1 << 30)
+		n := openNode(t, disk, "d", smallSnapshots, func(c *Config) { c.MinFreeBytes = 1 << 20 })
+		n.lead()
+		n.onCheckpointWrite(func(io.Writer) { time.Sleep(3 * defaultDiskInterval) })
+		n.beginSnapshot()
+
+		disk.free.Store(1 << 19)
+		time.Sleep(2 * defaultDiskInterval)
+		if _, taken := n.LatestSnapshot(); taken || !n.Full() {
+			t.Errorf("the snapshot has ended: %v; the node knows that its disk is low: %v", taken, n.Full())
+		}
+	})
+}
