@@ -43,7 +43,7 @@ func (r *round) replicaToReplace(task task, p partition, running goals.Move) int
 	}
 
 	if slices.Equal(task.From, running.FinalReplicas) {
-		if abandoned := r.cluster.ReplicaToReplace(r.state, p.Partition, running); slices.Contains(task.Removed(), abandoned) {
+		if abandoned := r.cluster.ReplicaToReplace(r.state, p.topic, p.Partition, running); slices.Contains(task.Removed(), abandoned) {
 			return abandoned
 		}
 	}

@@ -205,12 +205,12 @@ func (r *round) decideAdded(p partition, m goals.Move) action {
 	}
 
 	// The new replica is taken back only if it does not lead, and the old ones are in sync. Otherwise the move goes on.
-	if unwanted && p.Leader != m.Add && r.missingForDrop(p, m.Add, m.Remove) == goals.None {
+	if unwanted && p.Leader != m.Add && r.missingForDrop(p, m, m.Add, m.Remove) == goals.None {
 		return handOver(p.Leader, collections.Without(p.Replicas, m.Add), m.Remove)
 	}
 
 	finish := handOver(r.leaderAfter(p, m), m.FinalReplicas, m.Add)
-	missing := r.missingForDrop(p, m.Remove, m.Add)
+	missing := r.missingForDrop(p, m, m.Remove, m.Add)
 	switch {
 	case missing == goals.None:
 		return finish
@@ -219,8 +219,8 @@ func (r *round) decideAdded(p partition, m goals.Move) action {
 	}
 
 	// If the racks allow it, an abandoned replica is dropped in place of the source. So the partition keeps its good copy.
-	abandoned := r.cluster.AbandonedReplica(r.state, p.Partition, m)
-	toReplace := r.cluster.ReplicaToReplace(r.state, p.Partition, m)
+	abandoned := r.cluster.AbandonedReplica(r.state, p.topic, p.Partition, m)
+	toReplace := r.cluster.ReplicaToReplace(r.state, p.topic, p.Partition, m)
 	if abandoned != goals.None && toReplace == goals.None && !r.paused {
 		return handOver(p.Leader, collections.Without(p.Replicas, abandoned), m.Add)
 	}
@@ -249,10 +249,10 @@ func (r *round) leaderAfter(p partition, m goals.Move) int32 {
 }
 
 // missingForDrop returns a replica that has to be in sync and serving before the replica on dropped may give way to the one
-// on replacement, or None. The replacement always has to be. If the dropped one is a live copy in sync, all others have to
-// be as well, so that a partition never gives up a good copy while it lacks another.
-func (r *round) missingForDrop(p partition, dropped, replacement int32) int32 {
-	dropsGoodCopy := r.cluster.IsLiveCopy(p.Partition, dropped)
+// on replacement, or None. The replacement always has to be. If the partition cannot spare the dropped one, all others have to
+// be as well, so that it never gives up a good copy while it lacks another.
+func (r *round) missingForDrop(p partition, m goals.Move, dropped, replacement int32) int32 {
+	dropsGoodCopy := r.cluster.CannotSpare(p.topic, p.Partition, m, dropped)
 	for _, id := range p.Replicas {
 		needed := id == replacement || (dropsGoodCopy && id != dropped)
 		if needed && !r.cluster.IsServingCopy(p.Partition, id) {

@@ -151,3 +151,33 @@ func TestDrainOfTheMissingReplicaKeepsTheMinimum(t *testing.T) {
 		t.Errorf("the ISR was below min.insync.replicas for %v", below)
 	}
 }
+
+// The dead source may have the only other copy of what the leader has acknowledged and not flushed.
+func TestDeadSourceStaysWhileTooFewReplicasAreInSync(t *testing.T) {
+	for name, remedy := range map[string]func(*world){
+		"the other replica returns": func(w *world) { w.revive(2) },
+		"its broker is drained too": func(w *world) { w.store(add(drain(2))) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, brokers(4)...)
+			w.settings.MinISR = 2
+			w.topic("orders", 200*mib, []int32{1, 2})
+			w.store(add(drain(1)))
+			w.untilMoving(1)
+			w.kill(2)
+			w.wantBlocked("orders", "yakt drain 2")
+
+			w.kill(1)
+			w.pass(5 * time.Minute)
+			if p := w.partition("orders", 0); !p.HasReplica(1) || len(p.ISR) != 1 {
+				t.Fatalf("the partition is %+v, expected one replica in sync, and that broker 1 keeps its own", p)
+			}
+
+			remedy(w)
+			w.finish()
+			if p := w.partition("orders", 0); p.HasReplica(1) || len(p.ISR) != 2 {
+				t.Errorf("the partition is %+v, expected two replicas in sync, and none on broker 1", p)
+			}
+		})
+	}
+}

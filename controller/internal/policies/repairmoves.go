@@ -67,7 +67,7 @@ func (p *placer) lostReplicas(dead int32) (lost []lostReplica) {
 			return true
 		}
 		move, moving := workplan.BegunMove(p.state, at, partition)
-		if !moving || p.cluster.ReplicaToReplace(p.state, partition, move) == dead || p.mayReplaceBeside(at, move, dead) {
+		if !moving || p.cluster.ReplicaToReplace(p.state, t, partition, move) == dead || p.mayReplaceBeside(at, move, dead) {
 			lost = append(lost, lostReplica{at: at, inSync: len(partition.ISR)})
 		}
 		return true

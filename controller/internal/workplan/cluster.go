@@ -173,11 +173,31 @@ func BegunMove(s goals.State, at image.PartitionKey, p *image.Partition) (_ goal
 	return goals.Move{Add: goals.None, Remove: goals.None}, false
 }
 
+// CannotSpare reports whether a moving partition needs a replica until all its others are in sync. It needs a live one in sync.
+// Below min.insync.replicas it needs any, even a dead one: that may have the second copy of records which the leader has not flushed.
+func (c *Cluster) CannotSpare(t *image.Topic, p *image.Partition, m goals.Move, broker int32) bool {
+	othersInSync := len(collections.Without(p.ISR, broker))
+	return c.IsLiveCopy(p, broker) || (p.HasReplica(broker) && othersInSync < c.copiesNeeded(t, p, m))
+}
+
+// copiesNeeded returns how many replicas of a moving partition must be in sync for its acknowledged records to be safe.
+func (c *Cluster) copiesNeeded(t *image.Topic, p *image.Partition, m goals.Move) int {
+	// A file that cannot be read may demand two replicas, whatever the controller's own setting is.
+	minimum := c.MinISROf(t, p.Leader)
+	if !minimum.Known {
+		minimum.Needed = max(minimum.Needed, 2)
+	}
+
+	// Brokers lower min.insync.replicas to the number of replicas, so new replicas that stay could be all that blocks writes.
+	factor := len(p.Replicas) - len(m.NewReplicas())
+	return min(minimum.Needed, max(factor, 2))
+}
+
 // AbandonedReplica returns a replica for which the second step of a move would wait in vain, or None. It is not in sync,
 // and its broker is being drained. A move that interrupts another has none: it leaves such a replica to that one.
-func (c *Cluster) AbandonedReplica(s goals.State, p *image.Partition, m goals.Move) int32 {
-	dropsGoodCopy := m.Stage(p) == goals.Added && c.IsLiveCopy(p, m.Remove)
-	if !dropsGoodCopy || m.Interrupted != nil {
+func (c *Cluster) AbandonedReplica(s goals.State, t *image.Topic, p *image.Partition, m goals.Move) int32 {
+	waitsForOthers := m.Stage(p) == goals.Added && c.CannotSpare(t, p, m, m.Remove)
+	if !waitsForOthers || m.Interrupted != nil {
 		return goals.None
 	}
 	for _, id := range collections.Without(m.FinalReplicas, m.Add) {
@@ -191,8 +211,8 @@ func (c *Cluster) AbandonedReplica(s goals.State, p *image.Partition, m goals.Mo
 // ReplicaToReplace returns the AbandonedReplica of a move if the new replica cannot stand in for it, because that would
 // spread the partition worse over the racks. Otherwise it returns None. Such a replica needs a task although its
 // partition moves, or the move and the drain would wait for each other.
-func (c *Cluster) ReplicaToReplace(s goals.State, p *image.Partition, m goals.Move) int32 {
-	abandoned := c.AbandonedReplica(s, p, m)
+func (c *Cluster) ReplicaToReplace(s goals.State, t *image.Topic, p *image.Partition, m goals.Move) int32 {
+	abandoned := c.AbandonedReplica(s, t, p, m)
 	if abandoned == goals.None || c.KeepsSpread(collections.Without(p.Replicas, m.Add), abandoned, m.Add) {
 		return goals.None
 	}
@@ -203,17 +223,7 @@ func (c *Cluster) ReplicaToReplace(s goals.State, p *image.Partition, m goals.Mo
 // balancer removed that replica, one loss of power at the leader could cost acknowledged records.
 func (c *Cluster) MayHaveSecondCopy(t *image.Topic, p *image.Partition, m goals.Move) bool {
 	hasLeftISR := m.Stage(p) == goals.Copying && !p.Reassigning()
-
-	// A file that cannot be read may demand two replicas, whatever the controller's own setting is.
-	minimum := c.MinISROf(t, p.Leader)
-	if !minimum.Known {
-		minimum.Needed = max(minimum.Needed, 2)
-	}
-
-	// Brokers lower min.insync.replicas to the number of replicas, so new replicas that stay could be all that blocks writes.
-	factor := len(p.Replicas) - len(m.NewReplicas())
-	needed := min(minimum.Needed, max(factor, 2))
-	return hasLeftISR && len(p.ISR) < needed
+	return hasLeftISR && len(p.ISR) < c.copiesNeeded(t, p, m)
 }
 
 // IsWanted reports whether a goal may still need a move of a partition of a topic. No policy takes an operator's move over,

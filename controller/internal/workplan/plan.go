@@ -322,7 +322,7 @@ func (c *Cluster) plannerTopic(s goals.State, v *Scan, t *image.Topic) planner.T
 	for id, p := range t.Partitions() {
 		at := image.PartitionKey{Topic: t.ID, ID: id}
 		move, moving := BegunMove(s, at, &p)
-		awaitsTask := moving && s.OperatorDrains(c.ReplicaToReplace(s, &p, move))
+		awaitsTask := moving && s.OperatorDrains(c.ReplicaToReplace(s, t, &p, move))
 		partition := planner.Partition{
 			Replicas: move.Target(&p),
 			Pinned:   (moving && !awaitsTask) || p.Reassigning(),
