@@ -31,6 +31,11 @@ type runningMove struct {
 	interrupted *runningMove
 }
 
+// awaitsEvidence reports whether the move has its copy, but nothing shows that its end would lose no records.
+func (m runningMove) awaitsEvidence(p Partition) bool {
+	return p.IsUnsettled && slices.Contains(p.ISR, m.target)
+}
+
 type replica struct {
 	partition string
 	broker    int32

@@ -14,7 +14,7 @@ const (
 	workTime = 10 * time.Minute
 	// returnTime is how long a broker has to serve until it counts as back.
 	returnTime = RepairAfter
-	// critical is the percentage from which on a relief no longer waits for an operator's moves.
+	// critical is the percentage from which on a relief no longer waits for other moves.
 	critical = (RelieveAbove + 100 + 1) / 2
 )
 
@@ -116,7 +116,7 @@ func (k *Checker) reliefAction(c *Cluster, b *Broker) clockAction {
 	switch {
 	case b.Drained, !b.serves(), !b.Disk.hasReached(RelieveAbove), isOutage(c.absentBrokers()):
 		return reset
-	case !b.Disk.hasReached(critical) && k.operatorMovesOff(c, b.Disk):
+	case !b.Disk.hasReached(critical) && k.awaitsMoveOff(c, b.Disk):
 		return pause
 	}
 	return run
@@ -138,12 +138,13 @@ func isOutage(absent []*Broker) bool {
 	return len(absent) > 1 || (len(absent) == 1 && !absent[0].isGivenUp())
 }
 
-// operatorMovesOff reports whether a move for an operator's goal may be taking a replica off a disk.
-func (k *Checker) operatorMovesOff(c *Cluster, d *Disk) bool {
+// awaitsMoveOff reports whether a move that no policy can hasten may be taking a replica off a disk. It belongs to an operator's
+// goal, or it waits for evidence. The disk comes to no harm by that until it is critical.
+func (k *Checker) awaitsMoveOff(c *Cluster, d *Disk) bool {
 	isOnDisk := func(id int32) bool { return c.broker(id).Disk == d }
 	return slices.ContainsFunc(c.Partitions, func(p Partition) bool {
 		move, moving := k.running[p.Name]
-		return moving && !move.automatic && slices.ContainsFunc(move.from, isOnDisk)
+		return moving && (!move.automatic || move.awaitsEvidence(p)) && slices.ContainsFunc(move.from, isOnDisk)
 	})
 }
 

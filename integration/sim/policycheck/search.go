@@ -20,8 +20,8 @@ func (k *Checker) safeMove(c *Cluster, source *Broker) string {
 			continue
 		}
 		move, moving := k.running[p.Name]
-		if moving && p.IsUnsettled && slices.Contains(p.ISR, move.target) {
-			continue // It has its copy, but nothing shows that the end of the move would lose no records.
+		if moving && move.awaitsEvidence(p) {
+			continue
 		}
 
 		// A move that runs could be taken back, and be made elsewhere, unless the writes depend on its new replica. A dead
