@@ -35,6 +35,16 @@ const (
 	saslAuthenticateVersion = 2
 )
 
+// An error of Ask wraps one of these if the other end has answered in another protocol.
+var (
+	// ErrTLSOnly is for a TLS alert, with which Kafka's TLS ports answer plain text.
+	ErrTLSOnly error = frame.ErrTLSOnly
+	// ErrHTTPOnly is for an HTTP response, as from a proxy.
+	ErrHTTPOnly error = frame.ErrHTTPOnly
+	// ErrNotKafka is for any other text, such as the greeting of an SSH server.
+	ErrNotKafka error = frame.ErrNotKafka
+)
+
 // Ask sends one request and returns the response. The request keeps its version.
 //
 // No other request may use the connection at the same time. After an error, close the connection.

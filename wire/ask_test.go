@@ -76,6 +76,8 @@ func TestAskRejectsInvalidResponses(t *testing.T) {
 		"to something else": {"\x00\x00\x00\x0f\x00\x00\x00\x02\x00" + strings.Repeat("\x00", 10), "no response"},
 		"too short":         {"\x00\x00\x00\x01\x00", "frame length 1"},
 		"an alert of TLS":   {"\x15\x03\x03\x00\x02\x02\x50", "only accepts TLS; use --command-config"},
+		"HTTP":              {"HTTP/1.1 400 Bad Request\r\n", "speaks HTTP"},
+		"other text":        {"SSH-2.0-OpenSSH\r\n", "sends text"},
 		"too long":          {"\x7f\xff\xff\xff", "2147483647"},
 		"header's tags":     {"\x00\x00\x00\x0f" + one + fourBillion + strings.Repeat("\x00", 6), "no response"},
 		"body cut off":      {"\x00\x00\x00\x07\x00\x00\x00\x01\x00\x00\x00", "BrokerHeartbeat to"},

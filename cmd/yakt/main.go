@@ -45,6 +45,8 @@ const (
 	exitFailure = 1
 	// exitDirInUse says that a running node uses the data directory. A script can then stop the node.
 	exitDirInUse = 2
+	// exitUsage says that the command line has a mistake. kong has the same code for the mistakes that it finds.
+	exitUsage = 80
 )
 
 // commandLine defines the subcommands and flags, for the parser kong. Without a subcommand, yakt runs a server.
@@ -144,7 +146,7 @@ func main() {
 		args, err = imageArgs(args)
 		parser.FatalIfErrorf(err)
 	}
-	line, err := parse(parser, args)
+	line, err := parseAndCheck(parser, args)
 	parser.FatalIfErrorf(err)
 
 	err = run(line.Selected().Target)
@@ -192,6 +194,18 @@ func newParser() *kong.Kong {
 	return kong.Must(&line, options...)
 }
 
+// parseAndCheck is parse with a check of the addresses. Each of its errors has the exit code exitUsage.
+func parseAndCheck(parser *kong.Kong, args []string) (*kong.Context, error) {
+	line, err := parse(parser, args)
+	if err == nil {
+		err = checkAddresses(line)
+	}
+	if err != nil {
+		return nil, usageError{err}
+	}
+	return line, nil
+}
+
 // parse reads the arguments. It may change the parser, so each parser serves only one call.
 func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 	args = helpAndVersionAsFlags(args)
@@ -213,6 +227,14 @@ func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 	}
 	return line, checkRepeatedFlags(line)
 }
+
+// usageError is a mistake in the command line.
+type usageError struct{ error }
+
+func (e usageError) Unwrap() error { return e.error }
+
+// ExitCode implements kong.ExitCoder.
+func (usageError) ExitCode() int { return exitUsage }
 
 // rewordedError replaces the text of an error of the parser, which still decides the usage and the exit code.
 type rewordedError struct {

@@ -20,7 +20,6 @@ package link
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -243,6 +242,9 @@ func appendHello(b []byte, h Hello, wantedOrRefusal string) []byte {
 	return AppendStrings(b, h.Cluster, string(h.From), wantedOrRefusal)
 }
 
+// ErrOtherProtocol is wrapped by the error of a handshake with something else than a controller, such as an HTTP proxy.
+var ErrOtherProtocol = errors.New("not a raft connection")
+
 // readHello reads what appendHello has written, in either version.
 func readHello(r io.Reader) (h Hello, wantedOrRefusal string, err error) {
 	var head [len(handshakeMagic) + 1]byte
@@ -252,7 +254,7 @@ func readHello(r io.Reader) (h Hello, wantedOrRefusal string, err error) {
 	magic := head[:len(handshakeMagic)]
 	version := head[len(handshakeMagic)]
 	if string(magic) != handshakeMagic {
-		return h, "", fmt.Errorf("not a raft connection: it begins with %x", binary.BigEndian.Uint64(magic))
+		return h, "", fmt.Errorf("%w: it begins with %q", ErrOtherProtocol, magic)
 	}
 
 	from := (*string)(&h.From)

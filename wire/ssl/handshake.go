@@ -133,14 +133,16 @@ func (t *TLS) serverConfig(stores loadedStores) *tls.Config {
 	return config
 }
 
+// ErrNoHandshake is wrapped by the error of a client whose server has closed the connection, or answered without TLS.
+var ErrNoHandshake = errors.New("no answer to the TLS handshake")
+
 // Client does the handshake on a connection to a host. After an error, the caller closes it.
 func (t *TLS) Client(ctx context.Context, opened net.Conn, host string) (*Conn, error) {
 	stores := t.refreshStores()
 	config := t.clientConfig(stores, host)
 	conn, err := t.handshake(ctx, tls.Client(opened, config))
 	if suggestsPlaintextServer(err) {
-		err = fmt.Errorf("no answer to the TLS handshake (%w); if that listener has no TLS, "+
-			"connect with PLAINTEXT or SASL_PLAINTEXT", err)
+		err = fmt.Errorf("%w (%w); if that listener has no TLS, connect with PLAINTEXT or SASL_PLAINTEXT", ErrNoHandshake, err)
 	}
 	return conn, err
 }

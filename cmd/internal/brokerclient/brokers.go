@@ -104,8 +104,12 @@ func (bc *Client) loadConfig(s config.Settings) error {
 		return fmt.Errorf("%s is missing; set it to SASL_SSL or SSL in this client properties file", dialer.ProtocolKey)
 	}
 
-	bc.Warnings = slices.Clone(values.Warnings)
+	ofLibrdkafka := dialer.LibrdkafkaWarnings(properties)
+	bc.Warnings = slices.Concat(ofLibrdkafka, values.Warnings)
 	bc.dialer, err = dialer.FromProperties(list, io.Discard)
+	if err != nil && len(ofLibrdkafka) > 0 { // Nobody logs the warnings after an error.
+		return fmt.Errorf("%w\n%s", err, strings.Join(ofLibrdkafka, "\n"))
+	}
 	if err != nil {
 		return err
 	}

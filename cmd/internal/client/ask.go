@@ -76,9 +76,9 @@ func (c *Client) Ask(ctx context.Context, ask func(ctx context.Context, addr str
 			return final.Err
 		}
 
+		err = c.explain(addr, err)
 		failures = append(failures, err)
-		// If the failed dial is that of the leader, the server that named it has answered.
-		if !DialFailed(err) || mayPass(err) {
+		if !Unanswered(err) {
 			anyAnswered = true
 		}
 	}
@@ -87,10 +87,10 @@ func (c *Client) Ask(ctx context.Context, ask func(ctx context.Context, addr str
 		return ErrNoServer
 	}
 	err := errors.Join(failures...)
-	if !anyAnswered && !loginFailed(err) {
-		return fmt.Errorf("%w; set --server to a running controller", err)
+	if anyAnswered {
+		return err
 	}
-	return err
+	return WithServerAdvice(err)
 }
 
 // withShareOfDeadline returns a context for one of the servers that are left to try. It gets an equal share of the

@@ -8,7 +8,8 @@
 //	probes.go         skips an address that hangs
 //	routes.go         reaches advertised addresses from behind a forwarded port
 //	http.go           requests to the HTTP API
-//	hangup.go         explains why a server has closed a connection
+//	causes.go         turns a failed connection into its cause and a remedy
+//	diagnosis.go      asks a server again if the error does not show the cause
 //	describe.go       finds the leader, and asks it for the state of the quorum
 //	view.go           reads a response to DescribeQuorum
 //	quorum.go         the state of the quorum as a value
@@ -89,7 +90,9 @@ type Client struct {
 	controllerAddr string
 	// namedControllers has the entries of bootstrap.controllers in a client's file.
 	namedControllers []string
-	// connectHint is added to the error of a server that does not answer. It says why that server was tried, or in which way.
+	// tlsFromURL says that only an https:// in the address has turned TLS on.
+	tlsFromURL bool
+	// connectHint is added to the error of a server that does not answer. It says why that server was tried.
 	// It may be empty.
 	connectHint string
 	// routes is nil unless the client was made from flags. Without it, the client just dials each address.
@@ -131,8 +134,6 @@ func (f Flags) Client() (*Client, error) {
 	switch {
 	case f.serverIsVariable:
 		c.connectHint = serverVariable + " has this address"
-	case needsTLS && !c.HasConfig:
-		c.connectHint = "if the controller does not use TLS, write http:// instead of https://"
 	case f.serverIsDefault && c.controllerAddr != "":
 		c.Servers = []string{c.controllerAddr}
 	case f.serverIsDefault && config.InImage(os.Environ()):
@@ -166,7 +167,7 @@ func (c *Client) Dial(ctx context.Context, addr string) (net.Conn, error) {
 func (c *Client) WithConnection(ctx context.Context, addr string, use func(net.Conn) error) error {
 	conn, err := c.connect(ctx, addr, wire.LoginMagic)
 	if err != nil {
-		return err
+		return c.ExplainRequest(addr, err)
 	}
 	defer conn.Close()
 
@@ -174,7 +175,7 @@ func (c *Client) WithConnection(ctx context.Context, addr string, use func(net.C
 	stopWatching := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stopWatching()
 
-	return c.explainHangUp(addr, use(conn))
+	return c.ExplainRequest(addr, use(conn))
 }
 
 // Caller returns this client as the sender of YAKt's own RPCs.
@@ -188,7 +189,7 @@ func (c *Client) ProbeApache(ctx context.Context, addr string) (bool, error) {
 // Request sends one Kafka request to a controller and returns the response.
 func (c *Client) Request(ctx context.Context, addr string, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := peers.Request(ctx, c.Dial, addr, clientID, req)
-	return resp, c.explainHangUp(addr, err)
+	return resp, c.ExplainRequest(addr, err)
 }
 
 // Follow fetches the metadata log of the quorum as an observer, and passes it to log. See wire.Observer.
@@ -197,20 +198,30 @@ func (c *Client) Follow(ctx context.Context, log wire.MetadataLog) error {
 		return ErrNoServer
 	}
 
-	observer := &wire.Observer{Servers: c.Servers, Dial: c.Dial, Patience: c.Timeout}
+	anyConnected := false
+	dial := func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := c.Dial(ctx, addr)
+		anyConnected = anyConnected || err == nil
+		return conn, err
+	}
+	observer := &wire.Observer{Servers: c.Servers, Dial: dial, Patience: c.Timeout}
 	err := observer.Follow(ctx, log)
+	if !anyConnected {
+		err = WithServerAdvice(err)
+	}
 
 	// The observer joins the errors of a search for the leader. One that stands alone comes from the leader that it has found.
 	for cause := err; cause != nil; cause = errors.Unwrap(cause) {
-		if unreachable, ok := cause.(*UnreachableError); ok {
+		if unreachable, ok := cause.(*UnreachableError); ok && !security.AuthenticationFailed(unreachable) {
 			return fmt.Errorf("%w; %w", unreachable, ErrLeaderUnreachable)
 		}
 	}
-	return c.explainHangUp(c.Servers[0], err)
+	return c.markForDiagnosis(err) // The error may come from any of the observer's connections, so it cannot be reworded.
 }
 
 // connect opens a connection, and logs in if the client uses SASL. See dialer.LogIn for loginPrefix.
 func (c *Client) connect(ctx context.Context, addr, loginPrefix string) (net.Conn, error) {
 	open := func() (net.Conn, error) { return c.open(ctx, addr) }
-	return dialer.LogIn(ctx, open, c.Login, loginPrefix)
+	conn, err := dialer.LogIn(ctx, open, c.Login, loginPrefix)
+	return conn, c.explain(addr, err)
 }

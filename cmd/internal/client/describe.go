@@ -19,6 +19,7 @@ import (
 
 	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/security"
 	"yakt/wire"
 )
 
@@ -159,6 +160,9 @@ func (c *Client) describeVia(ctx context.Context, server string, tags []uint32, 
 		if unsupported := c.CheckRelease(ctx, q.LeaderAddr); unsupported != nil {
 			return nil, Final{unsupported}
 		}
+	}
+	if security.AuthenticationFailed(err) { // The leader runs, and no election would change its answer.
+		return nil, err
 	}
 	if errors.As(err, new(*UnreachableError)) {
 		return nil, fmt.Errorf("%w; %w", err, ErrLeaderUnreachable)

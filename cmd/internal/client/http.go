@@ -22,6 +22,7 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller/query"
+	"yakt/wire"
 	"yakt/wire/minrate"
 	"yakt/wire/sasl"
 )
@@ -176,7 +177,7 @@ func (c *Client) roundTrip(
 		private := c.TLS != nil || peers.IsLoopback(conn.RemoteAddr())
 		authorization, err := login.Authorization(ctx, private)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", addr, err)
+			return nil, c.explain(addr, fmt.Errorf("%s: %w", addr, err))
 		}
 		req.Header.Set("Authorization", authorization)
 	}
@@ -194,9 +195,9 @@ func (c *Client) roundTrip(
 	case err != nil && ctx.Err() != nil:
 		return nil, fmt.Errorf("%s does not answer: %w", addr, ctx.Err())
 	case err != nil:
-		return nil, c.withConnectHint(c.diagnoseNoHTTP(ctx, addr, req.Method))
+		return nil, c.withConnectHint(c.diagnoseNoHTTP(ctx, addr, req.Method, err))
 	case resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusCreated:
-		return nil, c.readRefusal(addr, resp.StatusCode, resp.Body)
+		return nil, c.readRefusal(ctx, addr, resp.StatusCode, resp.Body)
 	}
 
 	// Only a success counts as progress. Refusals are retried, and would keep the timeout from ever expiring.
@@ -217,11 +218,11 @@ func (b *responseBody) Close() error {
 }
 
 // readRefusal turns a response with any other status into an error.
-func (c *Client) readRefusal(addr string, status int, body io.Reader) error {
+func (c *Client) readRefusal(ctx context.Context, addr string, status int, body io.Reader) error {
 	problem := &Problem{Addr: addr, Status: status}
 	err := json.NewDecoder(io.LimitReader(body, maxProblemBytes)).Decode(problem)
 	if err != nil || problem.Detail == "" {
-		return explainBareStatus(addr, status)
+		return c.explainBareStatus(ctx, addr, status)
 	}
 
 	// A 404 for something that does not exist, such as a topic, names Kafka's error. One for a path does not.
@@ -231,28 +232,35 @@ func (c *Client) readRefusal(addr string, status int, body io.Reader) error {
 			"or upgrade that controller", addr, ErrNoRoute)
 	}
 
-	if status == http.StatusUnauthorized {
-		problem.Detail = c.explainUnauthorized(problem.Detail)
-	}
-	return problem
+	return c.explain(addr, problem)
 }
 
 // explainBareStatus returns the error for a response that lacks the explanation which YAKt gives with each refusal.
-func explainBareStatus(addr string, status int) error {
+func (c *Client) explainBareStatus(ctx context.Context, addr string, status int) error {
 	switch status {
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		// A proxy sends these if the server behind it fails, and that server may well be YAKt.
 		return fmt.Errorf("%s is unavailable (HTTP status %d); if it is a proxy, check the controller behind it",
 			addr, status)
+
+	case http.StatusBadRequest: // The TLS port of a proxy answers plain text in this way.
+		if c.TLS == nil && speaksTLS(ctx, addr) {
+			return c.explain(addr, wire.ErrTLSOnly)
+		}
 	}
 	return fmt.Errorf("%s is not a YAKt controller (HTTP status %d); %w; correct --server", addr, status, ErrNoRoute)
 }
 
-// diagnoseNoHTTP returns the error for a server that has not answered HTTP. It asks the server for its Kafka APIs, to
-// tell the user what runs there.
-func (c *Client) diagnoseNoHTTP(ctx context.Context, addr, method string) error {
+// diagnoseNoHTTP returns the error for a server that has not answered HTTP, but failed with httpErr. It asks the server
+// for its Kafka APIs, to tell the user what runs there.
+func (c *Client) diagnoseNoHTTP(ctx context.Context, addr, method string, httpErr error) error {
+	// With TLS 1.3, the refusal of a client's certificate arrives after the handshake, in place of the response.
+	if refusesClientCertificate(httpErr) {
+		return c.explain(addr, httpErr)
+	}
+
 	// A node may have taken the request before the connection broke, so the user must not conclude that nothing has
-	// changed. Only Apache's controller and a broker are known to have ignored it.
+	// changed. Only Apache's controller, a broker and a port that refuses this client are known to have ignored it.
 	warning := ""
 	if method != http.MethodGet {
 		warning = "\nif the command asked for a change, that may have been applied; check with `yakt events`"
@@ -265,12 +273,14 @@ func (c *Client) diagnoseNoHTTP(ctx context.Context, addr, method string) error 
 			"and `yakt shadow` serves a read-only API for Apache's controllers", addr, ErrNoRoute)
 	case errors.Is(err, security.ErrBroker):
 		return fmt.Errorf("%s is a broker; %w; set --server to a controller", addr, ErrNoRoute)
-	case err != nil && c.TLS == nil:
-		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol; "+
-			"if it uses TLS, add --command-config with security.protocol=SSL or SASL_SSL%s", addr, warning)
+	case c.acceptsOnlyTLS(ctx, addr, err):
+		return c.explain(addr, wire.ErrTLSOnly)
+	case errors.Is(err, wire.ErrTLSOnly), refusesClientCertificate(err) && !DialFailed(err):
+		return c.explain(addr, err)
 	case err != nil:
 		// The error is not wrapped. If it is a failure to dial, a caller would conclude that the request was never sent.
-		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol: %v%s", addr, err, warning)
+		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol (%v); check that a controller runs behind that address%s",
+			addr, err, warning)
 	}
 	// YAKt answers there. A signpost is a process at an old address that only points brokers to the controllers.
 	return fmt.Errorf("%s runs with --http=off, is a `yakt signpost` redirector, or has lost the connection; %w; "+

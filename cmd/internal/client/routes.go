@@ -127,7 +127,7 @@ func (c *Client) openDirect(ctx context.Context, addr string) (net.Conn, error) 
 		return nil, c.withConnectHint(err)
 	}
 	conn, err := security.Connect(ctx, addr, c.TLS)
-	return conn, c.withConnectHint(err)
+	return conn, c.withConnectHint(c.explain(addr, err))
 }
 
 // open is like openDirect, but takes a detour if it cannot dial the address.
@@ -180,10 +180,11 @@ func (c *Client) openGiven(ctx context.Context, addr string) (net.Conn, error) {
 // openAdvertised dials an address that a controller has named, and searches for a detour meanwhile.
 func (c *Client) openAdvertised(ctx context.Context, addr string) (net.Conn, error) {
 	var directErr, detourErr error
-	direct := func(ctx context.Context) (conn net.Conn) {
+	direct := func(ctx context.Context) net.Conn {
 		tcp := &net.Dialer{Timeout: advertisedDialTimeout}
 		dial := func(ctx context.Context, addr string) (net.Conn, error) { return tcp.DialContext(ctx, "tcp", addr) }
-		conn, directErr = security.ConnectWith(ctx, addr, c.TLS, dial)
+		conn, err := security.ConnectWith(ctx, addr, c.TLS, dial)
+		directErr = c.explain(addr, err)
 		return conn
 	}
 	detour := func(ctx context.Context) (conn net.Conn) {

@@ -61,6 +61,12 @@ func (f Flags) ReadOnly() Flags {
 	return f
 }
 
+// CheckServer returns an error if --server has a malformed address.
+func (f Flags) CheckServer() error {
+	_, _, err := f.parseServers()
+	return err
+}
+
 // parseServers returns each server of the flags as HOST:PORT, and whether any of them is an https:// URL.
 func (f Flags) parseServers() (addrs []string, needsTLS bool, _ error) {
 	origin := "--server"
@@ -124,6 +130,7 @@ func parseServer(server string) (addr string, isHTTPS bool, _ error) {
 func (c *Client) requireTLS() (err error) {
 	if c.TLS == nil {
 		c.TLS, err = security.NewTLS(map[string]string{}, map[string]string{}, ssl.Client)
+		c.tlsFromURL = true
 	}
 	return err
 }

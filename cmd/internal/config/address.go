@@ -111,8 +111,13 @@ func ParsePeer(entry, separator string) (raftlog.Peer, error) {
 	idText, addr, found := strings.Cut(entry, separator)
 	id, err := strconv.ParseInt(idText, 10, 32)
 	if !found || err != nil || id < 0 {
-		return raftlog.Peer{}, fmt.Errorf("%q is not ID%sHOST:PORT; write it like 2%s127.0.0.1:5010",
-			entry, separator, separator)
+		// The advice has no example id, because any number could be that of another node, such as this one.
+		if _, _, err := SplitAddr(entry); err == nil && !strings.Contains(entry, "@") {
+			return raftlog.Peer{}, fmt.Errorf("%q is not ID%[2]sHOST:PORT; write ID%[2]s%[1]s, with the node id of the controller "+
+				"at that address", entry, separator)
+		}
+		return raftlog.Peer{}, fmt.Errorf("%q is not ID%[2]sHOST:PORT; write the controller's node id, then %[2]s and its address",
+			entry, separator)
 	}
 
 	addr = withoutScheme(addr)

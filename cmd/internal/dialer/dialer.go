@@ -74,11 +74,17 @@ func LogIn(ctx context.Context, open func() (net.Conn, error), login *security.L
 func RejectsCredentials(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	loginFailed := errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
-	return untrusted || loginFailed || isTLSAlert(err)
+	return untrusted || loginFailed || TLSAlert(err) != nil
 }
 
-// isTLSAlert reports whether the other end has sent an alert, which crypto/tls calls a remote error.
-func isTLSAlert(err error) bool {
+// TLSAlert returns the alert with which the other end has ended a connection, or nil. crypto/tls calls it a remote error.
+func TLSAlert(err error) error {
 	failed, found := errors.AsType[*net.OpError](err)
-	return found && (failed.Op == "remote error" || isTLSAlert(failed.Err))
+	switch {
+	case !found:
+		return nil
+	case failed.Op == "remote error":
+		return failed.Err
+	}
+	return TLSAlert(failed.Err)
 }

@@ -28,6 +28,9 @@ func FromProperties(list *source.List, warnings io.Writer) (Dialer, error) {
 	values := config.NewValues(list)
 	properties := values.Properties()
 
+	// These are no errors, since a client may need none of the settings, as with a CA that the system trusts.
+	ofLibrdkafka := LibrdkafkaWarnings(properties)
+
 	unused, keysErr := removeUnusedKeys(properties)
 	referencesErr := list.Check(unused)
 	err := errors.Join(referencesErr, keysErr)
@@ -35,7 +38,7 @@ func FromProperties(list *source.List, warnings io.Writer) (Dialer, error) {
 		err = d.setUpSecurity(properties, values.InUTF8())
 	}
 
-	for _, warning := range values.Warnings {
+	for _, warning := range slices.Concat(ofLibrdkafka, values.Warnings) {
 		fmt.Fprintln(warnings, "warning:", warning)
 	}
 	return d, values.Mask(err)

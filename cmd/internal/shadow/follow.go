@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/dialer"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/samelog"
@@ -91,6 +92,8 @@ func (s *shadow) explain(err error) error {
 	case errors.Is(err, kerr.InconsistentClusterID):
 		return lastingError{fmt.Errorf("a controller does not belong to cluster %s; correct --server or --cluster-id, "+
 			"or use another --data-dir", s.ClusterID)}
+	case dialer.RejectsCredentials(err) && errors.Is(err, client.ErrMismatch): // It has its remedy.
+		return lastingError{err}
 	case dialer.RejectsCredentials(err):
 		return lastingError{fmt.Errorf("%w; correct --command-config", err)}
 	}

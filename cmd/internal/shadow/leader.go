@@ -62,7 +62,7 @@ func (s *shadow) identifyCluster(ctx context.Context) error {
 	switch {
 	case ctx.Err() != nil:
 	case err != nil && (isLasting(err) || !s.resumed): // A shadow that has run before waits, or finds another controller.
-		return err
+		return client.Diagnose(ctx, err)
 	case s.ClusterID == "":
 		s.Logger.Warn("the cluster id is unknown; add --cluster-id, so that the shadow cannot follow the wrong cluster")
 	}

@@ -20,6 +20,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 const (
@@ -37,6 +38,14 @@ const (
 type Malformed string
 
 func (m Malformed) Error() string { return string(m) }
+
+// These are the errors for the first bytes of another protocol.
+const (
+	ErrTLSOnly Malformed = "the port only accepts TLS; " +
+		"use --command-config with security.protocol=SSL or SASL_SSL, and a trust store"
+	ErrHTTPOnly Malformed = "the peer speaks HTTP instead of Kafka's protocol"
+	ErrNotKafka Malformed = "the peer sends text instead of Kafka's protocol"
+)
 
 // Read reads one frame and returns it without its length field. It reads no byte after the frame. A
 // length outside of minLength to maxLength is Malformed.
@@ -87,16 +96,20 @@ func readLength(r io.Reader, minLength, maxLength int) (int, error) {
 		return 0, err
 	}
 	length := int(int32(binary.BigEndian.Uint32(field[:])))
+	if length >= minLength && length <= maxLength {
+		return length, nil
+	}
 
-	// A TLS alert looks like a huge length. An error about that length would not tell what is wrong.
+	// Another protocol looks like a huge length. An error about that length would not tell what is wrong.
 	firstTwoBytes := length >> 16
-	if firstTwoBytes == tlsAlert {
-		return 0, Malformed("the port only accepts TLS; " +
-			"use --command-config with security.protocol=SSL or SASL_SSL, and a trust store")
+	isText := !slices.ContainsFunc(field[:], func(b byte) bool { return b < ' ' || b > '~' })
+	switch {
+	case firstTwoBytes == tlsAlert:
+		return 0, ErrTLSOnly
+	case string(field[:]) == "HTTP":
+		return 0, ErrHTTPOnly
+	case isText:
+		return 0, ErrNotKafka
 	}
-
-	if length < minLength || length > maxLength {
-		return 0, Malformed(fmt.Sprintf("frame length %d is not within %d to %d", length, minLength, maxLength))
-	}
-	return length, nil
+	return 0, Malformed(fmt.Sprintf("frame length %d is not within %d to %d", length, minLength, maxLength))
 }

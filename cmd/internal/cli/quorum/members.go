@@ -92,6 +92,9 @@ func identify(ctx context.Context, cluster *client.Client, wantedID int32, addr 
 	if errors.As(err, new(*client.UnreachableError)) {
 		node, err = identifyThroughServer(ctx, cluster, addr, err)
 	}
+	if errors.Is(err, client.ErrMismatch) {
+		return node, fmt.Errorf("cannot identify node %d: %w", wantedID, err)
+	}
 	if err != nil {
 		return node, fmt.Errorf("cannot identify node %d; check that it runs at %s: %w", wantedID, addr, err)
 	}

@@ -63,7 +63,7 @@ func (c *Report) askShadow(ctx context.Context) (found judge.Report, err error) 
 	switch {
 	case errors.Is(err, client.ErrNoRoute):
 		err = fmt.Errorf("%s is not a shadow; set --server to the address that `yakt shadow` has printed", addr)
-	case client.DialFailed(err):
+	case client.Unanswered(err):
 		err = fmt.Errorf("%w\nno shadow answers; start `yakt shadow`, check --server, or name a log directory", err)
 	}
 	return found, err

@@ -121,8 +121,7 @@ func ask[Answer any](
 // joinFailures returns the errors of all nodes as one. It adds advice if a dial has failed and no node has answered.
 func joinFailures(failures []error) error {
 	err := errors.Join(failures...)
-	anyAnswered := client.Status(err) != 0
-	if client.DialFailed(err) && !anyAnswered {
+	if client.Unanswered(err) {
 		return fmt.Errorf("%w\nno controller answers; set --server or YAKT_SERVER to a running controller or `yakt shadow` process", err)
 	}
 	return err

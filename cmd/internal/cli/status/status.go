@@ -155,6 +155,9 @@ func (r report) reasonToWait() string {
 	if problem, ok := errors.AsType[*client.Problem](r.err); ok {
 		return problem.Error()
 	}
+	if errors.Is(r.err, client.ErrMismatch) || errors.Is(r.err, client.ErrNoRoute) {
+		return strings.ReplaceAll(r.err.Error(), "\n", "; ")
+	}
 	return "no controller answers"
 }
 

@@ -5,6 +5,7 @@ package combined
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -47,7 +48,10 @@ func Ask(ctx context.Context, cluster *client.Client, q Question) (addr string, 
 func findNode(ctx context.Context, cluster *client.Client) (addr string, status takeover.Status, err error) {
 	err = cluster.Ask(ctx, func(ctx context.Context, server string) error {
 		answer, err := takeover.Ask(ctx, cluster.Caller(), server, false)
+		err = cluster.ExplainRequest(server, err)
 		switch {
+		case errors.Is(err, client.ErrMismatch), client.Unanswered(err): // `yakt migrate status` would fail in the same way.
+			return err
 		case err != nil:
 			return fmt.Errorf("%s: %w; `yakt migrate status` has the next step", server, err)
 		case answer.Role == takeover.Apache:

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"syscall"
 	"time"
 
 	"yakt/cmd/internal/client"
@@ -51,13 +50,10 @@ func Start(ctx context.Context, cluster *client.Client, commit bool) (Answer, er
 // withAdvice names the flag that can end an error of the first question, if there is one.
 func withAdvice(err error, cluster *client.Client) error {
 	handshakeRefused := errors.Is(err, os.ErrInvalid)
-	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("%w; set --server to a running controller", err)
-	case handshakeRefused && !cluster.HasConfig:
+	if handshakeRefused && !cluster.HasConfig {
 		return errors.New("the controllers require authentication; add --command-config")
 	}
-	return err
+	return client.WithServerAdvice(err)
 }
 
 // commitPlan asks the leader to commit the last entry. The answer has a plan even if it is not the leader's.
@@ -176,6 +172,9 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Question
 	if redirected {
 		addr = a.Leader
 		a, err = AskNode(ctx, cluster, addr, q)
+		if security.AuthenticationFailed(err) { // That leader runs, so a retry would not help.
+			return a, false, err
+		}
 		// These errors are not wrapped, or withAdvice would blame --server for them.
 		if errors.As(err, new(*client.UnreachableError)) {
 			return a, true, fmt.Errorf("%v; %w", err, client.ErrLeaderUnreachable)
@@ -188,6 +187,8 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Question
 	switch {
 	case errors.Is(err, ErrOlder) && q == Rehearse:
 		return a, false, explainUnknownQuestion(ctx, cluster, addr, err)
+	case err != nil && !redirected && q != Commit && client.DialFailed(err): // The error names the address.
+		return a, false, err
 	case err != nil:
 		// Another leader may follow the one that was named. And a Commit without an answer may have succeeded.
 		return a, redirected || q == Commit, fmt.Errorf("%s: %w", addr, err)

@@ -64,6 +64,8 @@ type Controller struct {
 	// facts has what else the next step depends on. Votes above only means that the controller is listed as a voter.
 	// facts.Votes means that the leader hears from it too.
 	facts agreement.Controller
+	// failure is the error of the request to a controller that is silent.
+	failure error
 	// unreachable says that this command cannot dial the address, and that no controller has found it dead.
 	unreachable bool
 	// hung says that the address is one of several servers, and has not reacted while another one has.

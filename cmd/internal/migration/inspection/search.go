@@ -116,7 +116,16 @@ func (s *search) explainSilence(ctx context.Context) (limit time.Duration, _ err
 	if why != "" {
 		return s.cluster.Timeout, errors.New(why)
 	}
-	return s.timeout(), fmt.Errorf("%s: %s; set --server to a running controller", first.Address, first.Detail)
+
+	var failures []error
+	for _, addr := range s.cluster.Servers {
+		failure := s.cluster.ExplainRequest(addr, s.found[addr].failure)
+		if !strings.Contains(failure.Error(), addr) {
+			failure = fmt.Errorf("%s: %w", addr, failure)
+		}
+		failures = append(failures, failure)
+	}
+	return s.timeout(), client.WithServerAdvice(errors.Join(failures...))
 }
 
 // timeout returns the limit of one request. It is requestTimeout, unless --timeout is shorter.
@@ -168,6 +177,7 @@ func (s *search) ask(ctx context.Context, addr string) *Controller {
 	if err != nil {
 		c.Runs = agreement.Silent
 		c.Detail = err.Error()
+		c.failure = err
 		c.hung = errors.Is(err, client.ErrSkipped)
 		c.unreachable = errors.As(err, new(*client.UnreachableError))
 		s.askHandedBack(ctx, c)
