@@ -71,8 +71,8 @@ func (s *Store) noteWALCreated(info pebble.WALCreateInfo) {
 		s.failForLoss(damage)
 	}
 
-	if s.walIsInMemory.Load() {
-		return // The previous log stays the last one on the disk.
+	if s.walIsNotDurable.Load() {
+		return // The previous log stays the last durable one.
 	}
 
 	current := &openWAL{number: fileNumber(info.FileNum), path: info.Path}

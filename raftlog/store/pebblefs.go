@@ -49,6 +49,15 @@ func (f pebbleFS) Create(path string, category vfs.DiskWriteCategory) (vfs.File,
 	return f.FS.Create(path, category)
 }
 
+// OpenDir implements vfs.FS.
+func (f pebbleFS) OpenDir(path string) (vfs.File, error) {
+	dir, err := f.FS.OpenDir(path)
+	if err != nil || !isCalledByWALManager() {
+		return dir, err
+	}
+	return walDir{File: dir, store: f.store}, nil
+}
+
 // createWAL creates a file, and notes the loss if its folder is gone.
 func (f pebbleFS) createWAL(path string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := f.FS.Create(path, category)

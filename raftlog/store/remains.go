@@ -108,13 +108,10 @@ func (r *Remains) addWrite(write []byte) {
 		return
 	}
 
-	rows := batchrepr.Read(write)
-	for sequence := header.SeqNum; ; sequence++ {
-		kind, key, value, found, err := rows.Next()
-		if err != nil || !found {
-			return
-		}
-		r.add(pebble.MakeInternalKey(key, sequence, kind), value)
+	rows, _ := readRows(write)
+	for i, row := range rows {
+		sequence := header.SeqNum + pebble.SeqNum(i)
+		r.add(pebble.MakeInternalKey(row.key, sequence, row.kind), row.value)
 	}
 }
 

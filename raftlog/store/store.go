@@ -110,8 +110,8 @@ type Store struct {
 	writeMu sync.Mutex
 	// isApplying is set while Pebble applies the batch of that write.
 	isApplying atomic.Bool
-	// walIsInMemory is set once a failed store has given Pebble a write-ahead log that is not on the disk.
-	walIsInMemory atomic.Bool
+	// walIsNotDurable is set once a failed store has given Pebble a write-ahead log in memory, or one whose name is not synced.
+	walIsNotDurable atomic.Bool
 
 	// A reader of the database holds openMu for reading, so that Close waits for it.
 	openMu sync.RWMutex
@@ -247,6 +247,11 @@ func openStore(s *Store, opts *pebble.Options) (*Store, error) {
 	neededWALs, err := checkBeforeOpen(s.fs, dir)
 	if err != nil {
 		return nil, err
+	}
+	for _, number := range neededWALs {
+		if err := checkRows(s.fs, dir, number); err != nil {
+			return nil, err
+		}
 	}
 	if !opts.ReadOnly {
 		if err := upgradeFormat(s, dir, opts); err != nil {

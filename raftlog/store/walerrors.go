@@ -7,15 +7,18 @@ package store
 // well. Nothing more reaches that log, the next one exists only in memory, and no table is written. The files then look as
 // after a crash.
 //
-// Two errors at that moment still end the process, which is as safe as a crash: that of reading a reused log's size, and that
-// of syncing the folder. Pebble syncs the same folder for a new table, and must then learn of a failure, or it would delete
-// the log that the table replaces.
+// That includes the sync of the folder after a new log, but no other sync of it. Pebble must learn that the one for a new
+// table has failed, or it would delete the log that the table replaces.
 
 import (
 	"fmt"
+	"reflect"
+	"runtime"
+	"strings"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/wal"
 )
 
 // absorbWALError fails the store and returns nil if Pebble is applying a batch. At other times it returns err.
@@ -45,14 +48,14 @@ func (s *Store) beginWAL(open func() (vfs.File, error)) (vfs.File, error) {
 }
 
 func (s *Store) beginWALInMemory() (vfs.File, error) {
-	s.walIsInMemory.Store(true)
+	s.walIsNotDurable.Store(true)
 	return vfs.NewMem().Create("discarded"+walSuffix, vfs.WriteCategoryUnspecified)
 }
 
-// checkMayCreateTable returns the store's failure if its log is in memory. A flush would delete the last log on the disk,
+// checkMayCreateTable returns the store's failure if its log is not durable. A flush would delete the last durable log,
 // and the next start would take that for a lost file. The error comes only with Close, since Pebble would try again at once.
 func (s *Store) checkMayCreateTable() error {
-	if !s.walIsInMemory.Load() {
+	if !s.walIsNotDurable.Load() {
 		return nil
 	}
 	<-s.closing
@@ -104,3 +107,38 @@ func (f *walFile) SyncData() error { return f.attempt(f.File.SyncData) }
 
 // Close implements vfs.File. It also releases a file that has failed.
 func (f *walFile) Close() error { return f.store.absorbWALError(f.File.Close()) }
+
+// Stat implements vfs.File. Pebble reads the size of a reused log only for its metrics, so any answer does after a failure.
+func (f *walFile) Stat() (vfs.FileInfo, error) {
+	info, err := f.File.Stat()
+	if err == nil || f.store.absorbWALError(err) != nil {
+		return info, err
+	}
+	return vfs.NewMem().Stat("/")
+}
+
+// walDir is the handle with which Pebble syncs the folder after it has begun a write-ahead log.
+type walDir struct {
+	vfs.File
+	store *Store
+}
+
+// Sync implements vfs.File.
+func (d walDir) Sync() error {
+	err := d.File.Sync()
+	if err == nil || d.store.absorbWALError(err) != nil {
+		return err
+	}
+	d.store.walIsNotDurable.Store(true)
+	return nil
+}
+
+// isCalledByWALManager reports whether Pebble's package wal has called the function that calls this one. Pebble opens the
+// same folder for its logs, its tables and its markers, and nothing else tells those handles apart.
+func isCalledByWALManager() bool {
+	const skippedFrames = 3 // runtime.Callers, this function and its caller
+	callers := make([]uintptr, 1)
+	runtime.Callers(skippedFrames, callers)
+	frame, _ := runtime.CallersFrames(callers).Next()
+	return strings.HasPrefix(frame.Function, reflect.TypeFor[wal.Options]().PkgPath()+".")
+}

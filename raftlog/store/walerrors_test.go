@@ -26,7 +26,8 @@ func TestErrorOfTheWALFailsOnlyTheStore(t *testing.T) {
 			}
 			failed[fault.failed.Load().Kind] = true
 		}
-		for _, kind := range []errorfs.OpKind{errorfs.OpCreate, errorfs.OpReuseForWrite, errorfs.OpFileWrite, errorfs.OpFileSyncData} {
+		for _, kind := range []errorfs.OpKind{errorfs.OpCreate, errorfs.OpReuseForWrite, errorfs.OpFileWrite, errorfs.OpFileSyncData,
+			errorfs.OpFileStat, errorfs.OpFileSync} {
 			if !failed[kind] {
 				t.Errorf("entries of %d bytes: no operation of kind %d has failed", size, kind)
 			}
@@ -34,21 +35,60 @@ func TestErrorOfTheWALFailsOnlyTheStore(t *testing.T) {
 	}
 }
 
-// walFault fails one of the operations that write a log.
+// walFault fails one of the operations that begin or write a log.
 type walFault struct {
 	nth       int32
 	countdown atomic.Int32
 	failed    atomic.Pointer[errorfs.Op]
 	// mayFlush holds the tables back after the failure. They would hide what a crash at that moment leaves in the logs.
 	mayFlush chan struct{}
+	// logIsNew is set from the beginning of a log to the next sync of the folder.
+	logIsNew atomic.Bool
+	// beganTable is set if Pebble creates a table after the failure.
+	beganTable atomic.Bool
+}
+
+// statFaultFS can also fail the Stat of a reused file, which errorfs leaves alone.
+type statFaultFS struct {
+	vfs.FS
+	injector errorfs.Injector
+}
+
+func (fs statFaultFS) ReuseForWrite(oldPath, path string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	file, err := fs.FS.ReuseForWrite(oldPath, path, category)
+	if err != nil {
+		return nil, err
+	}
+	return statFaultFile{File: file, path: path, injector: fs.injector}, nil
+}
+
+type statFaultFile struct {
+	vfs.File
+	path     string
+	injector errorfs.Injector
+}
+
+func (f statFaultFile) Stat() (vfs.FileInfo, error) {
+	if err := f.injector.MaybeError(errorfs.Op{Kind: errorfs.OpFileStat, Path: f.path}); err != nil {
+		return nil, err
+	}
+	return f.File.Stat()
 }
 
 func (f *walFault) inject(op errorfs.Op) error {
 	if f.failed.Load() != nil && op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, tableSuffix) {
+		f.beganTable.Store(true)
 		<-f.mayFlush
 	}
 
-	writesLog := strings.HasSuffix(op.Path, walSuffix) && op.Kind.ReadOrWrite() == errorfs.OpIsWrite
+	isOnLog := strings.HasSuffix(op.Path, walSuffix)
+	if isOnLog && (op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpReuseForWrite) {
+		f.logIsNew.Store(true)
+	}
+	syncsName := op.Kind == errorfs.OpFileSync && strings.HasSuffix(op.Path, DatabaseDir) && f.logIsNew.Swap(false)
+	readsSize := isOnLog && op.Kind == errorfs.OpFileStat && f.logIsNew.Load()
+
+	writesLog := (isOnLog && op.Kind.ReadOrWrite() == errorfs.OpIsWrite) || syncsName || readsSize
 	isOptional := op.Kind == errorfs.OpFilePreallocate || op.Kind == errorfs.OpRemove // Pebble goes on without them.
 	if !writesLog || isOptional || f.countdown.Add(-1) != 0 {
 		return nil
@@ -61,7 +101,8 @@ func (f *walFault) inject(op errorfs.Op) error {
 func (f *walFault) check(t *testing.T, size int) {
 	disk := vfs.NewMem()
 	f.mayFlush = make(chan struct{})
-	s := openInDataDir(t, errorfs.Wrap(disk, errorfs.InjectorFunc(f.inject)), "data")
+	injector := errorfs.InjectorFunc(f.inject)
+	s := openInDataDir(t, statFaultFS{FS: errorfs.Wrap(disk, injector), injector: injector}, "data")
 
 	f.countdown.Store(f.nth)
 	var acknowledged uint64
@@ -82,6 +123,9 @@ func (f *walFault) check(t *testing.T, size int) {
 	if !errors.Is(err, syscall.ENOSPC) || !errors.Is(s.Err(), syscall.ENOSPC) {
 		t.Errorf("%s: the write returns %v, and the failure is %v", name, err, s.Err())
 	}
+	if !strings.Contains(fmt.Sprint(s.Err()), s.dir) {
+		t.Errorf("%s: the failure does not name the folder: %v", name, s.Err())
+	}
 	crashed := vfs.NewMem()
 	_, err = vfs.Clone(disk, crashed, "data", "data")
 	must(err)
@@ -89,11 +133,32 @@ func (f *walFault) check(t *testing.T, size int) {
 
 	close(f.mayFlush)
 	synctest.Wait()
+	if f.failed.Load().Kind == errorfs.OpFileSync && f.beganTable.Load() {
+		t.Errorf("%s: a flush may delete the last log whose name is durable", name)
+	}
 	if damage, err := s.CheckFiles(); damage != nil || err != nil {
 		t.Errorf("%s: a file counts as lost: %v, %v", name, damage, err)
 	}
 	must(s.Close())
 	checkRestart(t, name+", after a stop", disk, acknowledged)
+}
+
+// A flush that syncs the folder while a batch is applied must not take a failure for success, and delete its log.
+func TestOnlyTheWALIsSparedAFailedSyncOfTheFolder(t *testing.T) {
+	failsSyncs := errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSync {
+			return syscall.EIO
+		}
+		return nil
+	})
+	s := new(Store)
+	s.isApplying.Store(true)
+
+	dir, err := pebbleFS{FS: errorfs.Wrap(vfs.NewMem(), failsSyncs), store: s}.OpenDir("/")
+	must(err)
+	if err := dir.Sync(); !errors.Is(err, syscall.EIO) {
+		t.Errorf("got %v, want EIO", err)
+	}
 }
 
 // checkRestart opens the store in the data directory "data", which must have the entries up to an index.

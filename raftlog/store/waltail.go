@@ -38,7 +38,6 @@ import (
 	"iter"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/batchrepr"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/wal"
 	"github.com/hashicorp/raft"
@@ -81,7 +80,7 @@ const chunkChecksumDelta = 0xa282ead8
 // noOffset stands for the offset in Kafka's metadata log where no record has been found.
 const noOffset = -1
 
-// checkWALTail returns an error if the newest write-ahead log is damaged before its last write.
+// checkWALTail returns an error if the newest write-ahead log is damaged before its last write, or has a malformed one.
 func checkWALTail(fs vfs.FS, dir string) error {
 	logs, err := wal.Scan(wal.Dir{FS: fs, Dirname: dir})
 	if err != nil {
@@ -100,7 +99,7 @@ func checkWALTail(fs vfs.FS, dir string) error {
 
 	position, lastIntactOffset, damaged := findDamage(data, uint32(newest.Num))
 	if !damaged {
-		return nil
+		return checkRows(fs, dir, fileNumber(newest.Num))
 	}
 	where := "before the first offset"
 	if lastIntactOffset >= 0 {
@@ -253,24 +252,15 @@ func chunkChecksum(covered []byte) uint32 {
 // noOffset if the write has no record batch.
 func lastOffset(write []byte) int64 {
 	offset := int64(noOffset)
-	if len(write) < batchrepr.HeaderLen {
-		return offset
-	}
-
-	rows := batchrepr.Read(write)
-	for {
-		_, key, value, found, err := rows.Next()
-		if err != nil || !found {
-			return offset
-		}
-
+	rows, _ := readRows(write)
+	for _, row := range rows {
 		// Only a raft entry that is a command has a record batch.
-		isEntry := len(key) == entryKeyLen && key[0] == keyEntry
+		isEntry := len(row.key) == entryKeyLen && row.key[0] == keyEntry
 		if !isEntry {
 			continue
 		}
-		data, err := entryData(key, value)
-		if err != nil || entryType(value) != raft.LogCommand {
+		data, err := entryData(row.key, row.value)
+		if err != nil || entryType(row.value) != raft.LogCommand {
 			continue
 		}
 
@@ -278,6 +268,7 @@ func lastOffset(write []byte) int64 {
 			offset = batch.LastOffset()
 		}
 	}
+	return offset
 }
 
 // upgradeFormat opens and closes a database that is new or has an older format. Pebble creates the
