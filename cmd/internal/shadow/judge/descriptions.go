@@ -157,8 +157,7 @@ func (i Incident) describe() Description {
 		return d
 	}
 	if d.Rank == possibleDataLoss {
-		d.Consequence += " A broker that has been down since then may still have the records, " +
-			"so copy its log directories before you start it."
+		d.Consequence += i.describeOtherCopies()
 	}
 
 	request, named := requestTexts[i.Request]
@@ -181,6 +180,18 @@ func (i Incident) describe() Description {
 	}
 	d.Scope = fmt.Sprintf("%s (%s)", topics, cli.Amount(i.Count, d.Scope))
 	return d
+}
+
+// describeOtherCopies says where the records of a possible data loss may still be, in sentences after a space.
+func (i Incident) describeOtherCopies() string {
+	const advice = "A broker that has been down since then may still have the records, so copy its log directories before you start it."
+	switch {
+	case i.OtherReplicas.First == nil:
+		return " " + advice
+	case len(i.OtherReplicas.First) == 0:
+		return " No other broker had a replica."
+	}
+	return " The other replicas were on " + sampleText(i.OtherReplicas) + ". " + advice
 }
 
 func sampleText(brokers Sample[int32]) string {

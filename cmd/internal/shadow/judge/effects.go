@@ -28,6 +28,8 @@ type effect struct {
 	apache, yakt int32
 	// broker is the one that has failed, or noBroker.
 	broker int32
+	// others has the replicas besides Apache's leader.
+	others []int32
 	// unclean says that Apache's election is unclean. It is only set for the kinds that do not say so themselves.
 	unclean bool
 	// request and reason describe a refusal.
@@ -195,6 +197,7 @@ type outcomes struct {
 // effectOn returns the effect of the decision on a partition, if it has one that matters.
 func (rp *replay) effectOn(o outcomes, settings *plan.Settings) (_ effect, matters bool) {
 	e := effect{topic: o.topic, apache: o.apache.Leader, yakt: o.yakt.Leader, broker: noBroker}
+	e.others = collections.Without(o.before.Replicas, e.apache)
 	switch {
 	case rp.keepsOnlyCopies(o):
 		e.kind = ReassignmentContinued

@@ -49,6 +49,9 @@ type Incident struct {
 	ApacheLeaders Sample[int32] `json:"apacheLeaders"`
 	YAKtLeaders   Sample[int32] `json:"yaktLeaders"`
 	FailedBrokers Sample[int32] `json:"failedBrokers,omitzero"`
+	// OtherReplicas has the brokers that may still have lost records: those with a replica that did not become the leader.
+	// It is only set for a possible data loss. An incident that an older release has stored lacks it.
+	OtherReplicas Sample[int32] `json:"otherReplicas,omitzero"`
 	// Unclean says that Apache's leaders were not known to have all acknowledged records, if the kind leaves that open.
 	Unclean bool `json:"unclean,omitzero"`
 	// Request and Reason say what YAKt would have refused, and why.
@@ -93,6 +96,9 @@ func (t *Tally) addEffect(e effect, offset int64, at time.Time) {
 			Kind: e.kind, Offset: offset, Time: at, Unclean: e.unclean, Request: e.request, Reason: e.reason,
 			Topics: Sample[string]{First: []string{}}, ApacheLeaders: Sample[int32]{First: []int32{}}, YAKtLeaders: Sample[int32]{First: []int32{}},
 		})
+		if t.Incidents[i].rank() == possibleDataLoss {
+			t.Incidents[i].OtherReplicas.First = []int32{}
+		}
 		t.TotalIncidents++
 	}
 
@@ -107,6 +113,11 @@ func (t *Tally) addEffect(e effect, offset int64, at time.Time) {
 	addBroker(&incident.ApacheLeaders, e.apache)
 	addBroker(&incident.YAKtLeaders, e.yakt)
 	addBroker(&incident.FailedBrokers, e.broker)
+	if incident.OtherReplicas.First != nil {
+		for _, id := range e.others {
+			incident.OtherReplicas.add(id)
+		}
+	}
 }
 
 func addBroker(brokers *Sample[int32], id int32) {

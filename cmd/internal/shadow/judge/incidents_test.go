@@ -300,3 +300,32 @@ func TestReplicaThatReturnsToItsOldDiskIsNotNew(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceToCopyLogsNeedsAnotherReplica(t *testing.T) {
+	const advice = "copy its log directories"
+	for _, replicas := range [][]int32{{1, 2, 3}, {1}} {
+		c := stoppedCluster(t, 1)
+		dirs := []records.UUID{{1}, {2}, {3}}[:len(replicas)]
+		c.write(each(1, func(r *change) { r.Replicas, r.Directories = replicas, dirs })...)
+		c.tally = Tally{}
+
+		epoch := c.restart(1, newDisk)
+		c.write(each(1, func(r *change) { r.Directories = append([]records.UUID{newDisk}, dirs[1:]...) })...)
+		c.unfence(1, epoch, changes(1, 1)...)
+
+		incidents := c.tally.Report().Incidents
+		if len(incidents) != 1 || incidents[0].Rank != possibleDataLoss {
+			t.Fatalf("replicas %v: want one possible loss, got %+v", replicas, incidents)
+		}
+		got := incidents[0].Consequence
+		hasOthers := len(replicas) > 1
+		if strings.Contains(got, advice) != hasOthers || strings.Contains(got, "brokers 2 and 3") != hasOthers {
+			t.Errorf("replicas %v: %s", replicas, got)
+		}
+	}
+
+	// An older release has not stored the replicas, so there may be some.
+	if got := (Incident{Kind: SameUncleanElection}).describe().Consequence; !strings.Contains(got, advice) {
+		t.Errorf("a stored incident: %s", got)
+	}
+}
