@@ -119,6 +119,19 @@ func since44(d Def) Def {
 // Topic returns the definition of a topic config.
 func Topic(name string) (*Def, bool) { return find(topicConfigs, name) }
 
+// TopicConfigFor returns the name of the topic config whose default a broker config provides, or "". isConverted says
+// that the topic config is in milliseconds, and the broker config is not.
+func TopicConfigFor(brokerConfig string) (name string, isConverted bool) {
+	for _, def := range topicConfigs {
+		for _, synonym := range def.Synonyms {
+			if synonym.Name == brokerConfig {
+				return def.Name, synonym.unit != 0
+			}
+		}
+	}
+	return "", false
+}
+
 // Effective is a config with its effective value and the source of the value.
 type Effective struct {
 	Def *Def

@@ -24,6 +24,9 @@ const unknownConfig = "Unknown %s config name: %s; correct it, or list it in %s 
 const removedConfig = "Unknown topic config name: %s; omit it. Kafka 4 has removed this config, so it is accepted only " +
 	"while all registered brokers run Kafka 3.9."
 
+// brokersConfig is the message about a broker config on a topic. It begins like unknownConfig.
+const brokersConfig = "Unknown topic config name: %s; that is a config of brokers. On a topic, set %s instead."
+
 // Messages about a value beyond the limit that another config or property sets.
 const (
 	aboveLimit = "%s (%d) must not be above %s (%d); lower the first or raise the second."
@@ -125,6 +128,12 @@ func (v *View) newestBrokerRelease() records.Release {
 func unknownTopicConfig(name string) *Refusal {
 	if _, removed := configs.TopicInKafka39(name); removed {
 		return refuse(kerr.InvalidConfig, removedConfig, configs.Quote(name))
+	}
+	if meant, isConverted := configs.TopicConfigFor(name); meant != "" {
+		if isConverted {
+			meant += " (in milliseconds)"
+		}
+		return refuse(kerr.InvalidConfig, brokersConfig, configs.Quote(name), meant)
 	}
 	return refuse(kerr.InvalidConfig, unknownConfig, "topic", configs.Quote(name), configs.PropertyExtraTopicConfigs)
 }
