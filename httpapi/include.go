@@ -145,7 +145,12 @@ func whyNoAnswers(img *image.Image, brokers []int32, failures map[int32]string) 
 
 	var reasons []string
 	idsByReason := map[string][]string{}
+	hasDummy := false
 	for _, id := range brokers {
+		if b, registered := img.Broker(id); registered && b.Manual() {
+			hasDummy = true
+			continue
+		}
 		reason := whyNoAnswer(img, id, failures)
 		if idsByReason[reason] == nil {
 			reasons = append(reasons, reason)
@@ -154,6 +159,9 @@ func whyNoAnswers(img *image.Image, brokers []int32, failures map[int32]string) 
 	}
 
 	var sentences []string
+	if hasDummy {
+		sentences = append(sentences, "Dummy brokers have no sizes or configs.")
+	}
 	for _, reason := range reasons[:min(len(reasons), maxReasons)] {
 		ids := idsByReason[reason]
 		sentence := fmt.Sprintf("Broker %s: %s.", ids[0], reason)
@@ -168,14 +176,12 @@ func whyNoAnswers(img *image.Image, brokers []int32, failures map[int32]string) 
 	return strings.Join(sentences, " ")
 }
 
-// whyNoAnswer says why a broker has not answered, as the end of a sentence.
+// whyNoAnswer says why a real broker has not answered, as the end of a sentence.
 func whyNoAnswer(img *image.Image, broker int32, failures map[int32]string) string {
 	b, registered := img.Broker(broker)
 	switch {
 	case !registered:
 		return "it is not registered"
-	case b.Manual():
-		return "it is a dummy broker, without logs or a properties file"
 	case b.Fenced:
 		return "it is fenced"
 	case failures[broker] != "":

@@ -37,7 +37,7 @@ type ListBrokers struct {
 // Help implements kong.HelpProvider.
 func (*ListBrokers) Help() string {
 	return "STATE shows the registration, such as fenced, or that a fenced broker is starting. " +
-		"MAINTENANCE shows whether it is draining or demoted, with the policy unless an operator has done that. " +
+		"MAINTENANCE shows whether it is draining, drained or demoted, with the policy unless an operator has done that. " +
 		"`yakt status` shows whether the broker is healthy."
 }
 
@@ -144,7 +144,11 @@ func (b broker) maintenance() string {
 			}
 		}
 	}
-	add("draining", b.DrainingBy)
+	if b.NumReplicas > 0 {
+		add("draining", b.DrainingBy)
+	} else {
+		add("drained", b.DrainingBy)
+	}
 	add("demoted", b.DemotedBy)
 	return strings.Join(words, ",")
 }

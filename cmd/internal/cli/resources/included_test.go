@@ -13,7 +13,7 @@ import (
 func TestDummyBrokersHaveUnknownSizesAndDefaults(t *testing.T) {
 	c := newCluster(t, config.Default())
 	c.wantRows("topics create orders -p 1 -r 3 -c cleanup.policy=compact")
-	const why = "Brokers 101, 102, 103 have not answered, each because it is a dummy broker, without logs or a properties file."
+	const why = "Dummy brokers have no sizes or configs."
 
 	c.wantRows("topics describe orders", "SIZE unknown", "cleanup.policy compact DYNAMIC_TOPIC_CONFIG -",
 		"retention.ms unknown UNKNOWN -", "Some sizes are unknown. "+why, "Some values are unknown. "+why)
@@ -114,7 +114,8 @@ func TestOlderControllerStillListsAndDescribes(t *testing.T) {
 
 func TestBrokersShowWhoDrainsOrDemotesThem(t *testing.T) {
 	c := mock(t, func(*http.Request) string {
-		return `{"next": null, "brokers": [{"brokerId": 1, "draining": true, "drainingBy": ["operator"], "demotedBy": ["operator", "demote.after"]}]}`
+		return `{"next": null, "brokers": [{"brokerId": 1, "draining": true, "drainingBy": ["operator"], "demotedBy": ["operator", "demote.after"]},
+			{"brokerId": 2, "numReplicas": 1, "draining": true, "drainingBy": ["repair.after"]}]}`
 	})
-	c.wantRows("brokers", "1 - - 0 0 - draining,demoted,demoted(demote.after)")
+	c.wantRows("brokers", "1 - - 0 0 - drained,demoted,demoted(demote.after)", "2 - - 1 0 - draining(repair.after)")
 }

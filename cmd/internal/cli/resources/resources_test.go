@@ -119,13 +119,37 @@ func TestTopicsAreCreatedListedDescribedAndDeleted(t *testing.T) {
 	c.wantTopics(1)
 }
 
+func TestDeletionWithIfExistsSkipsOnlyMissingTopics(t *testing.T) {
+	c := newCluster(t, config.Default())
+	c.wantRows("topics create orders")
+
+	c.wantRows("topics delete gone --if-exists", "There is nothing to change.", "Warning: topic gone does not exist.")
+	c.wantRows("topics delete gone orders --if-exists --dry-run", "delete topic orders")
+	c.wantRefusal("topics delete gone orders --if-exists", "add --yes to delete orders")
+	c.wantRefusal("topics delete gone --yes", "topic gone:")
+	c.wantTopics(1)
+
+	c.wantRows("topics delete gone orders --if-exists --yes", "orders deleted", "gone missing")
+	c.wantTopics(0)
+	var result struct{ Topics, Missing []string }
+	if c.decode("topics delete orders --if-exists --yes", &result); len(result.Topics) > 0 || !slices.Equal(result.Missing, []string{"orders"}) {
+		t.Errorf("the JSON is %+v", result)
+	}
+
+	c.flags = []string{"--server", harness.FreeAddr(t)}
+	c.wantRefusal("topics delete orders --if-exists --yes", "nothing listens")
+}
+
 func TestInternalTopicIsMarkedAndItsDeletionWarns(t *testing.T) {
 	c := newCluster(t, config.Default())
 	c.wantRows("topics create __consumer_offsets -p 2 -r 3")
 	c.wantRows("topics", "__consumer_offsets 2 3 ok (internal topic)")
 
-	_, err := c.run("topics", "delete", "orders", "__consumer_offsets")
-	cmdtest.CheckRefused(t, err, "committed offsets", "--yes")
+	preview, err := c.run("topics", "delete", "orders", "__consumer_offsets")
+	cmdtest.CheckRefused(t, err, "--yes")
+	if all := preview + err.Error(); strings.Count(all, "committed offsets") != 1 {
+		t.Errorf("want the risk once, got\n%s", all)
+	}
 	if out := c.wantRows("topics delete __consumer_offsets --yes"); !strings.Contains(out, "committed offsets") {
 		t.Errorf("want a warning, got\n%s", out)
 	}

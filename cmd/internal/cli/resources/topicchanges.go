@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -132,9 +131,10 @@ func (c createdTopics) Text(w io.Writer) {
 type DeleteTopics struct {
 	client.Flags
 	cli.Format
-	Topics []string `arg:"" sep:"none" name:"TOPIC" help:"The names of the topics."`
-	Yes    bool     `help:"Confirm the deletion. Without this flag, the command fails and deletes nothing."`
-	DryRun bool     `aliases:"dry" help:"Have the controller check the deletion, and delete nothing, even with --yes."`
+	Topics   []string `arg:"" sep:"none" name:"TOPIC" help:"The names of the topics."`
+	Yes      bool     `help:"Confirm the deletion. Without this flag, the command fails and deletes nothing."`
+	IfExists bool     `help:"Succeed if a topic does not exist."`
+	DryRun   bool     `aliases:"dry" help:"Have the controller check the deletion, and delete nothing, even with --yes."`
 }
 
 // Run implements cli.Command.
@@ -160,28 +160,43 @@ func (c *DeleteTopics) Run(ctx context.Context, screen io.Writer) (cli.Result, e
 
 		var deleted object[topic]
 		err := cluster.ChangeOnce(ctx, "DELETE", pathOfTopic(name), nil, &deleted)
-		if err == nil {
+		switch {
+		case err == nil:
 			result.Topics = append(result.Topics, deleted)
+		case c.maySkip(err):
+			result.Missing = append(result.Missing, name)
+			return nil
 		}
 		return err
 	})
 	return result, err
 }
 
-// preview shows the deletions that the controller would accept, and fails for the others. Without --dry-run, it always fails.
+// maySkip reports whether --if-exists excuses the error for a topic.
+func (c *DeleteTopics) maySkip(err error) bool {
+	problem, isRefusal := errors.AsType[*client.Problem](err)
+	return c.IfExists && isRefusal && problem.Name == kerr.UnknownTopicOrPartition.Message
+}
+
+// preview shows the deletions that the controller would accept, and fails for the others. Without --dry-run, it fails
+// unless --if-exists leaves nothing to delete.
 func (c *DeleteTopics) preview(ctx context.Context) (cli.Result, error) {
 	cluster, err := clientForChange(c.Flags)
 	if err != nil {
 		return nil, err
 	}
 
-	var accepted, actions []string
+	var accepted, actions, skipped []string
 	var found []risks.Risk
 	err = changeEach(c.Topics, func(name string) error {
 		ch := requestChange(ctx, cluster, "DELETE", pathOfTopic(name), nil)
 		ch.previewsAlone = true
 		ch.localRisks = func() ([]risks.Risk, error) { return localTopicDeletionRisks(ctx, cluster, name) }
 		judgement, err := Consent{DryRun: c.DryRun}.judge(ch)
+		if c.maySkip(err) {
+			skipped = append(skipped, "topic "+name+" does not exist")
+			return nil
+		}
 		if err != nil {
 			return err
 		}
@@ -192,11 +207,12 @@ func (c *DeleteTopics) preview(ctx context.Context) (cli.Result, error) {
 	})
 
 	result := newOutcome(actions, risks.Distinct(found))
-	if len(accepted) == 0 && !c.JSON {
+	result.addWarnings(skipped)
+	if len(accepted) == 0 && err != nil && !c.JSON {
 		return nil, err
 	}
 	if len(accepted) > 0 && !c.DryRun {
-		offer := fmt.Errorf("%s; add --yes to delete %s", strings.Join(result.Risks, "; "), cli.List(accepted))
+		offer := fmt.Errorf("nothing has changed; add --yes to delete %s", cli.List(accepted))
 		return result, errors.Join(offer, err)
 	}
 	return result, err
@@ -237,10 +253,12 @@ func changeEach(names []string, send func(name string) error) error {
 // deletedTopics is the result of DeleteTopics.
 type deletedTopics struct {
 	Topics []object[topic] `json:"topics"`
+	// Missing has the topics that --if-exists has skipped.
+	Missing []string `json:"missing,omitempty"`
 }
 
 func (c deletedTopics) Text(w io.Writer) {
-	if len(c.Topics) == 0 {
+	if len(c.Topics)+len(c.Missing) == 0 {
 		return
 	}
 
@@ -248,6 +266,9 @@ func (c deletedTopics) Text(w io.Writer) {
 	cli.Line(table, "TOPIC\tSTATUS")
 	for _, t := range c.Topics {
 		cli.Line(table, "%s\tdeleted", t.fields.Name)
+	}
+	for _, name := range c.Missing {
+		cli.Line(table, "%s\tmissing", name)
 	}
 	table.Flush()
 }

@@ -19,6 +19,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/controller/query"
 	"yakt/httpapi/risks"
 )
 
@@ -245,7 +246,8 @@ func (c *CreateUser) keepExisting() (cli.Result, error) {
 	if c.IfNotExists {
 		return c.carryOut(emptyChange(nil))
 	}
-	return nil, fmt.Errorf("user %q already exists, and keeps its password; to replace that, use `yakt users update NAME`", c.Name)
+	return nil, fmt.Errorf("user %q already exists, and keeps its password; to replace that, use `%s`",
+		c.Name, query.Command("users update", []string{c.Name}))
 }
 
 // UpdateUser sets the password of an existing user.
@@ -258,7 +260,8 @@ func (c *UpdateUser) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		return nil, err
 	}
 	if len(stored) == 0 {
-		return nil, fmt.Errorf("user %q does not exist; check the name, or use `yakt users create NAME`", c.Name)
+		return nil, fmt.Errorf("user %q does not exist; check the name, or use `%s`",
+			c.Name, query.Command("users create", []string{c.Name}))
 	}
 	wanted, err := c.credentialsToSet(stored)
 	if err != nil {
