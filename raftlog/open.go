@@ -22,6 +22,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"yakt/raftlog/internal/advice"
 	"yakt/raftlog/internal/contact"
 	"yakt/raftlog/link"
 	"yakt/raftlog/quorum"
@@ -452,8 +453,8 @@ func (l *Log) enterQuorum() error {
 	}
 	// A node that was just admitted has yet to learn from the log that it is a member.
 	if !justAdmitted && !l.Member() {
-		l.logger.Warn("raftlog: not a member of the quorum; waiting to be added with `yakt quorum add ID/HOST:PORT`",
-			"node", l.self.String())
+		l.logger.Warn("raftlog: not a member of the quorum; waiting to be added",
+			"node", l.self.String(), "advice", "run `"+advice.AddCommand(l.self.ID, l.config.Advertise)+"`")
 	}
 
 	// The only voter need not wait for an election timeout, because no other leader can exist.

@@ -107,7 +107,7 @@ func TestDeadBrokerIsDecommissionedByItsRemedyWhileTheBalancerIsPaused(t *testin
 
 	remedy := awaitAdvice(t, addr, "yakt status", "BROKER_FENCED", "The balancer is paused")
 	for _, command := range commandsInMessage(remedy) {
-		mustRunLine(t, addr, strings.ReplaceAll(command.line, "ID", "103"))
+		mustRunLine(t, addr, command.line)
 	}
 
 	img := n.Controller().Image()

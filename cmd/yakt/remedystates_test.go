@@ -138,7 +138,17 @@ func TestRemediesWithGoalsEndTheirChecks(t *testing.T) {
 			s.addSecondVoter()
 
 			cluster.Send("PUT", "/broker_registration_change", `{"brokerId":103,"fenced":true}`)
-			s.follow("yakt status", "BROKER_FENCED", "ID", "103")
+			s.follow("yakt status", "BROKER_FENCED")
 		})
 	}
+}
+
+func TestRemedyForTooFewReplicasEndsItsCheckAsPrinted(t *testing.T) {
+	tier.Gate(t)
+	s := startScene(t, "--dummy-brokers=3 --dummy-catch-up=10ms", "")
+	s.run("yakt topics create orders returns -p 2 -r 1")
+	s.run("yakt topics create payments -r 2 -c min.insync.replicas=2")
+	awaitAdvice(t, s.first.Addr(), "yakt status", "NEXT_BROKER_FAILURE", "`yakt replicas payments 3 --yes`")
+
+	s.follow("yakt status", "NEXT_BROKER_FAILURE")
 }

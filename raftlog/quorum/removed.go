@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"yakt/raftlog/internal/advice"
 	"yakt/raftlog/internal/phrases"
 )
 
@@ -39,8 +40,9 @@ func (q *Quorum) watchRemoval() {
 
 		isMember := q.IsMember(q.ownKey()) && !q.removed.Load()
 		if wasMember && !isMember {
+			addCommand := advice.AddCommand(q.ownKey().ID, q.config.Advertise)
 			q.logger.Warn("raftlog: removed from the quorum; no longer replicating or voting", "node", q.ownKey().String(),
-				"advice", "stop this node, or add it again with `yakt quorum add ID/HOST:PORT` if the removal was a mistake")
+				"advice", "stop this node, or add it again with `"+addCommand+"` if the removal was a mistake")
 		}
 		wasMember = isMember
 	}

@@ -13,6 +13,7 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller/image"
+	"yakt/controller/query"
 )
 
 // startBackground starts all work in the background, and sets n.stopBackground.
@@ -102,7 +103,8 @@ func (n *Node) logIgnoredFlags(ctx context.Context) {
 	ignoredUsers := settings.IgnoredUsers(img)
 	if len(ignoredUsers) > 0 {
 		n.logger.Warn("--add-scram ignored; the cluster already exists",
-			"users", strings.Join(ignoredUsers, ","), "advice", "change passwords with `yakt users update NAME`")
+			"users", strings.Join(ignoredUsers, ","),
+			"advice", "change each password, as in `"+query.Command("users update", ignoredUsers[:1])+"`")
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/peers"
+	"yakt/controller/query"
 	"yakt/raftlog"
 )
 
@@ -60,7 +61,8 @@ func (n *Node) checkOwnState() error {
 	case getsSnapshot: // A new member learns only from the snapshot that it is one.
 		return errors.New("this node " + client.Snapshot(snapshot).Progress())
 	case !n.log.Member():
-		return errors.New("this node is not in the quorum; add it with `yakt quorum add ID/HOST:PORT`")
+		self := fmt.Sprint(n.settings.NodeID, "/", n.settings.Advertise)
+		return fmt.Errorf("this node is not in the quorum; add it with `%s`", query.Command("quorum add", []string{self}))
 	case n.isolated.Load():
 		return errors.New("some controllers in this node's settings belong to another cluster; see `yakt status`")
 	}

@@ -404,7 +404,8 @@ func TestReassignmentsOfOthersAreLeftAlone(t *testing.T) {
 func TestImpossibleGoalsAreRefused(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", mib, striped(3, 3, 3)...)
-	w.wantRefusal(add(drain(3)), kerr.PolicyViolation, "orders-0 (3 ", "replication factor")
+	w.wantRefusal(add(drain(3)), kerr.PolicyViolation,
+		"Cannot drain broker 3: 3 partitions, such as partition orders-0, need 3 brokers, and only 2 would remain.", "replication factor")
 	w.wantRefusal(add(drain(9)), kerr.BrokerIDNotRegistered, "9")
 	w.wantRefusal(add(factor("orders", 4)), kerr.InvalidReplicationFactor, "4", "3")
 	w.wantRefusal(add(factor("order", 2)), kerr.UnknownTopicOrPartition, `"order"`)
@@ -412,6 +413,12 @@ func TestImpossibleGoalsAreRefused(t *testing.T) {
 	w.wantRefusal(add(query.Goal{Kind: "fill"}), kerr.InvalidRequest, `"fill"`)
 	w.wantRefusal(undo(rebalance), kerr.InvalidRequest, "`yakt goals`")
 	w.wantRefusal(query.GoalChange{Add: []query.Goal{rebalance}, Rate: -1}, kerr.InvalidRequest, "-1 bytes/s")
+
+	// Enough brokers would remain, so their number is not the reason.
+	w = newWorld(t, brokers(4)...)
+	w.topic("orders", mib, []int32{1, 2, 3})
+	w.kill(4)
+	w.wantRefusal(add(drain(3)), kerr.PolicyViolation, "Cannot drain broker 3: partition orders-0 cannot move. Too few brokers")
 }
 
 func TestOnlyCopyOnADeadBrokerIsNamedAndKept(t *testing.T) {

@@ -5,12 +5,14 @@ package balance
 // at once. The plan is then dropped: the balancer makes its own.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -125,6 +127,7 @@ func checkPossible(c *Cluster, s goals.State, change query.GoalChange, work work
 	}
 
 	var impossible query.NamedPartitions
+	var factors []int // These are the replication factors that the impossible partitions are to have.
 	for _, b := range work.Blocked {
 		t, p := c.Partition(b.PartitionKey)
 		concernsPartition := func(g query.Goal) bool {
@@ -133,20 +136,68 @@ func checkPossible(c *Cluster, s goals.State, change query.GoalChange, work work
 		}
 		if b.Reason != planner.NoSource && slices.ContainsFunc(added, concernsPartition) {
 			workplan.AddNamed(&impossible, t, b.ID, work.Explain(b.Reason))
+			factors = append(factors, cmp.Or(s.Factors[t.ID], len(p.Replicas)-len(p.Adding)))
 		}
 	}
 	if impossible.Count == 0 {
 		return nil
 	}
 
-	first := impossible.First[0]
-	refusal := refuse(kerr.PolicyViolation, "The goal is impossible for %s (%d in total). %s",
-		may.partitionWords(first), impossible.Count, first.Reason)
+	refusal := refuse(kerr.PolicyViolation, "Cannot %s: %s", describeGoals(added), whyImpossible(c, s, impossible, factors, may))
 	drains := slices.ContainsFunc(added, func(g query.Goal) bool { return g.Kind == query.GoalDrain })
 	if drains && !change.Partial && len(work.Tasks) > 0 {
 		refusal.Message += " To move the partitions that can move, add --partial."
 	}
 	return refusal
+}
+
+// describeGoals names the goals that checkPossible can refuse, as words that follow "cannot".
+func describeGoals(added []query.Goal) string {
+	var drained, clauses []string
+	for _, g := range added {
+		switch g.Kind {
+		case query.GoalDrain:
+			drained = append(drained, fmt.Sprint(*g.Broker))
+		case query.GoalReplicas:
+			clauses = append(clauses, fmt.Sprintf("give topic %s a replication factor of %d", g.Topic, g.Replicas))
+		}
+	}
+
+	if len(drained) == 1 {
+		clauses = append(clauses, "drain broker "+drained[0])
+	} else if len(drained) > 1 {
+		clauses = append(clauses, "drain brokers "+strings.Join(drained, ", "))
+	}
+	return strings.Join(clauses, " and ")
+}
+
+// whyImpossible says why some partitions cannot reach the goals. factors has the replication factor that each is to get.
+func whyImpossible(c *Cluster, s goals.State, impossible query.NamedPartitions, factors []int, may Permissions) string {
+	remaining := 0
+	for b := range c.Image.Brokers() {
+		if !s.Drain[b.ID] {
+			remaining++
+		}
+	}
+
+	first := impossible.First[0]
+	subject, needs := may.partitionWords(first), "needs"
+	if impossible.Count > 1 {
+		subject, needs = fmt.Sprintf("%d partitions, such as %s,", impossible.Count, subject), "need"
+	}
+	if slices.Min(factors) <= remaining {
+		return fmt.Sprintf("%s cannot move. %s", subject, first.Reason)
+	}
+
+	needed := fmt.Sprint(slices.Min(factors))
+	if slices.Max(factors) > slices.Min(factors) {
+		needed += " or more"
+	}
+	if needed == "1" {
+		return fmt.Sprintf("%s %s a broker, and none would remain. Add a broker, or undo a drain.", subject, needs)
+	}
+	return fmt.Sprintf("%s %s %s brokers, and only %d would remain. Add a broker, undo a drain, or lower the replication factor.",
+		subject, needs, needed, remaining)
 }
 
 // checkFactors refuses a new replication factor that is below the topic's min.insync.replicas, whichever broker leads.

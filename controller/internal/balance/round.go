@@ -12,6 +12,7 @@ import (
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/collections"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/policies"
 	"yakt/controller/internal/workplan"
 	"yakt/controller/query"
 )
@@ -185,7 +186,7 @@ func (r *round) count(counts *statusCounts, p partition, o outcome) {
 		return
 	}
 
-	workplan.AddNamed(&r.progress.Blocked, p.topic, p.at.ID, o.reason)
+	workplan.AddNamed(&r.progress.Blocked, p.topic, p.at.ID, policies.NameTopic(o.reason, p.topic.Name))
 	if m, moving := r.step.After.Moves[p.at]; moving && m.Automatic {
 		collections.Put(&r.stuck, m.Remove, o.reason)
 	}

@@ -53,7 +53,7 @@ const (
 func (o Obstacle) ReasonNaming(topic string, s goals.State) string {
 	isCoveringPattern := func(exemption string) bool { return exemption != topic && goals.Matches(exemption, topic) }
 	if o.Reason != exemptReason || slices.ContainsFunc(s.Exemptions, isCoveringPattern) {
-		return o.Reason
+		return NameTopic(o.Reason, topic)
 	}
 	return fmt.Sprintf("%srun `%s`.", exemptPrefix, shell.Command("policy exempt", []string{topic}, "--undo"))
 }
@@ -338,9 +338,20 @@ func WhyMoveMayStall(c *workplan.Cluster, t *image.Topic, p *image.Partition, so
 	case len(p.Replicas) < minimum.Needed:
 		return "The partition has fewer replicas than its min.insync.replicas, so it would reject writes with acks=all while it moves. " +
 			"Automatic moves never accept that; lower that config, " +
-			"or accept the failed writes and add replicas with `yakt replicas TOPIC N --accept-stalls --yes`."
+			"or accept the failed writes and choose a higher replication factor N with `" + addReplicasCommand + "`."
 	}
 	return ""
+}
+
+// addReplicasCommand has a placeholder for the topic, because a reason also reaches readers who may not see that.
+const addReplicasCommand = "yakt replicas TOPIC N --accept-stalls --yes"
+
+// NameTopic completes the command in a reason of WhyMoveMayStall, for a reader who may see the topic.
+func NameTopic(reason, topic string) string {
+	if !strings.Contains(reason, addReplicasCommand) {
+		return reason
+	}
+	return strings.Replace(reason, addReplicasCommand, shell.Command("replicas", []string{topic, "N"}, "--accept-stalls", "--yes"), 1)
 }
 
 // KeepsWrites reports whether a partition is known to take writes with acks=all if it is reduced to some of its replicas.

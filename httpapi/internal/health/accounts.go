@@ -362,7 +362,11 @@ func (c *cluster) addControllerStep(fix *remedy, m Member) {
 	if m.hasLostFiles() && !c.hasLeader() {
 		action = SaveMetadata
 	}
-	fix.add(action, kindController, m.ID)
+	if action == Readmit {
+		fix.addReadmission(m)
+	} else {
+		fix.add(action, kindController, m.ID)
+	}
 }
 
 // addBrokerStep adds an action for a broker to a remedy, with whatever else has to happen for that action to help.

@@ -20,12 +20,13 @@ func (c *cluster) checkFencedBrokers(checks *checkList) {
 	c.addFencingTimes(&found)
 
 	fix := c.remedyForBrokers(found.ids)
-	fix.hint = "If a broker will not return, decommission it with `yakt drain ID --yes --wait` and then `yakt unregister ID`. " +
-		"The drain needs enough other brokers for all replicas."
+	absent := filter(found.ids, func(id int32) bool { return !c.isStarting(id) })
+	fix.hint = fillInFirst("If NODES will not return, decommission it with `yakt drain ID --yes --wait` and then `yakt unregister ID`.",
+		kindBroker, absent) + " The drain needs enough other brokers for all replicas."
 	if slices.ContainsFunc(found.ids, func(id int32) bool { return c.img.NumLeaderlessOfBroker(id) > 0 }) {
 		fix.hint += " It cannot move an offline partition, so recover those first."
 	}
-	if !slices.ContainsFunc(found.ids, func(id int32) bool { return !c.isStarting(id) }) {
+	if len(absent) == 0 {
 		fix.hint = "Log recovery after a crash can take long. If a broker makes no progress, check its log and its network path " +
 			"to the controllers."
 	}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"yakt/controller/query"
 )
 
 const (
@@ -16,8 +18,10 @@ const (
 	lowDiskBytes = 1 << 30
 )
 
-// removeControllerHint ends the remedy for a controller that may never come back.
-const removeControllerHint = "If a controller will not return, run `yakt quorum remove ID`."
+// removeControllerHint ends the remedy for controllers that may never come back.
+func removeControllerHint(ids []int32) string {
+	return fillInFirst("If NODES will not return, run `yakt quorum remove ID`.", kindController, ids)
+}
 
 // lostDiskHint is only for a quorum with a leader, from which an empty node gets all records. It spells out the peers,
 // because the settings of a cluster's first controller may list none. That node would start a second cluster.
@@ -30,7 +34,7 @@ func (c *cluster) lostDiskHint() string {
 	}
 	return fmt.Sprintf("If a controller's disk is lost, start it with the same id on an empty directory. "+
 		"Unless its settings list the other controllers, add `--peers %s`, or it starts a new cluster; "+
-		`see "Replace a disk or a machine" in docs/quorum.md.`, strings.Join(peers, ","))
+		`see "Replace a disk or a machine" in docs/quorum.md.`, query.ShellWord(strings.Join(peers, ",")))
 }
 
 // checkControllersDown warns of voters that do not answer, while the others have a leader.
@@ -57,9 +61,9 @@ func (c *cluster) checkControllersDown(checks *checkList) {
 		summary = found.subjectWith("is", "are") + " running, but authentication between the controllers fails."
 	}
 
-	fix.hint = removeControllerHint
+	fix.hint = removeControllerHint(found.ids)
 	if fix.has(func(t task) bool { return t.action == Start }) {
-		fix.hint = c.lostDiskHint() + " " + removeControllerHint
+		fix.hint = c.lostDiskHint() + " " + fix.hint
 	}
 	checks.add("CONTROLLER_DOWN", Warning, found, summary, fix)
 }
@@ -120,7 +124,7 @@ func (c *cluster) checkControllersJoining(checks *checkList) {
 	}
 
 	summary := found.subjectWith("does", "do") + " not vote yet."
-	checks.add("CONTROLLER_JOINING", Warning, found, summary, found.remedyForAll(Wait).withHint(removeControllerHint))
+	checks.add("CONTROLLER_JOINING", Warning, found, summary, found.remedyForAll(Wait).withHint(removeControllerHint(found.ids)))
 }
 
 // checkControllersUnchecked warns of voters that work, but give no report, so that other checks may miss something.

@@ -23,7 +23,7 @@ func checkDemotions(checks *checkList, watch *query.Watch) {
 	checks.add("BROKER_DEMOTED", Warning, demoted,
 		"The policy demote.after has demoted "+nameAll(kindBroker, demoted.ids)+", so elections choose it last.",
 		remedy{hint: checkCause + "If the fault remains, the broker blocks writes again once it leads. " +
-			"To keep it demoted during a longer repair, run `yakt demote ID --yes`."})
+			fillInFirst("To keep it demoted during a longer repair, run `yakt demote ID --yes`.", kindBroker, demoted.ids)})
 	checks.add("DEMOTION_BLOCKED", Note, blocked, "The policy demote.after does not demote "+nameAll(kindBroker, blocked.ids)+".", remedy{})
 	checks.add("DEMOTION_PENDING", Warning, pending,
 		"The policy demote.after is about to demote "+nameAll(kindBroker, pending.ids)+", which may be blocking writes.",

@@ -55,15 +55,49 @@ func (c *cluster) checkGoalsPaused(checks *checkList, progress *query.Progress) 
 func checkGoalsReached(checks *checkList, progress *query.Progress) {
 	summary := "The balancer has reached these goals, which remain in effect until you undo them: " + nameGoals(progress.Goals) + "."
 	fix := newRemedy(EndGoals, noNode)
+	fix.ownSentences = map[Action]string{EndGoals: howToEndGoals(progress.Goals)}
 	if areAllAutomatic(progress.Goals) {
 		summary = "The balancer has reached these goals, which their policies remove automatically: " + nameGoals(progress.Goals) + "."
 		fix = remedy{}
 	}
-	if slices.ContainsFunc(progress.Goals, isAutomaticDrain) {
+	if repaired := brokersOfGoals(progress.Goals, isAutomaticDrain); len(repaired) > 0 {
 		fix.hint = "An automatic drain (repair.after) cannot be undone, and ends if the broker returns. " +
-			"If the broker will not return, run `yakt unregister ID`."
+			fillInFirst("If NODES will not return, run `yakt unregister ID`.", kindBroker, repaired)
 	}
 	checks.add("GOALS_REACHED", Note, goalsAsFinding(progress.Goals), summary, fix)
+}
+
+// howToEndGoals says how to end an operator's drains and demotions. It returns "" if there are none.
+func howToEndGoals(goals []query.Goal) string {
+	byOperator := func(kind query.GoalKind) []int32 {
+		return brokersOfGoals(goals, func(goal query.Goal) bool { return goal.Kind == kind && goal.Policy == "" })
+	}
+	ofDrains := fillInFirst("To use NODES again, run `yakt drain ID --undo`; to remove it, stop it and run `yakt unregister ID`.",
+		kindBroker, byOperator(query.GoalDrain))
+	ofDemotions := fillInFirst("To let NODES lead again, run `yakt demote ID --undo`.", kindBroker, byOperator(query.GoalDemote))
+	return strings.TrimSpace(ofDrains + " " + ofDemotions)
+}
+
+// brokersOfGoals returns the brokers of the goals that a function selects.
+func brokersOfGoals(goals []query.Goal, selects func(query.Goal) bool) (brokers []int32) {
+	for _, goal := range goals {
+		if goal.Broker != nil && selects(goal) {
+			brokers = append(brokers, *goal.Broker)
+		}
+	}
+	return brokers
+}
+
+// undoCommands returns the command that cancels each of an operator's goals, unless the caller may not see its topic.
+func undoCommands(goals []query.Goal) (commands []string) {
+	for _, goal := range goals {
+		hidesTopic := goal.Kind == query.GoalReplicas && goal.Topic == ""
+		if goal.Policy == "" && !hidesTopic {
+			args, _ := goal.Words() // The flags of a rebalance do not matter for its end.
+			commands = append(commands, query.Command(string(goal.Kind), args, "--undo"))
+		}
+	}
+	return commands
 }
 
 func isAutomaticDrain(goal query.Goal) bool { return goal.Kind == query.GoalDrain && goal.Policy != "" }
@@ -119,6 +153,11 @@ func checkGoalsBlocked(checks *checkList, progress *query.Progress) {
 
 	summary = strings.TrimSpace(summary + " " + progress.Reason)
 	fix := newRemedy(Unblock, noNode)
+	if commands := undoCommands(progress.Goals); len(commands) > 0 {
+		fix.ownSentences = map[Action]string{
+			Unblock: "Fix the cause, and the balancer resumes automatically. To cancel the work instead, run " + listCommands(commands) + ".",
+		}
+	}
 	if areAllAutomatic(progress.Goals) {
 		fix = remedy{}.withHint("Fix the cause, and the automatic repair or disk balancing resumes.")
 	}
@@ -189,7 +228,11 @@ func (c *cluster) cancelHint(p *partition) string {
 	if c.facts.Shadow {
 		return "To cancel the reassignment, run `kafka-reassign-partitions.sh --cancel`."
 	}
-	return "To cancel the reassignment, run `yakt reassign cancel TOPIC PARTITION`."
+	if !c.visible(p.topic) {
+		return "To cancel the reassignment, run `yakt reassign cancel TOPIC PARTITION`."
+	}
+	command := query.Command("reassign cancel", []string{p.topic.Name, fmt.Sprint(p.id)})
+	return "To cancel the reassignment of " + p.name() + ", run `" + command + "`."
 }
 
 // checkRacks finds brokers without a rack, while others have one. It is only a note, because a rolling restart that

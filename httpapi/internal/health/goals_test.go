@@ -140,7 +140,7 @@ func TestOnlyAPausedBalancerIsResumedBeforeADrain(t *testing.T) {
 		w.replay(&records.UnregisterBroker{BrokerID: 103})
 		w.balancer(state, query.Goal{Kind: query.GoalRebalance})
 
-		beforeDrain, _, hasDrain := strings.Cut(w.why().Remedy, "`yakt drain ID --yes`")
+		beforeDrain, _, hasDrain := strings.Cut(w.why().Remedy, "`yakt drain 103 --yes`")
 		if !hasDrain || strings.Contains(beforeDrain, "`yakt goals --resume`") != want {
 			t.Errorf("while the goals are %s, the remedy is %q", state, w.why().Remedy)
 		}

@@ -24,7 +24,8 @@ func checkLeadersAway(checks *checkList, returns []query.LeaderReturn) {
 
 	checks.add("LEADERS_OVERDUE", Warning, overdue, overdue.subjectWith("has", "have")+" waited too long for preferred leader elections.",
 		remedy{}.withHint("Remove the cause, such as a replica that lags or a broker that keeps pausing; the next periodic election "+
-			"then returns the leaders. To leave them where they are, run `yakt demote ID --yes`."))
+			"then returns the leaders. "+
+			fillInFirst("To keep the leaders away from NODES, run `yakt demote ID --yes`.", kindBroker, overdue.ids)))
 
 	summary := found.subjectWith("is", "are") + " waiting for preferred leader elections."
 	fix := remedy{}.withHint("The leaders return automatically. To return them now, run `yakt elect`.")

@@ -7,6 +7,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/query"
 	"yakt/records"
 )
 
@@ -23,10 +24,11 @@ func (c *cluster) checkLegacyConfigs(checks *checkList) {
 
 	// The values that prevent a start come first, because the others could fill the list.
 	var found finding
-	c.addLegacyTopicConfigs(&found, configs.PreventsStart, "prevents the start of Kafka 4.1 and later")
+	fix := newRemedy(ReplaceConfigs, noNode)
+	c.addLegacyTopicConfigs(&found, &fix, configs.PreventsStart, "prevents the start of Kafka 4.1 and later")
 	blocksStart := found.total > 0
-	c.addLegacyTopicConfigs(&found, configs.Ignored, "is ignored by Kafka 4")
-	c.addLegacyBrokerConfigs(&found)
+	c.addLegacyTopicConfigs(&found, &fix, configs.Ignored, "is ignored by Kafka 4")
+	c.addLegacyBrokerConfigs(&found, &fix)
 
 	severity := Note
 	summary := counted(found.total, "config") + " from an older Kafka release will not work on newer brokers."
@@ -36,17 +38,18 @@ func (c *cluster) checkLegacyConfigs(checks *checkList) {
 			severity = Warning
 		}
 	}
-	checks.add("LEGACY_CONFIGS", severity, found, summary, newRemedy(ReplaceConfigs, noNode))
+	checks.add("LEGACY_CONFIGS", severity, found, summary, fix)
 }
 
 // addLegacyTopicConfigs adds the topic configs on which an upgrade has an effect.
-func (c *cluster) addLegacyTopicConfigs(found *finding, effect configs.UpgradeEffect, consequence string) {
+func (c *cluster) addLegacyTopicConfigs(found *finding, fix *remedy, effect configs.UpgradeEffect, consequence string) {
 	for topic := range c.img.ConfigResources(image.ConfigTopic) {
 		for key, value := range c.img.Configs(image.ConfigTopic, topic) {
 			switch {
 			case configs.TopicUpgradeEffect(key, value) != effect:
 			case c.sight.Topic(topic) && c.sight.Configs(topic):
 				found.add("topic", topic, fmt.Sprintf("%s=%s %s", key, configs.Quote(value), consequence))
+				fix.addCommand(ReplaceConfigs, c.deleteConfigsCommand(topic, []string{key}))
 			default:
 				found.total++
 			}
@@ -55,18 +58,29 @@ func (c *cluster) addLegacyTopicConfigs(found *finding, effect configs.UpgradeEf
 }
 
 // addLegacyBrokerConfigs adds the dynamic broker configs that an upgrade turns off.
-func (c *cluster) addLegacyBrokerConfigs(found *finding) {
+func (c *cluster) addLegacyBrokerConfigs(found *finding, fix *remedy) {
 	for broker := range c.img.ConfigResources(image.ConfigBroker) {
 		for key, value := range c.img.Configs(image.ConfigBroker, broker) {
 			switch {
 			case configs.BrokerUpgradeEffect(key, value) == configs.Unaffected:
 			case c.sight.ClusterConfigs:
 				found.add(kindSetting, brokerConfigName(broker, key), configs.Quote(value)+" is ignored by Kafka 4")
+				if !c.facts.Shadow {
+					fix.addCommand(ReplaceConfigs, deleteBrokerConfigCommand(broker, key))
+				}
 			default:
 				found.total++
 			}
 		}
 	}
+}
+
+// deleteBrokerConfigCommand returns the command that removes a dynamic config. broker is "" for the default of all brokers.
+func deleteBrokerConfigCommand(broker, key string) string {
+	if broker == "" {
+		return query.Command("brokers alter", nil, "--all", "--delete="+key)
+	}
+	return query.Command("brokers alter", []string{broker}, "--delete="+key)
 }
 
 // hasBrokerSince reports whether a broker with a process is registered whose release supports a metadata.version.

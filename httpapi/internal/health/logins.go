@@ -303,8 +303,8 @@ func (c *cluster) checkStopNeedsLogin(checks *checkList, controllers, brokers []
 
 	summary := found.subjectWith("may", "may") + " be unable to log in again."
 	fix := found.remedyForAll(FixLogin)
-	fix.hint = "After you have corrected a broker's JAAS config or key store, " +
-		"check that a restart is safe with `yakt can-stop ID --credentials-fixed`."
+	fix.hint = fillInFirst("After you have corrected the JAAS config or key store of NODES, "+
+		"check that a restart is safe with `yakt can-stop ID --credentials-fixed`.", kindBroker, found.ids)
 	checks.add("STOP_NEEDS_LOGIN", Warning, found, summary, fix)
 }
 

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"yakt/controller/events"
@@ -42,9 +43,17 @@ func (c *cluster) checkPartitionStates(checks *checkList, groups *stateGroups) {
 		}
 
 		fix := group.remedy
-		fix.hint = cmp.Or(fix.hint, check.hint)
+		fix.hint = cmp.Or(fix.hint, withFirstTopic(check.hint, group.listed))
 		checks.add(check.code, check.severity, found, c.describeGroup(group, check.state), fix)
 	}
+}
+
+// withFirstTopic completes a `yakt why TOPIC` in a hint with the topic of the first partition, if there is one.
+func withFirstTopic(hint string, partitions []Partition) string {
+	if len(partitions) == 0 {
+		return hint
+	}
+	return strings.Replace(hint, "yakt why TOPIC", query.Command("why", []string{partitions[0].Topic}), 1)
 }
 
 // partitionObject returns a partition as a check lists it.
@@ -54,7 +63,7 @@ func partitionObject(topic string, id int32, detail string) Object {
 
 // checkNextBrokerFailure finds the brokers without which partitions would go offline or refuse writes. It warns if
 // that is because replicas are missing. If the topics have too few replicas by design, it is only a note.
-func checkNextBrokerFailure(checks *checkList, next *nextFailure) {
+func (c *cluster) checkNextBrokerFailure(checks *checkList, next *nextFailure) {
 	var found finding
 	for _, id := range next.risks.ids() {
 		found.addNode(kindBroker, id, "without it, "+describeRisk(*next.risks.at(id)))
@@ -66,6 +75,8 @@ func checkNextBrokerFailure(checks *checkList, next *nextFailure) {
 	if replicasAreMissing {
 		severity = Warning
 		fix = next.remedy
+	} else if found.total > 0 {
+		c.addReplicasCommands(&fix, next.mostReplicas)
 	}
 	summary := fmt.Sprintf("If %s fails, partitions will go offline or reject writes.", nameAny(kindBroker, found.ids))
 	checks.add("NEXT_BROKER_FAILURE", severity, found, summary, fix)

@@ -150,21 +150,17 @@ func (c *cluster) checkSetAside(checks *checkList) {
 		fix.add(SetAside, kindController, id)
 	}
 
-	var hints []string
 	for id, node := range c.reports() {
 		if node.SetAside == "" || node.LostFile != "" { // checkFilesLost reports the latter.
 			continue
 		}
 		found.addNode(kindController, id, node.SetAside)
 		if node.TakenForCopy {
-			fix.add(Readmit, kindController, id)
-			command := quorumCommand("quorum readmit", id, c.member(id).Address)
-			hints = append(hints, fmt.Sprintf("For controller %d, run `%s`.", id, command))
+			fix.addReadmission(c.member(id))
 		} else {
 			fix.add(SetAside, kindController, id)
 		}
 	}
-	fix.hint = strings.Join(hints, " ")
 
 	summary := found.subjectWith("is quarantined and takes", "are quarantined and take") + " no part in the quorum."
 	checks.add("CONTROLLER_SET_ASIDE", Failure, found, summary, fix)
@@ -174,6 +170,12 @@ func (c *cluster) checkSetAside(checks *checkList) {
 func quorumCommand(name string, id int32, address string) string {
 	controller := fmt.Sprint(id, "/", address)
 	return query.Command(name, []string{controller})
+}
+
+// addReadmission adds the step that ends the quarantine of a member, with its command.
+func (r *remedy) addReadmission(m Member) {
+	r.add(Readmit, kindController, m.ID)
+	r.addCommand(Readmit, quorumCommand("quorum readmit", m.ID, m.Address))
 }
 
 // checkLogsDiffer fails if two controllers have committed different records, and neither is quarantined yet.

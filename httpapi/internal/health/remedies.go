@@ -5,9 +5,10 @@ package health
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
+
+	"yakt/controller/image"
 )
 
 // Action is something that an operator does. Its value is stable, because scripts rely on it.
@@ -109,7 +110,7 @@ const (
 )
 
 // sentences has the text of each action, in the order in which an operator should do them. NODES stands for the
-// nodes of a step. An action that is missing here appears in no remedy.
+// nodes of a step, and ID in a command for their ids; see placeholders.go. An action that is missing here appears in no remedy.
 var sentences = []struct {
 	action Action
 	text   string
@@ -178,7 +179,7 @@ var sentences = []struct {
 	{CheckConnections, "Compare the connections of NODES with max.connections, and raise that limit or close idle clients. " +
 		"If connected clients get no answers either, a disk probably hangs; see BROKER_UNRESPONSIVE in docs/health.md."},
 	{ResumeQueries, "Check the disks of NODES. If all work, run `yakt brokers resume-queries ID`. " +
-		"If one hangs, ask `yakt can-stop`, and stop the broker until the repair."},
+		"If one hangs, ask `yakt can-stop ID`, and stop the broker until the repair."},
 	{FixLogin, "Give NODES a password or certificate that all controllers accept, and restart the process; " +
 		`see "Change the brokers' password" in docs/security.md.`},
 	{FixLoginAtHost, "Correct the password, certificate or security protocol of the process at that address, or stop it."},
@@ -264,7 +265,7 @@ var sentences = []struct {
 	{AddControllers, "Add controllers until the quorum has three or five voters."},
 	{AddBroker, "Start a broker with this cluster's id and the controllers in controller.quorum.bootstrap.servers."},
 	{AddReplicas, "Give each topic more replicas than its min.insync.replicas, with `yakt replicas TOPIC N --yes`. " +
-		"If the cluster has fewer than N brokers, add brokers first."},
+		"If the cluster has fewer brokers than that, add brokers first."},
 	{SetMinISR, "Make the value N that the brokers already use (by default 1) the dynamic cluster default: " +
 		"`yakt brokers alter --all --set min.insync.replicas=N --yes`."},
 	{ApplyMinISR, "In the properties file of NODES, set min.insync.replicas to the dynamic cluster default, " +
@@ -314,8 +315,11 @@ type remedy struct {
 	ownSentences map[Action]string
 	// prerequisites has what the cluster lacks for some commands, whether or not this remedy prints them.
 	prerequisites []prerequisite
-	// commands has the commands that follow the sentences of some actions, one for each topic.
+	// commands has the commands of some actions, one for each topic. They replace the command with placeholders in the
+	// action's sentence, or follow a sentence without one.
 	commands map[Action][]string
+	// lastTopic is the topic for which addReplicasCommand has run last.
+	lastTopic *image.Topic
 }
 
 // newRemedy returns a remedy of one action, for some nodes of a kind or for noNode.
@@ -356,19 +360,6 @@ func (r *remedy) addCommand(action Action, command string) {
 	}
 }
 
-// describeCommands returns a sentence with the commands of an action, after a space. It returns "" if there are none.
-func (r remedy) describeCommands(action Action) string {
-	commands := r.commands[action]
-	if len(commands) == 0 {
-		return ""
-	}
-	text := " Run `" + strings.Join(atMost(maxCommands, commands), "` and `") + "`"
-	if len(commands) > maxCommands {
-		text += ", and do the same for the other topics"
-	}
-	return text + "."
-}
-
 // withHint returns the remedy with a hint, which replaces any earlier one.
 func (r remedy) withHint(hint string) remedy {
 	r.hint = hint
@@ -402,7 +393,7 @@ func (r remedy) stepsAndText() (steps []Step, text string) {
 		if !actions[sentence.action] {
 			continue
 		}
-		words := cmp.Or(r.ownSentences[sentence.action], sentence.text) + r.describeCommands(sentence.action)
+		words := withCommands(cmp.Or(r.ownSentences[sentence.action], sentence.text), r.commands[sentence.action])
 		for _, kind := range []string{kindController, kindBroker, noNode} {
 			step, needed := r.step(sentence.action, kind)
 			if !needed {
@@ -417,14 +408,6 @@ func (r remedy) stepsAndText() (steps []Step, text string) {
 		parts = append(parts, r.hint)
 	}
 	return steps, strings.Join(r.withPrerequisites(parts), " ")
-}
-
-// fillIn puts the nodes of a step into its sentence. A command that takes only one broker is complete.
-func fillIn(sentence string, step Step) string {
-	if (step.Action == Demote || step.Action == ResumeQueries) && len(step.IDs) == 1 {
-		sentence = strings.Replace(sentence, " ID", fmt.Sprint(" ", step.IDs[0]), 1)
-	}
-	return strings.Replace(sentence, "NODES", nameAll(step.Kind, step.IDs), 1)
 }
 
 // step joins all tasks with one action and one kind of node. It returns false if the remedy has none.

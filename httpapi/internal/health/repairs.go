@@ -143,6 +143,7 @@ func (c *cluster) addStepsToFree(fix *remedy, p *partition, stopping []int32) {
 		fix.add(StopFewer, noNode)
 	default:
 		fix.add(AddReplicas, noNode)
+		c.addReplicasCommand(fix, p)
 	}
 }
 

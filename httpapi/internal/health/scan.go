@@ -21,7 +21,7 @@ type scanResult struct {
 	// blocked has the partitions that accept no writes because of their leaders, by fault.
 	blocked [numLeaderFaults]blockedWrites
 	// confined has the partitions whose replicas are all in one rack.
-	confined finding
+	confined confinedPartitions
 }
 
 // scan classifies some partitions. It also notes in the cluster which brokers have a replica on a failed disk.
@@ -79,6 +79,8 @@ type stateGroup struct {
 	waitsFor brokerTable[bool]
 	// remedy has the steps that all of the partitions need together.
 	remedy remedy
+	// hintNamesPartition says that the hint of the remedy cancels the reassignment of one of the partitions.
+	hintNamesPartition bool
 	// scratch is memory for the brokers that one partition waits for. It spares an allocation for each partition.
 	scratch []int32
 }
@@ -93,10 +95,12 @@ func (c *cluster) addToGroup(group *stateGroup, p *partition, count int) {
 		*group.waitsFor.at(broker) = true
 	}
 
-	// The group has only one hint. That for an operator's own reassignment wins over that for a move of the balancer.
+	// The group has only one hint. That for an operator's own reassignment wins over that for a move of the balancer, and
+	// one that names its partition stays.
 	c.addStepsToHeal(&group.remedy, p, awaited)
-	if p.state == Stuck && !c.isEndless(p) && (group.remedy.hint == "" || !c.isBalancerMove(p)) {
+	if p.state == Stuck && !c.isEndless(p) && !group.hintNamesPartition && (group.remedy.hint == "" || !c.isBalancerMove(p)) {
 		group.remedy.hint = c.cancelHint(p)
+		group.hintNamesPartition = !c.isBalancerMove(p) && c.visible(p.topic)
 	}
 
 	if p.state == Offline && group.remedy.hint == "" && c.visible(p.topic) {
@@ -164,6 +168,8 @@ type nextFailure struct {
 	risks brokerTable[query.StopRisk]
 	// remedy brings back the spare replicas of those partitions. It is empty if they never had any.
 	remedy remedy
+	// mostReplicas is the highest replication factor among those partitions.
+	mostReplicas int
 }
 
 // addRisk holds count partitions like p against each of their in-sync brokers, if they can spare none of them.
@@ -175,6 +181,7 @@ func (c *cluster) addRisk(next *nextFailure, p *partition, count int) {
 	}
 
 	expected := len(p.Replicas) - len(p.Adding)
+	next.mostReplicas = max(next.mostReplicas, expected)
 	if len(serving) < expected {
 		c.addStepsToHeal(&next.remedy, p, p.Replicas)
 	}

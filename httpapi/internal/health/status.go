@@ -137,7 +137,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	// Do the partitions have their replicas, and are those well placed?
 	c.checkWritesUnknown(&checks)
 	c.checkPartitionStates(&checks, &partitions.groups)
-	checkNextBrokerFailure(&checks, &partitions.nextFailure)
+	c.checkNextBrokerFailure(&checks, &partitions.nextFailure)
 	c.checkRefusedTopics(&checks)
 	c.checkCoordinatorTopics(&checks)
 	c.checkInternalTopicConfigs(&checks)

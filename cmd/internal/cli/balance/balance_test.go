@@ -201,7 +201,7 @@ func TestPreviewAndPlanChangeNothing(t *testing.T) {
 	c.drain(func(o *Options) { o.Plan = filepath.Join(file, "below") }, 103).ends(false, "--plan: ")
 	c.drain(func(o *Options) { o.Wait = true }, 103).ends(false, "--wait needs --yes")
 	c.drain(yes, 107).ends(false, "not registered")
-	c.drain(yes, 102, 103).ends(false, "impossible")
+	c.drain(yes, 102, 103).ends(false, "Cannot drain brokers 102, 103")
 	c.drain(undo, 103).ends(false, "No such goal")
 	c.start(&Replicas{c.options(yes), "order", 3}).ends(false, "does not exist")
 	c.start(&Goals{Flags: c.Flags}).ends(true, "There are no goals")
@@ -275,7 +275,7 @@ func TestUnregisteredBrokerIsDrainedAsAdvised(t *testing.T) {
 	c := newCluster(t)
 	c.Send("PUT", "/broker_registration_change", `{"brokerId":103,"fenced":true}`)
 	c.start(&remedy.Unregister{Flags: c.Flags, Broker: 103}).ends(true, "`yakt drain 103 --yes`")
-	c.serves("/v1/health", "PARTITIONS_UNDER_REPLICATED", "`yakt drain ID --yes`")
+	c.serves("/v1/health", "PARTITIONS_UNDER_REPLICATED", "`yakt drain 103 --yes`")
 	c.drain(yesWait, 103).endsByCopying("All goals are reached")
 	c.serves("/v1/health", `"troubled":0`)
 }

@@ -207,9 +207,11 @@ func (p *progress) Text(w io.Writer) {
 		cli.Line(w, "\nThese goals stay in effect until you repeat their command with --undo, or unregister the broker: "+
 			"%s.", cli.List(ofOperators))
 	}
-	if slices.ContainsFunc(p.Goals, isDrainByPolicy) {
-		cli.Line(w, "\nA drain that a policy started ends automatically if the broker returns. If the broker is permanently gone, "+
-			"run `yakt unregister ID` once it has no replicas.")
+	for _, goal := range p.Goals {
+		if isDrainByPolicy(goal) {
+			cli.Line(w, "\nA drain that a policy started ends automatically if the broker returns. If broker %d is permanently gone, "+
+				"run `yakt unregister %[1]d` once it has no replicas.", *goal.Broker)
+		}
 	}
 	printAutomaticDemotion(w, p.AutomaticDemotion)
 	printPolicyHolds(w, p.PoliciesHeldUntil, p.PoliciesPaused)

@@ -17,6 +17,7 @@ import (
 	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
+	"yakt/controller/query"
 	"yakt/httpapi"
 )
 
@@ -213,7 +214,7 @@ func (e *elections) printTotals(w io.Writer) {
 		fmt.Fprintln(w, "Before you start a broker that is down, copy its log directories: it deletes the records that the new leaders lack.")
 	}
 	if e.Failed > 0 {
-		fmt.Fprintf(w, "%s %s; `yakt why TOPIC` has the details.\n", cli.Amount(e.Failed, "partition"), failure)
+		fmt.Fprintf(w, "%s %s; `%s` has the details.\n", cli.Amount(e.Failed, "partition"), failure, e.whyCommand())
 	}
 	if e.Elected > 0 || e.Failed > 0 {
 		return
@@ -224,4 +225,14 @@ func (e *elections) printTotals(w io.Writer) {
 	} else {
 		fmt.Fprintln(w, "Each of these partitions has its preferred leader already, unless that broker is demoted.")
 	}
+}
+
+// whyCommand returns the command that explains the first listed topic with a failed election, or else the whole cluster.
+func (e *elections) whyCommand() string {
+	for _, p := range e.Partitions {
+		if !p.Elected {
+			return query.Command("why", []string{p.Topic})
+		}
+	}
+	return "yakt status"
 }

@@ -21,12 +21,12 @@ import (
 // unregisterTimeout limits the removal of all registrations. A new leader refuses changes until it has read its log.
 const unregisterTimeout = 10 * time.Second
 
-// UnregisterAdvice tells the operator how to remove the registrations of controllers that are gone.
+// UnregisterAdvice tells the operator how to remove the registrations of controllers that are gone. ids is not empty.
 func UnregisterAdvice(ids []int32) string {
 	return fmt.Sprintf("YAKt's former controllers %v are still registered after the rollback, "+
 		"so Apache's controller refuses an upgrade to any metadata.version that they do not support. "+
-		"At metadata.version 4.4-IV2 or later, remove each with `kafka-cluster.sh unregister-controller --bootstrap-server "+
-		"HOST:PORT --id ID`.", ids)
+		"At metadata.version 4.4-IV2 or later, remove each, as in `kafka-cluster.sh unregister-controller --bootstrap-server "+
+		"HOST:PORT --id %d`.", ids, ids[0])
 }
 
 // Unregister asks Apache's leader to unregister the controllers that are not among its voters. Call it after Run. It
