@@ -120,6 +120,7 @@ func (s *Server) validateUserChange(r *changeRequest, change plan.UserChange) (c
 // userRisks judges a valid change of a user.
 func (s *Server) userRisks(planned securityPlan, asked plan.UserChange) []risks.Risk {
 	change := risks.UserChange{Name: asked.Name, Deletes: len(asked.Delete) > 0}
+	change.NoTransactions = !planned.before.image.MetadataVersion().HasTransactions()
 	if !planned.isVisible() {
 		// The caller must not learn whether the user exists, so a new password has the risks of both cases.
 		change.Creates = !change.Deletes

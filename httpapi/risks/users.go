@@ -20,6 +20,8 @@ const (
 	UserNamedLikePrincipal Code = "USER_NAMED_LIKE_PRINCIPAL"
 	// PrivilegedUser says that the password of a super user, or of a user with CLUSTER_ACTION, stops working.
 	PrivilegedUser Code = "PRIVILEGED_USER"
+	// OtherUsersMayBeLost says that a deletion can make a restarted broker forget other users (KAFKA-20774).
+	OtherUsersMayBeLost Code = "OTHER_USERS_MAY_BE_LOST"
 )
 
 // A UserChange sets or deletes passwords of one SCRAM user.
@@ -27,6 +29,8 @@ type UserChange struct {
 	Name string
 	// Creates says that the user is new. Replaces and Deletes say what happens to a stored password.
 	Creates, Replaces, Deletes bool
+	// NoTransactions says that metadata.version is too old for the transaction that shields the brokers from a deletion.
+	NoTransactions bool
 	// Before is the metadata without the change. Only the rules that need Security read it.
 	Before *image.Image
 	// Security is nil if it is unknown.
@@ -41,6 +45,11 @@ func (c UserChange) Risks() (found []Risk) {
 	}
 	if c.Creates && lint.HasInvisibleCharacter(c.Name) {
 		found = append(found, warning(AmbiguousName, "the name %.200q has an invisible character, which clients must send too", c.Name))
+	}
+
+	if c.Deletes && c.NoTransactions {
+		found = append(found, warning(OtherUsersMayBeLost, "after this deletion, a restarted broker can forget other users too "+
+			"(KAFKA-20774); YAKt prevents that from metadata.version 3.6-IV1 on, so raise it first"))
 	}
 
 	const lockedOut = "clients, brokers and controllers that use %s are locked out at their next login"

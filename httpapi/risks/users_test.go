@@ -67,3 +67,9 @@ func TestNewUserWithAnInvisibleCharacterGetsAWarning(t *testing.T) {
 		wantSecurityCodes(t, name+" is deleted", UserChange{Name: name, Deletes: true}.Risks(), "PASSWORD_DELETED!")
 	}
 }
+
+func TestDeletionWarnsOfOtherUsersOnlyWithoutTransactions(t *testing.T) {
+	wantSecurityCodes(t, "old", UserChange{Deletes: true, NoTransactions: true}.Risks(), "OTHER_USERS_MAY_BE_LOST PASSWORD_DELETED!")
+	wantSecurityCodes(t, "new", UserChange{Deletes: true}.Risks(), "PASSWORD_DELETED!")
+	wantSecurityCodes(t, "no deletion", UserChange{Replaces: true, NoTransactions: true}.Risks(), "PASSWORD_REPLACED!")
+}

@@ -205,3 +205,12 @@ func files(t testing.TB, n *running) []string {
 	}
 	return all
 }
+
+// TestDeletionOfACredentialIsOneEventOfItsAuthor covers the transaction that such a deletion is.
+func TestDeletionOfACredentialIsOneEventOfItsAuthor(t *testing.T) {
+	n := start(t, settingsWith(t, "", "--add-scram", "SCRAM-SHA-256=[name=bob,password=secret]"))
+	n.do(admin, &kmsg.AlterUserSCRAMCredentialsRequest{
+		Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "bob", Mechanism: 1}},
+	})
+	wantTexts(t, n.all(events.Query{Principal: admin.Principal}), "The credentials of user bob changed: SCRAM-SHA-256 removed.")
+}

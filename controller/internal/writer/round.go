@@ -139,7 +139,7 @@ func (w *Writer) fillRound(r *round, first *Operation) {
 
 // planOperation plans an operation in the round, and reports whether the round takes a further one.
 // If the records do not fit, the next round plans the operation again. If they do not fit into an
-// empty batch either, they become a metadata transaction.
+// empty batch either, they become a metadata transaction. So do some changes of credentials (credentials.go).
 func (w *Writer) planOperation(r *round, op *Operation) (takesMore bool) {
 	if op.Control != nil {
 		w.addControlOperation(r, op)
@@ -163,8 +163,9 @@ func (w *Writer) planOperation(r *round, op *Operation) (takesMore bool) {
 		result = plan.Result{}
 	}
 
+	result = postponeRemovals(r.edit.View(), result)
 	err := w.addToRound(r, op, result)
-	if errors.Is(err, records.ErrBatchFull) {
+	if errors.Is(err, records.ErrBatchFull) || errors.Is(err, errNeedsOwnDelta) {
 		if len(r.flight.operations) > 0 {
 			w.postponed = op
 			return false
@@ -253,6 +254,9 @@ func (w *Writer) addToRound(r *round, op *Operation, result plan.Result) error {
 // addRecordsToRound is addToRound without the soft state.
 func (w *Writer) addRecordsToRound(r *round, op *Operation, result plan.Result) error {
 	before := r.edit.View()
+	if needsOwnDelta(before, result.Records) {
+		return errNeedsOwnDelta
+	}
 	if r.batch == nil {
 		r.batch = w.newBatch(r.now)
 	}
@@ -273,6 +277,7 @@ func (w *Writer) addRecordsToRound(r *round, op *Operation, result plan.Result) 
 
 	r.authors = append(r.authors, by)
 	w.warnOfLosses(op, risks)
+	w.warnOfUnshieldedRemoval(op, result.Records)
 	accepted()
 	return nil
 }

@@ -89,3 +89,9 @@ func TestPasswordFilesHaveOneMeaningOrAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestDeletionWarnsIfTheBrokersCannotBeShielded(t *testing.T) {
+	c := newCluster(t, cmdtest.Settings(t, "", "--metadata-version", "3.6-IV0"))
+	c.wantHarmless("users create bob --password-file " + fileWith(t, "secret"))
+	c.wantRisk("users delete bob", "KAFKA-20774")
+}

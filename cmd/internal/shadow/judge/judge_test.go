@@ -216,3 +216,13 @@ func TestDirectoryIsJudgedFromItsOldestCheckpoint(t *testing.T) {
 		t.Errorf("the directory now has %v", files)
 	}
 }
+
+func TestDeletionOfACredentialIsJudgedInsideATransactionToo(t *testing.T) {
+	c := newCluster(t, 1, 1)
+	c.write(&records.UserScramCredential{Name: "alice", Mechanism: image.ScramSHA256, Iterations: 4096})
+
+	c.tally = Tally{}
+	removal := &records.RemoveUserScramCredential{Name: "alice", Mechanism: image.ScramSHA256}
+	c.write(new(records.BeginTransaction), removal, new(records.EndTransaction))
+	c.expect(CredentialChange, Counts{Same: 1})
+}

@@ -5,6 +5,7 @@ package judge
 
 import (
 	"fmt"
+	"slices"
 
 	"yakt/cmd/internal/collections"
 	"yakt/controller/image"
@@ -128,12 +129,25 @@ func replayBatch(before *image.Image, b records.Batch) (after *image.Image, entr
 		return nil, nil, unreadable(b, err)
 	}
 
+	isRequest := isCredentialTransaction(recs)
 	for i, r := range recs {
 		offset := b.BaseOffset() + int64(i)
-		entries = append(entries, replayRecord(edit, r, offset))
+		e := replayRecord(edit, r, offset)
+		e.imported = e.imported && !isRequest
+		entries = append(entries, e)
 		edit.Advance(offset+1, b.LeaderEpoch(), b.Timestamp())
 	}
 	return edit.Image(), entries, nil
+}
+
+// isCredentialTransaction reports whether a batch is a whole transaction that only changes SCRAM credentials. YAKt writes
+// some requests that way.
+func isCredentialTransaction(recs []records.Record) bool {
+	last := len(recs) - 1
+	if last < 1 || !is[*records.BeginTransaction](recs[0]) || !is[*records.EndTransaction](recs[last]) {
+		return false
+	}
+	return !slices.ContainsFunc(recs[1:last], func(r records.Record) bool { return operationOf(r).Kind != CredentialChange })
 }
 
 func replayRecord(edit *image.Edit, record records.Record, offset int64) entry {
