@@ -62,21 +62,21 @@ func TestConfigRisksFollowFromTheValuesInEffect(t *testing.T) {
 		want                     string
 	}{
 		{topic, "max.message.bytes=5000", "", static, 1, ""},
-		{topic, "max.message.bytes=4999", "", static, 1, lowered},
-		{one, "message.max.bytes=4999", "", static, 1, lowered},
+		{topic, "max.message.bytes=4950", "", static, 1, lowered},
+		{one, "message.max.bytes=4950", "", static, 1, lowered},
 		{all, "message.max.bytes=6000", "", static, 1, ""},
 		{all, "message.max.bytes=6000", "", nil, 1, unchecked},
 		{all, "message.max.bytes=10", "", nil, 1, lowered},
 		{all, "message.max.bytes", "message.max.bytes=6000", nil, 1, unchecked},
 		{all, "message.max.bytes", "message.max.bytes=6000", overridden("message.max.bytes"), 1, lowered},
 		{all, "message.max.bytes", "message.max.bytes=4000", overridden("message.max.bytes"), 1, ""},
-		{topic, "max.message.bytes=5999", "message.max.bytes=6000", nil, 0, lowered},
+		{topic, "max.message.bytes=5940", "message.max.bytes=6000", nil, 0, lowered},
 		{topic, "max.decompressed.message.bytes=10", "", nil, 1, lowered},
 
 		{topic, "retention.ms=86400000", "", static, 1, ""},
-		{topic, "retention.ms=3600000", "", static, 1, "(from 1d to 1h)"},
+		{topic, "retention.ms=3600000", "", static, 1, "(from 1 day to 1 hour)"},
 		{topic, "retention.ms=86400000", "", nil, 1, "RETENTION_LOWERED consent=true"},
-		{all, "log.retention.ms", "log.retention.ms=1000", overriddenHours, 1, "(from 1s to probably 5000h)"},
+		{all, "log.retention.ms", "log.retention.ms=1000", overriddenHours, 1, "(from 1 second to probably 208 days 8 hours)"},
 		{topic, "message.timestamp.after.max.ms=1", "log.message.timestamp.after.max.ms=2", nil, 0, "TIMESTAMP_LIMIT_LOWERED consent=false"},
 		{topic, "message.timestamp.after.max.ms=3", "log.message.timestamp.after.max.ms=2", nil, 0, ""},
 

@@ -13,6 +13,17 @@ import (
 // BytesText returns a size such as "1.5 GiB".
 func BytesText(bytes int64) string { return printed.Bytes(bytes) }
 
+// ExactBytesText returns a size without rounding it, such as "10 MB" or "1,048,588 bytes".
+func ExactBytesText(bytes int64) string { return printed.ExactBytes(bytes) }
+
+// ComparedBytesText returns two sizes that stand side by side. They are rounded, unless that would hide their difference.
+func ComparedBytesText(first, second int64) (string, string) {
+	return printed.ComparedBytes(first, second)
+}
+
+// TimeInWords returns a time without rounding it, such as "1 hour 30 minutes".
+func TimeInWords(d time.Duration) string { return printed.TimeInWords(d) }
+
 // Roughly returns a time for people, such as "40 s" or "2 h 10 min".
 func Roughly(seconds int64) string { return printed.Roughly(seconds) }
 

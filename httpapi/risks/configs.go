@@ -104,12 +104,22 @@ func minISRRule(smallestISR int) configRule {
 func messageLimitRule(c configChange) []Risk {
 	c.before, c.after = c.before.orPresumed(), c.after.orPresumed()
 	if c.after.numberOr(math.MaxInt64) < c.before.numberOr(lowestUsableMessageLimit) {
-		return []Risk{danger(MessageLimitLowered, "%v; brokers then refuse larger record batches, and their producers fail", c)}
+		risk := danger(MessageLimitLowered, "%v; brokers then refuse larger record batches, and their producers fail", c)
+		risk.NeedsConsent = !isSlightFall(c.before, c.after)
+		return []Risk{risk}
 	}
 	if !c.before.Known || !c.after.Known {
 		return []Risk{Unchecked("whether the limit on the size of messages falls", c.String())}
 	}
 	return nil
+}
+
+// isSlightFall reports whether a limit is known to fall by less than 1 %, as from Kafka's default for messages to 1 MiB.
+// It must excuse no lower retention, because that deletes messages for good.
+func isSlightFall(before, after ConfigValue) bool {
+	old := before.numberOr(0)
+	fall := old - after.numberOr(0)
+	return before.Known && float64(fall)*100 < float64(old)
 }
 
 func timestampLimitRule(c configChange) []Risk {
@@ -147,7 +157,7 @@ func (c configChange) quoted(v ConfigValue) string {
 
 // withUnit returns a time or a size for people, and "" for any other value.
 func (c configChange) withUnit(v ConfigValue) string {
-	text := query.ConfigWithUnit(c.kind, c.name, v.Text)
+	text := query.ConfigInWords(c.kind, c.name, v.Text)
 	if v.Text == "-1" && strings.Contains(c.name, "retention") {
 		text = "no limit"
 	}

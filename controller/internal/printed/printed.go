@@ -1,8 +1,8 @@
 // Package printed is the one place that turns amounts, sizes, rates and times into text for people. So a value looks the
 // same in a command's output, in an HTTP response and in an error message.
 //
-// This file has the forms that are rounded, and that nothing reads back. exact.go has the others, and amounts.go
-// has numbers with a noun.
+// This file has the forms that are rounded, and that nothing reads back. exact.go and words.go have the others, and
+// amounts.go has numbers with a noun.
 package printed
 
 import (

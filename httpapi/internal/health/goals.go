@@ -137,7 +137,7 @@ func checkRateTooLow(checks *checkList, progress *query.Progress) {
 	advisedMiB := progress.RateNeeded/mebibyte + 1
 	fix := newRemedy(RaiseRate, noNode)
 	fix.ownSentences = map[Action]string{RaiseRate: fmt.Sprintf("Raise the balancer's rate with `yakt goals --rate %dMiB`.", advisedMiB)}
-	summary := fmt.Sprintf("A new replica cannot catch up at the balancer's throttle of %s/s.", query.BytesText(progress.Rate))
+	summary := fmt.Sprintf("A new replica cannot catch up at the balancer's throttle of %s/s.", query.ExactBytesText(progress.Rate))
 	checks.add("GOALS_RATE_TOO_LOW", Warning, goalsAsFinding(progress.Goals), summary, fix)
 }
 

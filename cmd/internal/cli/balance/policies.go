@@ -18,6 +18,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/controller/query"
 	"yakt/httpapi"
 )
 
@@ -146,6 +147,7 @@ func (f *PolicyFlags) send(ctx context.Context, change *httpapi.PoliciesRequest)
 		err = cluster.Change(ctx, "GET", policiesPath, nil, result)
 	} else {
 		result.onlyTopics = len(change.Protect) > 0 || len(change.Unprotect) > 0
+		result.change = *change
 		err = cluster.Change(ctx, "POST", policiesPath, change, result)
 	}
 	if err != nil {
@@ -160,6 +162,8 @@ type policies struct {
 
 	// onlyTopics says that the command concerns only protected topics, so the text leaves out the other policies.
 	onlyTopics bool
+	// change is the request, if the command has changed something.
+	change httpapi.PoliciesRequest
 }
 
 // policyMeanings has the explanation that is printed beside each policy.
@@ -194,6 +198,7 @@ func (p *policies) Text(w io.Writer) {
 		}
 		cli.Line(table, "")
 		table.Flush()
+		p.printTimesInWords(w)
 		cli.Line(w, "Exempt from automatic moves: %s", cli.List(p.Exempt))
 	}
 
@@ -201,6 +206,21 @@ func (p *policies) Text(w io.Writer) {
 	printPolicyHolds(w, p.HeldUntil, p.Paused)
 	for _, note := range p.Notes {
 		cli.Line(w, "\nNote: %s", note)
+	}
+}
+
+// printTimesInWords repeats the times that the command has set, so that a wrong unit stands out.
+func (p *policies) printTimesInWords(w io.Writer) {
+	printIfTime := func(subject, value string) {
+		if duration, err := query.ParseDuration(value); err == nil && duration > 0 {
+			cli.Line(w, "%s is %s.", subject, query.TimeInWords(duration))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.change.Set)) {
+		printIfTime(name, p.Values[name])
+	}
+	if p.change.Hold != nil {
+		printIfTime("The length of the window", *p.change.Hold)
 	}
 }
 

@@ -79,7 +79,7 @@ func TestPauseAndResumeSucceedWithNothingToPause(t *testing.T) {
 
 	// Such a pause stores nothing that would hold up a later policy.
 	c.start(&Goals{Flags: c.Flags, Pause: true}).ends(true)
-	c.start(&SetPolicies{PolicyFlags{Flags: c.Flags}, []string{"repair.after=90m"}}).ends(true)
+	c.start(&SetPolicies{PolicyFlags{Flags: c.Flags}, []string{"repair.after=90m"}}).ends(true, "repair.after is 1 hour 30 minutes.")
 	if query.PoliciesOf(n.Controller().Image(), time.Now(), func(string) bool { return true }).Paused {
 		t.Error("the new policy is paused")
 	}

@@ -88,7 +88,7 @@ func (p *preview) printTotals(w io.Writer) {
 	}
 
 	if p.Moves > 0 {
-		rate := query.BytesText(p.Rate)
+		rate := query.ExactBytesText(p.Rate)
 		if p.Sized {
 			cli.Line(w, "Data to copy:      %s", query.BytesText(p.Bytes))
 			cli.Line(w, "Expected time:     about %s at %s/s for each broker", query.Roughly(p.Seconds), rate)
@@ -191,7 +191,7 @@ func (p *progress) Text(w io.Writer) {
 		cli.Line(w, "State: %s", p.summary())
 	}
 	if !reached {
-		cli.Line(w, "Rate:  %s/s for each broker", query.BytesText(p.Rate))
+		cli.Line(w, "Rate:  %s/s for each broker", query.ExactBytesText(p.Rate))
 	}
 	if p.BySteadyISR > 0 && (p.waited || len(goals) > 0) {
 		cli.Line(w, "For %s the balancer has relied on a steady ISR, because the brokers did not report their log end offsets in time. "+
@@ -270,7 +270,7 @@ func printBrokers(w io.Writer, brokers []query.BrokerLoad, hasSizes bool) {
 		leaders := formatChange(fmt.Sprint(b.Now.Leaders), fmt.Sprint(b.Goal.Leaders))
 		dataColumn := ""
 		if hasSizes {
-			dataColumn = "\t" + formatChange(query.BytesText(b.Now.Bytes), query.BytesText(b.Goal.Bytes))
+			dataColumn = "\t" + formatChange(query.ComparedBytesText(b.Now.Bytes, b.Goal.Bytes))
 		}
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s%s\n", b.Broker, rack, replicas, leaders, dataColumn)
 	}

@@ -79,7 +79,7 @@ func (t *trial) printWork(w io.Writer) {
 	}
 	cli.Line(w, "Goals:             %s", cli.List(goals))
 	cli.Line(w, "Replicas to copy:  %d", t.Moves)
-	cli.Line(w, "Data to copy:      %s, at %s/s for each broker", query.BytesText(t.Bytes), query.BytesText(t.Rate))
+	cli.Line(w, "Data to copy:      %s, at %s/s for each broker", query.BytesText(t.Bytes), query.ExactBytesText(t.Rate))
 	printBrokers(w, t.Brokers, t.Bytes > 0)
 
 	moves := query.NamedPartitions{Count: t.Moves}

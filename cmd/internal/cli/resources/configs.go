@@ -4,6 +4,7 @@ package resources
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 
@@ -63,16 +64,33 @@ func (e configEdits) actions(kind int8, owner string, stored map[string]string) 
 	for _, name := range e.names() {
 		action := fmt.Sprintf("remove %s from %s", name, owner)
 		if e[name] != nil {
-			action = fmt.Sprintf("set %s of %s to %s", name, owner, configs.Quote(query.PublicConfig(kind, name, *e[name])))
+			action = fmt.Sprintf("set %s of %s to %s", name, owner, echoConfig(kind, name, query.PublicConfig(kind, name, *e[name])))
 		}
 
 		old, isSet := stored[name]
 		if isSet {
-			action += " (was " + configs.Quote(old) + ")"
+			action += " (was " + echoConfig(kind, name, old) + ")"
 		}
 		if isSet || e[name] != nil {
 			actions = append(actions, action)
 		}
 	}
 	return actions
+}
+
+// echoConfig quotes the value of a config. It repeats a time or a size in words, so that a wrong unit stands out.
+func echoConfig(kind int8, name, value string) string {
+	if words := query.ConfigInWords(kind, name, value); words != "" {
+		return configs.Quote(value) + " = " + words
+	}
+	return configs.Quote(value)
+}
+
+// printTimesAndSizes prints a line in words for each config that is a time or a size.
+func printTimesAndSizes(w io.Writer, kind int8, values map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if words := query.ConfigInWords(kind, name, values[name]); words != "" {
+			cli.Line(w, "%s is %s.", name, words)
+		}
+	}
 }

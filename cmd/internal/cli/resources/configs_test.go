@@ -51,7 +51,7 @@ func testOnlyRiskyChangesOfATopicNeedYes(_ *testing.T, c *cluster) {
 	c.wantRefusal(alter+"--set retention.ms=1 --delete retention.ms", "both set and deleted")
 	c.wantRefusal(alter, "no change")
 
-	c.wantRisk(alter+"--set max.message.bytes=2MiB", `to "2097152" (from 4.8 MiB to 2 MiB)`)
+	c.wantRisk(alter+"--set max.message.bytes=2MiB", `to "2097152" (from 5 MB to 2 MiB)`)
 	c.wantRefusal(alter+"--set retention.ms=1GiB", "not a time")
 
 	// The ISR counts, not the replicas.
@@ -93,7 +93,7 @@ func TestOnlyRiskyChangesOfBrokersNeedYes(t *testing.T) {
 func testOnlyRiskyChangesOfBrokersNeedYes(t *testing.T, c *cluster) {
 	c.wantRows("topics create orders -r 2")
 
-	c.wantRisk("brokers alter --all --set message.max.bytes=10", "to 10 B")
+	c.wantRisk("brokers alter --all --set message.max.bytes=10", "to 10 bytes")
 	c.wantHarmless("brokers alter --all --set message.max.bytes=5000000")
 	c.wantRisk("brokers alter --all --set log.retention.ms=1000", "from an unknown value")
 	c.wantHarmless("brokers alter --all --set log.retention.ms=2000")
@@ -188,7 +188,7 @@ func TestDummyBrokerHasKafkasLimitOnMessages(t *testing.T) {
 	c := newCluster(t, config.Default())
 	c.wantRows("topics create orders")
 	c.wantHarmless("topics alter orders --set max.message.bytes=2MiB")
-	c.wantRisk("topics alter orders --delete max.message.bytes", "to 1 MiB")
-	c.wantRisk("brokers alter --all --set message.max.bytes=100kB", "from 1 MiB")
+	c.wantRisk("topics alter orders --delete max.message.bytes", "to 1,048,588 bytes")
+	c.wantRisk("brokers alter --all --set message.max.bytes=100kB", "from 1,048,588 bytes")
 	c.wantHarmless("brokers alter --all --delete message.max.bytes")
 }

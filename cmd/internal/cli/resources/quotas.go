@@ -105,6 +105,15 @@ type entityQuotas struct {
 
 func formatQuota(value float64) string { return strconv.FormatFloat(value, 'f', -1, 64) }
 
+// echoQuota is formatQuota, but repeats a rate of bytes with its unit.
+func echoQuota(key string, value float64) string {
+	bytes := int64(value)
+	if !strings.HasSuffix(key, "_byte_rate") || bytes < 0 || float64(bytes) != value {
+		return formatQuota(value)
+	}
+	return formatQuota(value) + " = " + query.ExactBytesText(bytes) + " per second"
+}
+
 // ListQuotas lists the quotas of the entities that have the given parts.
 type ListQuotas struct {
 	client.Flags
@@ -176,7 +185,7 @@ func (c *SetQuotas) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 
 	ch := requestChange(ctx, cluster, "PATCH", path, map[string]any{"quotas": quotas})
 	for _, key := range slices.Sorted(maps.Keys(quotas)) {
-		ch.actions = append(ch.actions, fmt.Sprintf("set %s of %s to %s", key, c.describe(), formatQuota(quotas[key])))
+		ch.actions = append(ch.actions, fmt.Sprintf("set %s of %s to %s", key, c.describe(), echoQuota(key, quotas[key])))
 	}
 	ch.localRisks = func() ([]risks.Risk, error) { return risks.OfQuotas(c.inKafka(), quotas), nil }
 	return c.carryOut(ch)
@@ -262,7 +271,7 @@ func (c *DeleteQuotas) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 		value, isSet := stored[key]
 		if isSet {
 			removals[key] = nil
-			ch.actions = append(ch.actions, fmt.Sprintf("delete %s of %s (was %s)", key, c.describe(), formatQuota(value)))
+			ch.actions = append(ch.actions, fmt.Sprintf("delete %s of %s (was %s)", key, c.describe(), echoQuota(key, value)))
 		} else if !slices.Contains(quotaKeys, key) { // Like Kafka's, the controller would ignore it.
 			return nil, fmt.Errorf("%.60q is not a quota; use one of %s", key, cli.List(quotaKeys))
 		}

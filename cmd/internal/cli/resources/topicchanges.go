@@ -47,7 +47,7 @@ func (c *CreateTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 		return nil, err
 	}
 
-	result := createdTopics{Topics: []object[topic]{}, dryRun: c.DryRun}
+	result := createdTopics{Topics: []object[topic]{}, dryRun: c.DryRun, configs: configs}
 	var found []risks.Risk
 	err = changeEach(c.Topics, func(name string) error {
 		request := createRequest{Name: name, NumPartitions: c.Partitions, ReplicationFactor: c.Replicas, Configs: configs}
@@ -95,6 +95,8 @@ type createdTopics struct {
 	Existing []string `json:"existing,omitempty"`
 	findings
 	dryRun bool
+	// configs has the requested configs of the new topics.
+	configs map[string]string
 }
 
 func (c createdTopics) Text(w io.Writer) {
@@ -121,6 +123,9 @@ func (c createdTopics) Text(w io.Writer) {
 		printRow(table, name, "exists", "", "")
 	}
 	table.Flush()
+	if len(c.Topics) > 0 {
+		printTimesAndSizes(w, image.ConfigTopic, c.configs)
+	}
 	c.findings.print(w)
 	if c.dryRun {
 		cli.Line(w, "This was a dry run, so nothing has changed.")

@@ -4,7 +4,7 @@
 import { bind, parameter, watch } from './address.js';
 import { get, Poller } from './api.js';
 import { byId, h, set, show } from './dom.js';
-import { bytes, capitalized, count, empty, exactNumber, literal, notice, number, Pager, table } from './parts.js';
+import { capitalized, count, empty, exactBytes, exactNumber, literal, notice, number, Pager, table } from './parts.js';
 
 // tabs has the lists by their routes. none is the text for an empty one.
 const tabs = {
@@ -100,7 +100,7 @@ const entity = (e) => entityParts.map(([name, isDefault, words]) => [
 ]);
 
 function quotaValue(key, value) {
-  if (key.endsWith('_byte_rate')) return `${bytes(value)}/s`;
+  if (key.endsWith('_byte_rate')) return `${exactBytes(value)}/s`;
   if (key.endsWith('_percentage')) return `${exactNumber(value)}%`;
   return exactNumber(value) + (key.endsWith('_rate') ? '/s' : '');
 }

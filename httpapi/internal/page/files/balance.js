@@ -4,7 +4,7 @@ import { link, topicLink } from './address.js';
 import { get, Poller } from './api.js';
 import { showDrains } from './brokers.js';
 import { byId, h, show } from './dom.js';
-import { badge, button, bytes, capitalized, count, notice, number, onAction, plain, prose, table } from './parts.js';
+import { badge, button, bytes, capitalized, count, exactBytes, notice, number, onAction, plain, prose, table } from './parts.js';
 
 const tones = { reached: 'ok', planning: 'note', moving: 'note', blocked: 'warning', paused: 'warning' };
 const fewBrokers = 24;
@@ -54,7 +54,7 @@ function progress(p) {
     h('p.title', null, p.goals.length ? p.goals.map((g, i) => [i > 0 && ' · ', goal(g)]) : 'Finishing the last moves'),
     copying && h('meter', { value: done.toFixed(3), 'aria-label': 'Progress' }),
     copying && h('p.faint', null, `${number(p.moves - p.movesLeft)} of ${count(p.moves, 'replica')} copied`,
-      sized && ` · ${bytes(p.bytesLeft)} left`, ` · at most ${bytes(p.rate)}/s for each broker`),
+      sized && ` · ${bytes(p.bytesLeft)} left`, ` · at most ${exactBytes(p.rate)}/s for each broker`),
     p.reason && h('p', null, prose(p.reason)),
     p.rateNeeded > 0 && h('p', null, `A move cannot catch up; it needs about ${bytes(p.rateNeeded)}/s.`));
 }

@@ -1,7 +1,7 @@
 // Shows the configs of a topic or a broker, each with its source. Most are Kafka's defaults, and those are folded away.
 
 import { h } from './dom.js';
-import { badge, bytes, count, duration, empty, literal, notice, section, sentence, table, visible } from './parts.js';
+import { badge, bytes, count, duration, empty, exactBytes, isWholeDuration, literal, notice, section, sentence, table, visible } from './parts.js';
 
 const sources = {
   DYNAMIC_TOPIC_CONFIG: 'Topic override',
@@ -76,6 +76,7 @@ function valueOf({ name, sensitive }, { value, source }) {
 // inWords returns a large number of milliseconds or bytes in a larger unit. It leaves out those that stand for "no limit".
 function inWords(name, value) {
   const n = /^\d{4,15}$/.test(value) ? Number(value) : 0;
-  if (name.endsWith('.ms') && n >= 60000) return duration(n);
-  return name.endsWith('.bytes') && n >= 1024 && bytes(n);
+  const about = (isExact, words) => (isExact ? words : `about ${words}`);
+  if (name.endsWith('.ms') && n >= 60000) return about(isWholeDuration(n), duration(n));
+  return name.endsWith('.bytes') && n >= 1024 && about(bytes(n) === exactBytes(n), bytes(n));
 }

@@ -20,6 +20,13 @@ export function bytes(n) {
   return `${number(Math.round(n * 10) / 10)}\u00a0${units[0]}`;
 }
 
+// exactBytes is bytes for a limit that somebody has set. It does not round, so two different limits never look the same.
+export function exactBytes(n) {
+  let scaled = n;
+  while (scaled >= 1024) scaled /= 1024;
+  return Number.isInteger(scaled * 2) ? bytes(n) : `${exactNumber(n)}\u00a0B`;
+}
+
 const timeUnits = [['day', 86400000], ['hour', 3600000], ['minute', 60000], ['second', 1000]];
 
 // duration puts at least 1,000 milliseconds into the largest unit that fits.
@@ -27,6 +34,9 @@ export function duration(ms, round = (n) => Math.round(n * 10) / 10) {
   const [unit, length] = timeUnits.find(([, least]) => ms >= least);
   return count(round(ms / length), unit);
 }
+
+// isWholeDuration reports whether duration shows a time without rounding it.
+export const isWholeDuration = (ms) => (ms * 10) % timeUnits.find(([, least]) => ms >= least)[1] === 0;
 
 export const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
