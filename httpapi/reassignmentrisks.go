@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller"
 	"yakt/controller/access"
+	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/httpapi/risks"
@@ -78,6 +79,7 @@ func (v viewer) hideStalls(forecast *query.Forecast) (hidden bool) {
 func withoutClusterFacts(forecast query.Forecast) (kept query.Forecast) {
 	for _, m := range forecast.Moves {
 		move := query.MoveForecast{PartitionOrder: m.PartitionOrder, Settled: m.Settled, Factor: m.Factor, Stalls: m.Stalls}
+		move.FormerTargets, move.Cancellable = m.FormerTargets, m.Cancellable
 		kept.Moves = append(kept.Moves, move)
 	}
 	for _, r := range forecast.Receivers {
@@ -98,7 +100,7 @@ func inactiveBrokers(img *image.Image) map[int32]string {
 }
 
 // cancellationRisks returns the risks for those of some partitions that are being reassigned.
-func (v viewer) cancellationRisks(selected []image.Place, refusals []refusedCancellation) []risks.Risk {
+func (s *Server) cancellationRisks(ctx context.Context, v viewer, selected []image.Place, refusals []refusedCancellation) []risks.Risk {
 	messages := map[image.Place]string{}
 	for _, refusal := range refusals {
 		messages[refusal.at] = refusal.problem.Detail
@@ -118,10 +120,33 @@ func (v viewer) cancellationRisks(selected []image.Place, refusals []refusedCanc
 		cancellations = append(cancellations, risks.Cancellation{
 			Place:      at,
 			Adding:     running.AddingReplicas,
+			Replicas:   running.Replicas,
+			Removing:   running.RemovingReplicas,
 			ISR:        running.ISR,
 			ByBalancer: seesGoals && isTrue(running.ByBalancer),
 			Refusal:    messages[at],
 		})
 	}
+	s.addOriginalReplicas(ctx, v, cancellations)
 	return risks.OfCancellations(cancellations)
+}
+
+// addOriginalReplicas looks up where the partitions were before their moves. Only the history knows that for a changed move.
+func (s *Server) addOriginalReplicas(ctx context.Context, v viewer, cancellations []risks.Cancellation) {
+	var visible []events.PartitionID
+	for _, c := range cancellations {
+		if v.seesTopic(c.Topic) {
+			visible = append(visible, events.PartitionID(c.Place))
+		}
+	}
+	if s.config.History == nil || len(visible) == 0 {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	originals, _ := events.ReplicasBeforeReassignment(ctx, s.config.History, visible) // After an error it has merely found fewer.
+	for i, c := range cancellations {
+		cancellations[i].Original = originals[events.PartitionID(c.Place)]
+	}
 }

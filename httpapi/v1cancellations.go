@@ -226,7 +226,7 @@ func (s *Server) describeCancellations(
 		Cancelled:      len(selected) - len(refusals),
 		Failed:         len(refusals),
 		Failures:       []string{},
-		validationJSON: r.judged(func() []risks.Risk { return v.cancellationRisks(selected, refusals) }),
+		validationJSON: r.judged(func() []risks.Risk { return s.cancellationRisks(r.ctx, v, selected, refusals) }),
 	}
 	for _, refusal := range refusals[:min(len(refusals), maxListedFailures)] {
 		result.Failures = append(result.Failures, refusal.problem.Detail)

@@ -88,6 +88,29 @@ func ReassignmentStarts(ctx context.Context, h History, partitions []PartitionID
 	})
 }
 
+// ReplicasBeforeReassignment returns the replicas that partitions had before their running reassignments, and before any that
+// those have replaced. It omits a partition if the history lacks that event.
+func ReplicasBeforeReassignment(ctx context.Context, h History, partitions []PartitionID) (map[PartitionID][]int32, error) {
+	q := Query{ByTopic: true, Types: []Type{ReassignmentStarted, ReassignmentEnded}}
+	found, err := lookUp(ctx, h, q, partitions, func(e Event, offer func(PartitionID, Event)) {
+		for _, p := range e.Partitions {
+			replacesAnother := e.Type == ReassignmentStarted && len(p.Before.Adding)+len(p.Before.Removing) > 0
+			if !replacesAnother {
+				offer(PartitionID{Topic: e.Topic, Partition: p.ID}, Event{Type: e.Type, Partitions: []Partition{p}})
+			}
+		}
+	})
+
+	replicas := map[PartitionID][]int32{}
+	for id, e := range found.Events {
+		// Any start before the end of a reassignment belongs to an older move.
+		if e.Type == ReassignmentStarted {
+			replicas[id] = e.Partitions[0].Before.Replicas
+		}
+	}
+	return replicas, err
+}
+
 // LastFencings returns the event that last fenced each broker. That is the registration of a new process, if the
 // previous one was still unfenced. A broker that has never been unfenced has no such event.
 func LastFencings(ctx context.Context, h History, brokers []int32) (Found[int32], error) {

@@ -8,6 +8,8 @@ type Forecast struct {
 	Moves []MoveForecast
 	// Receivers has the brokers that would copy a replica, sorted by id.
 	Receivers []ReceiverForecast
+	// FormerTargets has the real brokers that get no new replica, but go on copying for a reassignment that one of these replaces.
+	FormerTargets []ReceiverForecast
 }
 
 // MoveForecast is what one reassignment would do to its partition.
@@ -19,6 +21,10 @@ type MoveForecast struct {
 	Factor int
 	// Balanced says that the balancer is moving the partition, or has a goal that may move it again.
 	Balanced bool
+	// FormerTargets has the brokers that an earlier move has added, and that go on copying until this one ends.
+	FormerTargets []int32
+	// Cancellable has those of them that a cancellation would remove, if it leaves a replica in sync.
+	Cancellable []int32
 
 	// Stalls says that the partition takes writes with acks=all now, but not while a new replica catches up.
 	Stalls bool
@@ -42,6 +48,10 @@ type ReceiverForecast struct {
 	FreeBytes int64
 	// Overflows says that the replicas cannot fit, whichever directories the broker chooses.
 	Overflows bool
+	// OverflowsIfShared says that they cannot fit if the directories that appear to share a file system do so. Those would
+	// have only FreeBytesIfShared.
+	OverflowsIfShared bool
+	FreeBytesIfShared int64
 	// ExceedsLimit says that they may fill a directory beyond the balancer's disk limit.
 	ExceedsLimit bool
 	// WhySpaceUnknown says why the broker's free space is unknown, if it is.

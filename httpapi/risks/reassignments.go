@@ -17,8 +17,10 @@ const (
 	FewerReplicas Code = "FEWER_REPLICAS"
 	// MoveStallsWrites says that a partition rejects writes with acks=all while it moves. It needs consent.
 	MoveStallsWrites Code = "MOVE_STALLS_WRITES"
-	// DiskOverflows says that the new replicas exceed a broker's free space. It needs consent.
+	// DiskOverflows says that the copies exceed a broker's free space. It needs consent if the change adds one of them.
 	DiskOverflows Code = "DISK_OVERFLOWS"
+	// SharedDiskOverflows says that they exceed it if log directories share a file system, as they appear to.
+	SharedDiskOverflows Code = "SHARED_DISK_OVERFLOWS"
 	// DiskAboveLimit says that the new replicas may fill a disk beyond the balancer's limit.
 	DiskAboveLimit Code = "DISK_ABOVE_LIMIT"
 	// PoorRackSpread says that a partition ends up in one rack, or spread worse over the racks.
@@ -47,9 +49,14 @@ func OfReassignments(forecast query.Forecast, inactive map[int32]string) []Risk 
 	var ofMoves, ofReceivers []Risk
 	for _, move := range forecast.Moves {
 		ofMoves = append(ofMoves, ofMove(move)...)
+		ofMoves = append(ofMoves, ofChangedMove(move)...)
 	}
 	for _, receiver := range forecast.Receivers {
 		ofReceivers = append(ofReceivers, ofReceiver(receiver, inactive[receiver.Broker])...)
+	}
+	// These come last, so that the limit on each code drops no risk that needs consent in their favour.
+	for _, former := range forecast.FormerTargets {
+		ofReceivers = append(ofReceivers, ofFormerTarget(former)...)
 	}
 
 	found := slices.Concat(firstOfEachCode(ofMoves, maxMoveRisks), firstOfEachCode(ofReceivers, maxMoveRisks))
@@ -99,8 +106,14 @@ func ofReceiver(r query.ReceiverForecast, inactiveState string) (found []Risk) {
 			"broker %d is %s, so a move onto it waits until it is active again", r.Broker, inactiveState))
 	}
 
-	figures := fmt.Sprintf("broker %d must copy %s and has %s of free disk space",
-		r.Broker, query.BytesText(r.Bytes), query.BytesText(r.FreeBytes))
+	if r.OverflowsIfShared && !r.Overflows {
+		toCopy, free := query.ComparedBytesText(r.Bytes, r.FreeBytesIfShared)
+		found = append(found, warning(SharedDiskOverflows, "the log directories of broker %d appear to share a file system; if they do, "+
+			"it must copy %s into %s of free disk space, which fills them and can halt the broker", r.Broker, toCopy, free))
+	}
+
+	toCopy, free := query.ComparedBytesText(r.Bytes, r.FreeBytes)
+	figures := fmt.Sprintf("broker %d must copy %s and has %s of free disk space", r.Broker, toCopy, free)
 	switch {
 	case r.WhySpaceUnknown != "":
 		found = append(found, Unchecked(fmt.Sprint("the free space of broker ", r.Broker), r.WhySpaceUnknown))
@@ -123,6 +136,10 @@ type Cancellation struct {
 	image.Place
 	// Adding has the replicas that the cancellation removes.
 	Adding []int32
+	// Replicas has all present replicas, and Removing those that the reassignment would remove.
+	Replicas, Removing []int32
+	// Original has the replicas before the partition began to move. It is nil if they are unknown.
+	Original []int32
 	// ISR is nil if the caller may not see it.
 	ISR []int32
 	// ByBalancer says that the reassignment is a move of the balancer.
@@ -156,6 +173,8 @@ func OfCancellations(all []Cancellation) []Risk {
 
 		if c.Refusal != "" {
 			found = append(found, warning(CancelRefused, "%s", strings.TrimSuffix(c.Refusal, ".")))
+		} else if c.ISR != nil {
+			found = append(found, c.leftovers()...)
 		}
 		if c.ByBalancer {
 			found = append(found, warning(BalancerMayOverride,

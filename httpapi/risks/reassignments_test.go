@@ -63,3 +63,27 @@ func TestCancellationIsRiskyUnlessTheInSyncReplicasStay(t *testing.T) {
 		}
 	}
 }
+
+func TestDisksOfFormerTargetsAndSharedFileSystemsNeedNoConsent(t *testing.T) {
+	former := query.Forecast{FormerTargets: []query.ReceiverForecast{{Overflows: true, OverflowsIfShared: true}}}
+	wantSecurityCodes(t, "a former target", OfReassignments(former, nil), "DISK_OVERFLOWS")
+	shared := query.Forecast{Receivers: []query.ReceiverForecast{{OverflowsIfShared: true}}}
+	wantSecurityCodes(t, "a shared file system", OfReassignments(shared, nil), "SHARED_DISK_OVERFLOWS MOVE_UNTHROTTLED")
+}
+
+func TestCancellationWarnsIfItMayKeepAFormerTarget(t *testing.T) {
+	for name, test := range map[string]struct {
+		removing, isr, original []int32
+		want                    string
+	}{
+		"a lower factor, by the history": {removing: []int32{1, 2}, isr: []int32{1}, original: []int32{2, 1}},
+		"a changed move, by the history": {removing: []int32{2}, isr: []int32{1, 2}, original: []int32{1}, want: "CANCEL_DOES_NOT_RESTORE"},
+		"a plain move":                   {removing: []int32{2}, isr: []int32{1, 2}},
+		"one replica too many":           {removing: []int32{1, 2}, isr: []int32{1, 2}, want: "CANCEL_DOES_NOT_RESTORE"},
+		"a replica that lags":            {removing: []int32{2}, isr: []int32{1}, want: "CANCEL_DOES_NOT_RESTORE"},
+		"a hidden topic":                 {removing: []int32{1, 2}, want: "CANCEL_DROPS_IN_SYNC!"},
+	} {
+		c := Cancellation{Replicas: []int32{3, 1, 2}, Adding: []int32{3}, Removing: test.removing, ISR: test.isr, Original: test.original}
+		wantSecurityCodes(t, name, OfCancellations([]Cancellation{c}), test.want)
+	}
+}

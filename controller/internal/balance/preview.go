@@ -72,6 +72,7 @@ func (v *previewer) preview(listMoves bool) query.Preview {
 		}
 	}
 	preview.Notes = append(preview.Notes, v.notesOnResult(&preview)...)
+	preview.Notes = append(preview.Notes, v.notesOnSharedFileSystems()...)
 	if preview.Moves > 0 {
 		preview.Notes = append(preview.Notes, v.notesOnThrottles(slowedTopics)...)
 	}

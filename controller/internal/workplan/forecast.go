@@ -15,7 +15,7 @@ import (
 )
 
 // Forecast says what some reassignments would do. It skips the partitions that are gone, and calls askSizes only if a real
-// broker gets a new replica.
+// broker gets a new replica, or goes on copying one.
 func (c *Cluster) Forecast(orders []query.PartitionOrder, askSizes func() *brokerinfo.Sizes) query.Forecast {
 	f := forecaster{
 		cluster:  c,
@@ -38,6 +38,7 @@ func (c *Cluster) Forecast(orders []query.PartitionOrder, askSizes func() *broke
 	for _, broker := range slices.Sorted(maps.Keys(f.intakes)) {
 		forecast.Receivers = append(forecast.Receivers, f.describeReceiver(broker))
 	}
+	forecast.FormerTargets = f.describeFormerTargets(forecast.Moves)
 	return forecast
 }
 
@@ -72,7 +73,9 @@ func (f *forecaster) addMove(order query.PartitionOrder, t *image.Topic, p *imag
 		Balanced:       f.balancerMayOverride(t, task),
 		OnlyRack:       f.racks.Confining(task.To),
 		WorseSpread:    c.losesRack(task) || isLessEven(c.replicasPerRack(task)),
+		FormerTargets:  c.formerTargets(task, p),
 	}
+	move.Cancellable = cancellable(move.FormerTargets, p)
 
 	for _, broker := range task.Added() {
 		in := f.intakes[broker]
@@ -127,12 +130,17 @@ func (f *forecaster) balancerMayOverride(t *image.Topic, task Task) bool {
 
 // describeReceiver compares the intake of a broker with its disks.
 func (f *forecaster) describeReceiver(broker int32) query.ReceiverForecast {
-	receiver := query.ReceiverForecast{Broker: broker}
 	in := f.intakes[broker]
 	if in.replicas == 0 {
-		return receiver
+		return query.ReceiverForecast{Broker: broker}
 	}
-	sizes := f.scan.Sizes
+	return f.compareWithDisks(broker, in)
+}
+
+// compareWithDisks judges an intake together with the copies that are under way.
+func (f *forecaster) compareWithDisks(broker int32, in intake) query.ReceiverForecast {
+	receiver := query.ReceiverForecast{Broker: broker}
+	sizes := f.sizes()
 	room, known := sizes.Room(broker, f.state.DiskLimit())
 	if !known {
 		receiver.WhySpaceUnknown = sizes.WhyNoRoom(broker)
@@ -148,5 +156,9 @@ func (f *forecaster) describeReceiver(broker int32) query.ReceiverForecast {
 	receiver.Bytes = in.bytes + f.scan.Incoming[broker]
 	receiver.Overflows = receiver.Bytes > receiver.FreeBytes || in.largest > mostFree
 	receiver.ExceedsLimit = receiver.Bytes > roomInAllDirs(room, in.largest, dirs)
+	if free, mayShare := sizes.FreeIfShared(broker); mayShare {
+		receiver.OverflowsIfShared = receiver.Bytes > free
+		receiver.FreeBytesIfShared = free
+	}
 	return receiver
 }

@@ -110,7 +110,9 @@ func localCancellationRisks(selected []reassignment) []risks.Risk {
 	var all []risks.Cancellation
 	for _, r := range selected {
 		at := image.Place{Topic: r.Topic, Partition: r.Partition}
-		all = append(all, risks.Cancellation{Place: at, Adding: r.AddingReplicas, ISR: r.ISR, ByBalancer: r.ByBalancer})
+		all = append(all, risks.Cancellation{
+			Place: at, Adding: r.AddingReplicas, Replicas: r.Replicas, Removing: r.RemovingReplicas, ISR: r.ISR, ByBalancer: r.ByBalancer,
+		})
 	}
 	return risks.OfCancellations(all)
 }
