@@ -105,3 +105,9 @@ func (c *Controller) BrokerMinISRs() map[int32]query.BrokerMinISR {
 func (c *Controller) AuthorizingBrokers() map[int32]string {
 	return c.brokerConfigs.cache.Authorizers(c.Image())
 }
+
+// BrokersWithoutAuthorizer returns the sorted ids of the brokers that are known to enforce no ACLs. It is as current as
+// AuthorizingBrokers.
+func (c *Controller) BrokersWithoutAuthorizer() []int32 {
+	return c.brokerConfigs.cache.WithoutAuthorizer(c.Image())
+}

@@ -58,12 +58,7 @@ func askTheLeaderRefusal(row *api) *plan.Refusal {
 // checkMayProduce logs a denial and returns its error, unless the caller may use an idempotent producer.
 // Permission to write to any topic is enough for that (KIP-679).
 func (c *Controller) checkMayProduce(from access.Caller) *kerr.Error {
-	authorizer := c.settings.Authorizer
-	img := c.Image()
-	if authorizer.Allowed(img, from, access.IdempotentWrite, access.Cluster) {
-		return nil
-	}
-	if authorizer.AllowedOnAny(img, from, access.Write, access.TopicType) {
+	if c.settings.Authorizer.Permits(c.Image(), from, access.IdempotentWrite, access.Cluster).Allowed {
 		return nil
 	}
 

@@ -4,6 +4,7 @@ package httpapi
 // includes DESCRIBE. But an ACL can deny that, and a preview must then follow from the request alone.
 
 import (
+	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -70,7 +71,7 @@ func (s *Server) handleACLs(r *changeRequest, req kmsg.Request) (resp kmsg.Respo
 }
 
 // aclRisks judges a change of ACLs. requested has the ACLs that it asks to create, including those that exist.
-func (s *Server) aclRisks(planned securityPlan, requested []*records.AccessControlEntry) (found []risks.Risk) {
+func (s *Server) aclRisks(ctx context.Context, planned securityPlan, requested []*records.AccessControlEntry) (found []risks.Risk) {
 	if !planned.isVisible() {
 		return append(risks.ACLChange{Created: requested}.Risks(), hiddenSecurity)
 	}
@@ -85,7 +86,7 @@ func (s *Server) aclRisks(planned securityPlan, requested []*records.AccessContr
 		}
 	}
 	change.Before = planned.before.image
-	change.Security = s.securityFor(planned.before)
+	change.Security = s.aclSecurityFor(ctx, planned.before)
 	runInTurn(func() {
 		change.After = planned.after()
 		found = change.Risks()
@@ -145,5 +146,12 @@ func (s *Server) securityFor(v viewer) *risks.Security {
 	if s.config.KnownLogins != nil {
 		security.Logins = s.config.KnownLogins()
 	}
+	return security
+}
+
+// aclSecurityFor is securityFor with the brokers that enforce no ACLs.
+func (s *Server) aclSecurityFor(ctx context.Context, v viewer) *risks.Security {
+	security := s.securityFor(v)
+	security.BrokersWithoutAuthorizer = s.brokersWithoutAuthorizer(ctx)
 	return security
 }

@@ -31,6 +31,7 @@
 //	topicorder.go      the orders of /v1/topics
 //	v1acls.go v1quotas.go    /v1/acls and /v1/quotas
 //	v1acldeletion.go v1aclcheck.go    DELETE /v1/acls, and /v1/acls/check
+//	brokerauthorizers.go              the brokers that enforce no ACLs
 //	securityrisks.go   validates and judges changes of ACLs and users
 //	v1users.go passwords.go    /v1/users, and the salting of their passwords
 //	v1features.go v1reassignments.go    /v1/features and /v1/reassignments

@@ -6,6 +6,7 @@ package httpapi
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -77,8 +78,9 @@ func parseAccessCheck(query url.Values) (accessCheck, *problem) {
 // accessCheckJSON is the response to GET /v1/acls/check.
 type accessCheckJSON struct {
 	Offset      int64           `json:"offset" doc:"The response shows the metadata up to this offset."`
-	Allowed     bool            `json:"allowed" doc:"The decision of this node's authorizer."`
-	Reason      string          `json:"reason" enum:"ACL,NO_MATCHING_ACL,SETTING" doc:"What decides. NO_MATCHING_ACL means that the resource has only other ACLs."`
+	Allowed     bool            `json:"allowed" doc:"Whether this node's authorizer allows the requests, by this permission or by one that they accept instead."`
+	Substituted bool            `json:"substituted" doc:"True if the permission itself is denied, but another one, such as DELETE on the cluster, is enough."`
+	Reason      string          `json:"reason" enum:"ACL,NO_MATCHING_ACL,SETTING,OWNER" doc:"What decides. NO_MATCHING_ACL means that the resource has only other ACLs, and OWNER that the principal has a part in the delegation token."`
 	ACL         *aclBindingJSON `json:"acl" doc:"With the reason ACL, one of the ACLs that decide."`
 	Setting     *string         `json:"setting" doc:"With the reason SETTING, its key. Null if the caller lacks DescribeConfigs on the cluster."`
 	Explanation string          `json:"explanation" doc:"The reason, for people."`
@@ -100,23 +102,65 @@ func (s *Server) checkAccess(w http.ResponseWriter, r *http.Request) error {
 	if v.authorizer == nil {
 		return kafkaProblem(kerr.SecurityDisabled, "This node lacks the settings of an authorizer; list the ACLs instead.")
 	}
-	decision := v.authorizer.Decide(v.image, check.client, check.operation, check.resource)
-	answer := explainDecision(decision, v.may(access.DescribeConfigs, access.Cluster))
+	security := s.aclSecurityFor(r.Context(), v)
+	verdict := check.verdictFor(v)
+	answer := explainVerdict(verdict, security.SeesSettings)
 	answer.Offset = v.image.EndOffset()
-	answer.Notes = slices.Concat(check.slips(), check.hostNotes(v.image))
-	if !decision.Allowed {
-		answer.Notes = append(answer.Notes, check.alternatives(v)...)
+	answer.Notes = slices.Concat(check.slips(), check.hostNotes(v.image), check.describeNotes(v, verdict))
+	if !verdict.Own.Allowed {
+		answer.Notes = append(answer.Notes, risks.OtherWays(check.operation, check.resource.Type)...)
 	}
+	runInTurn(func() {
+		answer.Notes = append(answer.Notes, security.Bypasses(v.image, check.client, check.operation, check.resource)...)
+	})
 	answer.Notes = append(answer.Notes,
 		"This is the controller's decision. A broker's own super.users and its default for resources without ACLs may differ.")
 	writeJSON(w, http.StatusOK, answer)
 	return nil
 }
 
-// explainDecision returns a decision with its reason.
-func explainDecision(d access.Decision, seesSettings bool) accessCheckJSON {
+// verdictFor decides the check. It does not reveal who has a part in a delegation token that the viewer may not see.
+func (c accessCheck) verdictFor(v viewer) access.Verdict {
+	verdict := v.authorizer.Permits(v.image, c.client, c.operation, c.resource)
+	isToken := c.resource.Type == access.DelegationTokenType
+	if isToken && !v.authorizer.Permits(v.image, v.caller, access.Describe, c.resource).Allowed {
+		return access.Verdict{Decision: verdict.Own, Own: verdict.Own}
+	}
+	return verdict
+}
+
+// explainVerdict returns a verdict with its reason.
+func explainVerdict(verdict access.Verdict, seesSettings bool) accessCheckJSON {
+	substitute := verdict.Substitute
+	if substitute == (access.Permission{}) {
+		answer := explainDecision(verdict.Decision, "The resource", seesSettings)
+		answer.Substituted = verdict.Basis == access.ByOwnership
+		return answer
+	}
+
+	resource := "the token's owner"
+	if substitute.Resource == access.Cluster {
+		resource = "the cluster"
+	} else if substitute.Resource.Type == access.TopicType {
+		resource = "some topic"
+	}
+	answer := explainDecision(verdict.Decision, "That resource", seesSettings)
+	answer.Substituted = true
+	overruled := "is enough"
+	if verdict.Own.Basis == access.ByACL {
+		overruled = "wins over the ACL " + risks.DescribeACL(verdict.Own.ACL)
+	}
+	answer.Explanation = fmt.Sprintf("%v on %s %s. %s", substitute.Operation, resource, overruled, answer.Explanation)
+	return answer
+}
+
+// explainDecision returns a decision with its reason. subject names its resource at the beginning of a sentence.
+func explainDecision(d access.Decision, subject string, seesSettings bool) accessCheckJSON {
 	answer := accessCheckJSON{Allowed: d.Allowed, Reason: "SETTING"}
 	switch {
+	case d.Basis == access.ByOwnership:
+		answer.Reason = "OWNER"
+		answer.Explanation = "The principal needs no ACL for the tokens that it owns, has requested or renews."
 	case d.Basis == access.ByACL:
 		answer.Reason = "ACL"
 		answer.ACL = new(toACLBinding(d.ACL))
@@ -131,7 +175,7 @@ func explainDecision(d access.Decision, seesSettings bool) accessCheckJSON {
 		answer.Explanation = "The principal is in super.users, so no ACL applies to it."
 	default:
 		answer.Setting = new("allow.everyone.if.no.acl.found")
-		answer.Explanation = fmt.Sprintf("The resource has no ACL, and %s is %t.", *answer.Setting, d.Allowed)
+		answer.Explanation = fmt.Sprintf("%s has no ACL, and %s is %t.", subject, *answer.Setting, d.Allowed)
 	}
 	return answer
 }
@@ -158,26 +202,48 @@ func (c accessCheck) slips() []string {
 
 // hostNotes says whether a check without a host has left out any ACL.
 func (c accessCheck) hostNotes(img *image.Image) []string {
-	if c.client.Host != unknownHost {
-		return nil
-	}
-	for acl := range img.MatchingACLs(int8(c.resource.Type), c.resource.Name) {
-		if acl.Host != unknownHost {
-			return []string{"The resource has ACLs for particular hosts, which were left out; give the client's host."}
+	hasHosts := func(acls iter.Seq[*records.AccessControlEntry]) bool {
+		for acl := range acls {
+			if acl.Host != unknownHost {
+				return true
+			}
 		}
+		return false
+	}
+
+	const leftOut = " ACLs for particular hosts, which were left out; give the client's host."
+	countsCluster := c.resource.Type == access.TopicType && c.operation.CoversAllTopics()
+	countsOthers := c.operation == access.IdempotentWrite || c.resource.Type == access.DelegationTokenType
+	switch {
+	case c.client.Host != unknownHost:
+		return nil
+	case hasHosts(img.MatchingACLs(int8(c.resource.Type), c.resource.Name)):
+		return []string{"The resource has" + leftOut}
+	case countsCluster && hasHosts(img.MatchingACLs(int8(access.ClusterType), access.Cluster.Name)):
+		return []string{"The cluster has" + leftOut}
+	case countsOthers && hasHosts(img.ACLs()):
+		return []string{"Other resources have" + leftOut}
 	}
 	return nil
 }
 
-// alternatives names a permission of the client that Kafka's requests accept instead of the denied one.
-func (c accessCheck) alternatives(v viewer) []string {
-	changesTopic := c.resource.Type == access.TopicType && (c.operation == access.Create || c.operation == access.Delete)
-	if changesTopic && v.authorizer.Allowed(v.image, c.client, c.operation, access.Cluster) {
-		return []string{fmt.Sprintf("The principal has %v on the cluster, which is enough to %s any topic.",
-			c.operation, strings.ToLower(c.operation.String()))}
+// describeNotes says if an allowed operation fails in practice, because the client may not look the resource up.
+func (c accessCheck) describeNotes(v viewer, verdict access.Verdict) []string {
+	if !verdict.Allowed || !access.NeedsDescribe(c.operation, c.resource.Type) {
+		return nil
 	}
-	if c.resource == access.Cluster && c.operation == access.IdempotentWrite {
-		return []string{"WRITE on any topic is enough for an idempotent producer too."}
+	describe := v.authorizer.Decide(v.image, c.client, access.Describe, c.resource)
+	deletesAny := v.authorizer.DecideForAllTopics(v.image, c.client, c.operation).Allowed && c.resource.Type == access.TopicType
+	if describe.Allowed || deletesAny {
+		return nil
 	}
-	return nil
+
+	note := "The principal lacks DESCRIBE on the resource"
+	if describe.Basis == access.ByACL {
+		note += ", because of the ACL " + risks.DescribeACL(describe.ACL)
+	}
+	if c.resource.Type == access.TopicType && c.operation == access.Delete {
+		return []string{note + ". So it can delete the topic only by its id."}
+	}
+	return []string{note + ". Producers, consumers and most tools look the resource up first, and then fail."}
 }

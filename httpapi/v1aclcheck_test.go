@@ -7,9 +7,11 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
+	"strings"
 	"testing"
 
 	"yakt/controller/access"
+	"yakt/httpapi/internal/health"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -73,7 +75,7 @@ func (v authorizerVector) checkAt(t *testing.T, s *Server) (checked int) {
 			s.ServeHTTP(w, r)
 
 			var got accessCheckJSON
-			if json.Unmarshal(w.Body.Bytes(), &got) != nil || w.Code != 200 || got.Allowed != (a[3] == "ALLOWED") {
+			if json.Unmarshal(w.Body.Bytes(), &got) != nil || w.Code != 200 || (got.Allowed && !got.Substituted) != (a[3] == "ALLOWED") {
 				t.Fatalf("%s: want %s, got %s", r.URL, a[3], w.Body)
 			}
 			if got.ACL != nil && got.Allowed != (got.ACL.PermissionType == "ALLOW") {
@@ -94,5 +96,55 @@ func TestCheckNeedsAnAuthorizerAndOneRealRequest(t *testing.T) {
 		"principal=User:a&operation=READ&host=", "principal=User:a&operation=READ&host=app.example.com",
 	} {
 		checkProblem(t, get(s, path+query), 400)
+	}
+}
+
+// serverWithACLs returns a server whose anonymous caller has some operations on the cluster.
+func serverWithACLs(fake *fakeController, operations []access.Operation, others ...records.Record) *Server {
+	edit := emptyImage().Edit()
+	for _, op := range operations {
+		creation, _ := aclBindingJSON{"CLUSTER", access.Cluster.Name, "LITERAL", access.Anonymous, "*", op.String(), "ALLOW"}.creation()
+		acl := requestedACL(creation)
+		acl.ID = records.UUID{1, byte(op)}
+		others = append(others, acl)
+	}
+	for _, r := range others {
+		edit.Replay(r, edit.View().EndOffset())
+	}
+	fake.image = edit.Image()
+	s := serverOf(fake)
+	s.config.Authorizer = new(access.Authorizer)
+	return s
+}
+
+func TestStandbySaysWhichBrokersEnforceNoACLs(t *testing.T) {
+	for want, operations := range map[string][]access.Operation{
+		"no authorizer on broker 101,":          {access.Describe, access.DescribeConfigs},
+		"no authorizer on at least one broker,": {access.Describe},
+	} {
+		s := serverWithACLs(&fakeController{standby: true}, operations)
+		s.config.Facts = func(context.Context) (facts Facts, _ error) {
+			facts.LeaderID = 2
+			facts.Members = make([]health.Member, 1)
+			facts.Members[0].ID = 2
+			facts.Members[0].Node = &NodeFacts{BrokersWithoutAuthorizer: []int32{101}}
+			return facts, nil
+		}
+		for _, path := range []string{"/v1/acls/check?principal=User:a&operation=READ&", "/v1/acls?patternType=MATCH&"} {
+			if body := get(s, path+"resourceType=TOPIC&resourceName=t").Body.String(); !strings.Contains(body, want) {
+				t.Errorf("%s: want %q, got %s", path, want, body)
+			}
+		}
+	}
+}
+
+func TestCheckRevealsTheOwnerOfATokenOnlyToThoseWhoSeeIt(t *testing.T) {
+	for requester, want := range map[string]string{access.Anonymous: `"reason":"OWNER"`, "User:other": `"allowed":false`} {
+		token := &records.DelegationToken{TokenID: "id", Owner: "User:a", Requester: requester}
+		s := serverWithACLs(new(fakeController), []access.Operation{access.Describe}, token)
+		body := get(s, "/v1/acls/check?principal=User:a&operation=DESCRIBE&resourceType=DELEGATION_TOKEN&resourceName=id").Body.String()
+		if !strings.Contains(body, want) {
+			t.Errorf("with the requester %s, want %s, got %s", requester, want, body)
+		}
 	}
 }

@@ -108,7 +108,7 @@ func (s *Server) deleteACLs(r *changeRequest, body deleteACLsBody) (deletedACLsJ
 	return deletedACLsJSON{
 		Offset:         s.config.Controller.Image().EndOffset(),
 		Deleted:        deleted,
-		validationJSON: r.judged(func() []risks.Risk { return s.aclRisks(planned, nil) }),
+		validationJSON: r.judged(func() []risks.Risk { return s.aclRisks(r.ctx, planned, nil) }),
 	}, nil
 }
 

@@ -221,7 +221,8 @@ func parseACLFilter(query url.Values) (kmsg.DeleteACLsRequestFilter, *problem) {
 // aclPageJSON is the response to GET /v1/acls.
 type aclPageJSON struct {
 	pageJSON
-	ACLs []aclBindingJSON `json:"acls" doc:"The ACLs of this page."`
+	ACLs  []aclBindingJSON `json:"acls" doc:"The ACLs of this page."`
+	Notes []string         `json:"notes,omitempty" doc:"With patternType MATCH for one resource, how clients get around its ACLs."`
 }
 
 // listACLs answers with one page of the ACLs that match a filter.
@@ -257,8 +258,26 @@ func (s *Server) listACLs(w http.ResponseWriter, r *http.Request) error {
 	for _, acl := range acls {
 		page.ACLs = append(page.ACLs, toACLBinding(acl))
 	}
+	page.Notes = s.bypassesOf(r, selected)
 	writeJSON(w, http.StatusOK, page)
 	return nil
+}
+
+// bypassesOf says who gets around the ACLs of a resource, if a filter asks for all that apply to it.
+func (s *Server) bypassesOf(r *http.Request, filter access.Filter) []string {
+	resourceType := access.ResourceType(filter.ResourceType)
+	isOneResource := filter.ResourcePatternType == kmsg.ACLResourcePatternTypeMatch && filter.ResourceName != nil && resourceType.Valid()
+	v := s.viewerOf(r)
+	if !isOneResource || v.authorizer == nil { // A shadow lists ACLs without an authorizer.
+		return nil
+	}
+
+	security := s.aclSecurityFor(r.Context(), v)
+	var notes []string
+	runInTurn(func() {
+		notes = security.AllBypasses(v.image, access.Resource{Type: resourceType, Name: *filter.ResourceName})
+	})
+	return notes
 }
 
 // checkMayListACLs returns the controller's refusal to describe ACLs: the caller lacks the permission, or there is no
@@ -426,7 +445,7 @@ func (s *Server) createACLs(r *changeRequest, body createACLsBody) (createdACLsJ
 
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
 	result.Offset = s.config.Controller.Image().EndOffset()
-	result.validationJSON = r.judged(func() []risks.Risk { return s.aclRisks(planned, requested) })
+	result.validationJSON = r.judged(func() []risks.Risk { return s.aclRisks(r.ctx, planned, requested) })
 	return result, nil
 }
 

@@ -3,6 +3,7 @@
 //	access.go      Caller: the sender of a request
 //	resources.go   operations and resources, with Kafka's numbers
 //	authorizer.go  Authorizer: super users and ACLs
+//	requests.go    Permits: the permissions that requests accept in place of others
 //	hosts.go       addresses of clients and hosts of ACLs
 //	filters.go     Filter: the ACLs for a request
 //

@@ -6,7 +6,6 @@ package access
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -85,6 +84,8 @@ const (
 	ByACL
 	// ByOmission means that the resource has ACLs, but none for this caller and operation.
 	ByOmission
+	// ByOwnership means that the request is about the caller's own delegation tokens. Only a [Verdict] has this basis.
+	ByOwnership
 )
 
 // A Decision says whether an operation is allowed, and why.
@@ -138,10 +139,15 @@ func (a *Authorizer) Decide(i *image.Image, from Caller, op Operation, on Resour
 // AllowedOnAny reports whether the caller may do an operation on at least one resource of a type. Unlike
 // in Allowed, no operation includes another one.
 func (a *Authorizer) AllowedOnAny(i *image.Image, from Caller, op Operation, t ResourceType) bool {
+	return a.decideOnAny(i, from, op, t).Allowed
+}
+
+// decideOnAny is AllowedOnAny with the reason, if it allows the operation.
+func (a *Authorizer) decideOnAny(i *image.Image, from Caller, op Operation, t ResourceType) Decision {
 	// Kafka asks for a resource with this name to learn the default, which applies where no ACL names a resource.
 	const unnamed = "hardcode"
-	if a.Allowed(i, from, op, Resource{Type: t, Name: unnamed}) {
-		return true
+	if decision := a.Decide(i, from, op, Resource{Type: t, Name: unnamed}); decision.Allowed {
+		return decision
 	}
 
 	host := NewHost(from.Host)
@@ -160,7 +166,12 @@ func (a *Authorizer) AllowedOnAny(i *image.Image, from Caller, op Operation, t R
 	}
 
 	// One ACL that allows the operation is enough, unless a denial takes back all that it allows.
-	return slices.ContainsFunc(allowing, func(acl *records.AccessControlEntry) bool { return !denied.overrule(acl) })
+	for _, acl := range allowing {
+		if !denied.overrule(acl) {
+			return Decision{Allowed: true, Basis: ByACL, ACL: acl}
+		}
+	}
+	return Decision{}
 }
 
 // pattern is the part of an ACL that selects resources by their names.

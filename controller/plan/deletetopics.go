@@ -33,7 +33,7 @@ func DeleteTopics(v *View, req *kmsg.DeleteTopicsRequest) Result {
 	d := &topicDeletion{
 		view:         v,
 		resp:         req.ResponseKind().(*kmsg.DeleteTopicsResponse),
-		mayDeleteAny: v.allowed(access.Delete, access.Cluster),
+		mayDeleteAny: v.allowedOnAllTopics(access.Delete),
 		quota:        v.newMutationQuota(req.Version >= deleteTopicsQuotaVersion),
 		protection:   newProtection(goals.Protections(v.Image)),
 		nameCounts:   map[string]int{},

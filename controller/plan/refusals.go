@@ -80,6 +80,11 @@ func (v *View) allowed(op access.Operation, on access.Resource) bool {
 	return v.Settings.Authorizer.Allowed(v.Image, v.Caller, op, on)
 }
 
+// allowedOnAllTopics reports whether a permission on the cluster lets the caller do an operation on every topic.
+func (v *View) allowedOnAllTopics(op access.Operation) bool {
+	return v.Settings.Authorizer.DecideForAllTopics(v.Image, v.Caller, op).Allowed
+}
+
 // seesTopic reports whether a message may name a topic that the caller has not named itself.
 func (v *View) seesTopic(name string) bool { return v.allowed(access.Describe, access.Topic(name)) }
 

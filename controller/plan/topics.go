@@ -58,7 +58,7 @@ func CreateTopics(v *View, req *kmsg.CreateTopicsRequest) Result {
 	creation := topicCreation{
 		view:         v,
 		version:      req.Version,
-		mayCreateAny: v.allowed(access.Create, access.Cluster),
+		mayCreateAny: v.allowedOnAllTopics(access.Create),
 		limits:       v.newPartitionLimits(),
 	}
 	if !req.ValidateOnly {

@@ -57,10 +57,7 @@ func DescribeDelegationToken(q *Context, req *kmsg.DescribeDelegationTokenReques
 // maySeeToken reports whether the caller may get a token. The response has its secret, with which anybody can log in as
 // its owner. So a caller that has no part in the token needs a permission for it, or for all tokens of its owner.
 func (q *Context) maySeeToken(t *records.DelegationToken) bool {
-	isCaller := func(principal string) bool { return principal == q.Caller.Principal }
-	return involves(t, isCaller) ||
-		q.allowed(access.Describe, access.DelegationToken(t.TokenID)) ||
-		q.allowed(access.DescribeTokens, access.User(t.Owner))
+	return q.Authorizer.Permits(q.Image, q.Caller, access.Describe, access.DelegationToken(t.TokenID)).Allowed
 }
 
 // involves reports whether one of the token's principals matches: its owner, its requester, or one

@@ -62,24 +62,33 @@ type ACLChange struct {
 
 // Risks returns who can lose or gain access, and which ACLs will not do what they seem to.
 func (c ACLChange) Risks() []Risk {
+	var search *bypassSearch
+	if c.Security != nil {
+		search = c.Security.searchBypasses(c.After)
+	}
+
 	var found []Risk
 	for _, acl := range c.Created {
-		found = append(found, c.creationRisks(acl)...)
+		found = append(found, c.creationRisks(acl, search)...)
 	}
 	for _, acl := range c.Deleted {
 		found = append(found, aclDeletionRisk(acl))
+		if search != nil && !denies(acl) {
+			found = append(found, c.Security.bypassWarnings(search.find(acl), acl)...)
+		}
 	}
 	if c.Before != nil {
 		found = append(found, c.firstACLRisks()...)
 	}
 	if c.Security != nil {
-		found = slices.Concat(found, c.lockouts(), c.lastACLRisks(), c.overrides())
+		found = slices.Concat(found, c.lockouts(), c.lastACLRisks(), c.overrides(), c.newBypasses(search))
+		found = append(found, c.Security.generalWarnings(search)...)
 	}
 	return firstOfEachCode(found, maxACLRisks)
 }
 
-// creationRisks returns what follows from a new ACL alone.
-func (c ACLChange) creationRisks(acl *records.AccessControlEntry) []Risk {
+// creationRisks returns what follows from a new ACL. search is nil if the stored ACLs are unknown.
+func (c ACLChange) creationRisks(acl *records.AccessControlEntry, search *bypassSearch) []Risk {
 	var doubts []Risk
 	for _, slip := range lint.ACL(acl) {
 		doubts = append(doubts, warning(ACLWithoutEffect, "%s", slip))
@@ -100,11 +109,54 @@ func (c ACLChange) creationRisks(acl *records.AccessControlEntry) []Risk {
 		return append(doubts, danger(DenialAdded, "a denial wins over every other ACL, but the one for %s on %s may deny nothing",
 			principalOf(acl), resourcesOf(acl)))
 	}
-	lost := resourcesOf(acl)
-	if acl.Host != aclWildcard {
-		lost += " from the host " + acl.Host
+	if search == nil {
+		return []Risk{c.denialRisk(acl, possibleBypasses(acl))}
 	}
-	return []Risk{danger(DenialAdded, "a denial wins over every other ACL, so %s loses access to %s", principalOf(acl), lost)}
+
+	bypasses := search.find(acl)
+	var exceptions []string
+	if slices.ContainsFunc(bypasses, func(b bypass) bool { return !b.isPartial }) {
+		exceptions = []string{"a permission on the cluster wins over that"}
+	} else if search.gaveUp() {
+		exceptions = possibleBypasses(acl)
+	}
+	if len(c.Security.BrokersWithoutAuthorizer) > 0 {
+		exceptions = append(exceptions, "a broker without an authorizer does not enforce that")
+	}
+	return append([]Risk{c.denialRisk(acl, exceptions)}, c.Security.bypassWarnings(bypasses, acl)...)
+}
+
+// possibleBypasses returns the exceptions to a denial that a search would have to rule out.
+func possibleBypasses(acl *records.AccessControlEntry) (exceptions []string) {
+	for _, kind := range bypassKindsOf(acl) {
+		if !kind.isPartial {
+			exceptions = append(exceptions, fmt.Sprintf("%v on the cluster wins over that", kind.onCluster))
+		}
+		if kind.operation == access.Delete {
+			exceptions = append(exceptions, protectionAdvice(acl))
+		}
+	}
+	return exceptions
+}
+
+// denialRisk describes a denial that can match. It promises a loss of access only if there is no way around the denial.
+func (c ACLChange) denialRisk(acl *records.AccessControlEntry, exceptions []string) Risk {
+	op := access.Operation(acl.Operation)
+	target := resourcesOf(acl)
+	if acl.Host != aclWildcard {
+		target += " from the host " + acl.Host
+	}
+	if exceptions = append(exceptions, otherWaysAround(acl)...); len(exceptions) > 0 {
+		return danger(DenialAdded, "%s is denied %s on %s, but %s", principalOf(acl), nameOrNumber(op), target, strings.Join(exceptions, "; "))
+	}
+
+	if op != access.All {
+		target += " for " + nameOrNumber(op)
+	}
+	if acl.Principal == anyPrincipal || c.Security == nil || !c.Security.SeesSettings {
+		target += "; super users are exempt"
+	}
+	return danger(DenialAdded, "a denial wins over every other ACL, so %s loses access to %s", principalOf(acl), target)
 }
 
 // aclDeletionRisk says what the principal of an ACL can lose or gain without it.
@@ -137,6 +189,8 @@ func (c ACLChange) firstACLRisks() (found []Risk) {
 		victims := "all other users, operations and hosts"
 		if isOnCluster(acl) {
 			victims = "all other users except super users, including you and the brokers, which then halt"
+		} else if access.ResourceType(acl.ResourceType) == access.TopicType {
+			victims += "; CREATE and DELETE on the cluster, by an ACL or by that default, still cover every topic"
 		}
 		found = append(found, danger(FirstACL, "this is the first ACL on %s; if allow.everyone.if.no.acl.found=true is set, it locks out %s",
 			resourcesOf(acl), victims))
@@ -158,6 +212,8 @@ func (c ACLChange) lastACLRisks() (found []Risk) {
 		opened := "it"
 		if strings.HasSuffix(resource.Name, unnamed) {
 			opened = "those without another ACL"
+		} else if resource == access.Cluster {
+			opened = "it, and may create and delete any topic"
 		}
 		const opens = "this deletes the last ACL on %s; %s allow.everyone.if.no.acl.found=true is set, everybody gains full access to %s"
 		switch {
@@ -190,19 +246,25 @@ func (c ACLChange) overrides() (found []Risk) {
 
 // override returns a risk for the first operation of an ACL about which another ACL decides otherwise than the change means to.
 func (c ACLChange) override(acl *records.AccessControlEntry, meantToAllow bool) []Risk {
-	var byACLsAlone access.Authorizer
-	client := access.Caller{Principal: acl.Principal, Host: acl.Host}
-	for _, op := range operationsOf(acl) {
-		decision := byACLsAlone.Decide(c.After, client, op, sampleResource(acl))
-		if decision.Basis != access.ByACL || decision.Allowed == meantToAllow {
-			continue
+	authorizer := c.Security.visibleAuthorizer()
+	client := access.Caller{Principal: acl.Principal, Host: firstHost(acl.Host)}
+	resource := sampleResource(acl)
+	operations := operationsOf(acl)
+	if meantToAllow && access.NeedsDescribe(access.Operation(acl.Operation), resource.Type) {
+		operations = append(operations, access.Describe)
+	}
+
+	for _, op := range operations {
+		verdict := authorizer.Permits(c.After, client, op, resource)
+		if verdict.Basis != access.ByACL || verdict.Allowed == meantToAllow || verdict.Substitute.Resource == access.Cluster {
+			continue // The search for bypasses reports the cluster's permission.
 		}
 		outcome := "denied"
-		if decision.Allowed {
+		if verdict.Allowed {
 			outcome = "allowed"
 		}
 		return []Risk{warning(ACLOverridden, "%s is still %s %s on %s, by the ACL %s",
-			principalOf(acl), outcome, nameOrNumber(op), resourcesOf(acl), DescribeACL(decision.ACL))}
+			principalOf(acl), outcome, nameOrNumber(op), resourcesOf(acl), DescribeACL(verdict.ACL))}
 	}
 	return nil
 }

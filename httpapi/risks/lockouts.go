@@ -31,6 +31,8 @@ type Security struct {
 	// SeesSettings says that the risks may reveal the controller's settings to the caller.
 	SeesSettings bool
 	Logins       Logins
+	// BrokersWithoutAuthorizer has the sorted ids of the brokers that are known to enforce no ACLs, or only query.UnnamedBroker.
+	BrokersWithoutAuthorizer []int32
 }
 
 // Logins says as whom the nodes of a cluster log in.

@@ -47,6 +47,9 @@ func (c UserChange) Risks() (found []Risk) {
 		found = append(found, warning(AmbiguousName, "the name %.200q has an invisible character, which clients must send too", c.Name))
 	}
 
+	if c.Creates && lint.IsQuoted(c.Name) {
+		found = append(found, warning(AmbiguousName, "%s", lint.QuotesAreLiteral(c.Name)))
+	}
 	if c.Deletes && c.NoTransactions {
 		found = append(found, warning(OtherUsersMayBeLost, "after this deletion, a restarted broker can forget other users too "+
 			"(KAFKA-20774); YAKt prevents that from metadata.version 3.6-IV1 on, so raise it first"))

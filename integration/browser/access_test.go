@@ -55,6 +55,9 @@ func TestPageShowsACLsQuotasAndUsers(t *testing.T) {
 	c.waitText(t, "#topics", "shop.orders")
 	c.click(t, "#topics", "shop.orders")
 	c.waitText(t, "#topic-acls", "All topics", "Topics with the prefix shop.", "Topic shop.orders", "User:"+markup)
+	y.Send(t, "POST", "/v1/acls", `{"permissionType":"ALLOW","principal":"User:bob","operation":"DELETE",
+		"resourceType":"CLUSTER","resourceName":"kafka-cluster"}`)
+	c.waitText(t, "#topic-acls", "User:bob may delete the topic", "yakt protect shop.orders")
 	c.waitFor(t, "document.querySelectorAll('#topic-acls tbody tr').length", "7") // Three resources and four ACLs.
 	c.waitFor(t, "document.querySelectorAll('img, b').length", "0")
 	c.checkLayout(t, "topic-acls", "#topic")

@@ -83,6 +83,9 @@ func (n *Node) visibleFacts(from access.Caller) httpapi.NodeFacts {
 		facts.BrokerOverrides = nil
 
 		// The findings stay without their values, so that the verdict does not depend on the caller.
+		if len(facts.BrokersWithoutAuthorizer) > 0 {
+			facts.BrokersWithoutAuthorizer = []int32{query.UnnamedBroker}
+		}
 		for id, minISR := range facts.BrokerMinISRs {
 			facts.BrokerMinISRs[id] = query.BrokerMinISR{TooLow: minISR.TooLow, Unreadable: minISR.Unreadable}
 		}

@@ -1,10 +1,11 @@
 package brokerinfo
 
-// This file finds the brokers that authorize their clients. A broker does not check the requests that it forwards (KIP-590),
-// so a controller without an authorizer undermines it.
+// This file finds the brokers that authorize their clients, and those that do not. A broker does not check the requests that it
+// forwards (KIP-590), so a controller without an authorizer undermines it.
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -34,4 +35,19 @@ func (c *ConfigCache) Authorizers(img *image.Image) map[int32]string {
 		}
 	}
 	return evidence
+}
+
+// WithoutAuthorizer returns the sorted ids of the unfenced brokers whose present processes have reported that they have no authorizer.
+func (c *ConfigCache) WithoutAuthorizer(img *image.Image) (ids []int32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for b := range img.Brokers() {
+		e := c.entries[process{b.ID, b.Epoch}]
+		if !b.Fenced && e != nil && e.configs != nil && e.configs.LacksAuthorizer {
+			ids = append(ids, b.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }

@@ -47,6 +47,18 @@ func TestEvidenceOfABrokersAuthorizer(t *testing.T) {
 			if got := w.cache.Authorizers(w.img); (got[101] != "") != test.want {
 				t.Errorf("%s: got %v", name, got)
 			}
+			saysItHasNone := test.class == "" && test.err == nil
+			if got := w.cache.WithoutAuthorizer(w.img); (len(got) > 0) != saysItHasNone {
+				t.Errorf("%s: the brokers without an authorizer are %v", name, got)
+			}
 		})
+	}
+}
+
+func TestOmittedOrHiddenAuthorizerIsNotKnownToBeMissing(t *testing.T) {
+	for _, entries := range [][]kmsg.DescribeConfigsResponseResourceConfig{nil, {{Name: authorizerKey, IsSensitive: true}}} {
+		if ReadConfigs(entries, ConfigNames()).LacksAuthorizer {
+			t.Errorf("%v counts as no authorizer", entries)
+		}
 	}
 }

@@ -22,6 +22,8 @@ type Configs struct {
 	AppliedMinISR int
 	// HasAuthorizer says that the broker checks the permissions of its clients.
 	HasAuthorizer bool
+	// LacksAuthorizer says that it is known not to. Neither is set if the answer omits or hides that config.
+	LacksAuthorizer bool
 }
 
 // ConfigNames returns the broker configs to ask for: those from which topics and groups inherit, the thread counts and the
@@ -47,6 +49,7 @@ func ReadConfigs(entries []kmsg.DescribeConfigsResponseResourceConfig, names []s
 	for _, entry := range entries {
 		if entry.Name == authorizerKey {
 			result.HasAuthorizer = entry.Value != nil && *entry.Value != ""
+			result.LacksAuthorizer = !result.HasAuthorizer && !entry.IsSensitive
 			continue
 		}
 		for _, s := range entry.ConfigSynonyms {

@@ -188,7 +188,7 @@ func (r *Referrals) missingTopics(
 	img *image.Image, from access.Caller, req *kmsg.MetadataRequest,
 ) (creatable []kmsg.MetadataRequestTopic, anyMissing bool) {
 	may := func(op access.Operation, on access.Resource) bool {
-		return r.cfg.Authorizer.Allowed(img, from, op, on)
+		return r.cfg.Authorizer.Permits(img, from, op, on).Allowed
 	}
 
 	for _, asked := range req.Topics {
@@ -209,7 +209,7 @@ func (r *Referrals) missingTopics(
 		anyMissing = true
 
 		// The broker sees this node's address, so it cannot apply the ACLs for the client's host. They are checked here.
-		if may(access.Create, access.Cluster) || may(access.Create, access.Topic(name)) {
+		if may(access.Create, access.Topic(name)) {
 			creatable = append(creatable, kmsg.MetadataRequestTopic{Topic: asked.Topic})
 		}
 	}

@@ -1,7 +1,9 @@
 package health
 
-// This file checks that the controllers authorize if the brokers do. A broker forwards requests such as DeleteTopics and
-// CreateAcls unchecked (KIP-590), so its own authorizer does not protect them.
+// This file checks that the controllers authorize if the brokers do, and the reverse. A broker forwards requests such as
+// DeleteTopics and CreateAcls unchecked (KIP-590), so its own authorizer does not protect them.
+
+import "yakt/controller/query"
 
 // checkAuthorizerMissing warns of the controllers without an authorizer, while a broker has one. A standby counts too, because
 // it may become active at any time.
@@ -27,4 +29,26 @@ func (c *cluster) checkAuthorizerMissing(checks *checkList) {
 		found.addNode(kindBroker, id, evidence)
 	}
 	checks.add("AUTHORIZER_MISSING", Warning, found, summary, fix)
+}
+
+// checkBrokerAuthorizerMissing notes the brokers that enforce no ACLs, although the active controller does.
+func (c *cluster) checkBrokerAuthorizerMissing(checks *checkList) {
+	if c.active.NoAuthorizer || len(c.active.BrokersWithoutAuthorizer) == 0 {
+		return
+	}
+
+	var found finding
+	subject := "At least one broker has"
+	fix := newRemedy(ProtectBrokers, noNode)
+	if c.sight.ClusterConfigs && c.active.BrokersWithoutAuthorizer[0] != query.UnnamedBroker {
+		for _, id := range c.active.BrokersWithoutAuthorizer {
+			found.addNode(kindBroker, id, "it has no authorizer.class.name")
+		}
+		subject = found.subjectWith("has", "have")
+	} else {
+		found.add(kindSetting, "authorizer.class.name", "you need DescribeConfigs on the cluster to see which brokers lack it")
+	}
+	summary := subject + " no authorizer, although the active controller has one. Any user can read and write the topics there, " +
+		"whatever the ACLs say."
+	checks.add("BROKER_AUTHORIZER_MISSING", Note, found, summary, fix)
 }

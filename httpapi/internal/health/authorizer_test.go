@@ -1,6 +1,12 @@
 package health
 
-import "testing"
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	"yakt/controller/query"
+)
 
 func TestControllerNeedsAnAuthorizerOnlyIfABrokerHasOne(t *testing.T) {
 	for _, test := range []struct {
@@ -17,5 +23,32 @@ func TestControllerNeedsAnAuthorizerOnlyIfABrokerHasOne(t *testing.T) {
 		if got := firstSteps(w.Status(w.img).Checks); got != test.wantSteps {
 			t.Errorf("%+v: the steps are %s", test, got)
 		}
+	}
+}
+
+func TestBrokerWithoutAnAuthorizerIsANoteThatNamesItOnlyWithDescribeConfigs(t *testing.T) {
+	w := newWorld(true)
+	w.Members[0].Node.BrokersWithoutAuthorizer = []int32{101, 102}
+	report := w.Status(w.img)
+	if len(report.Checks) != 1 || report.Checks[0].Severity != Note || !strings.Contains(report.Checks[0].Summary, "101 and 102") {
+		t.Fatalf("want one note that names both brokers, got %+v", report.Checks)
+	}
+
+	restricted := seesAll
+	restricted.ClusterConfigs = false
+	ofTwo := Status(w.img, w.Facts, restricted).Checks
+	w.Members[0].Node.BrokersWithoutAuthorizer = []int32{103}
+	if ofOne := Status(w.img, w.Facts, restricted).Checks; len(ofOne) != 1 || !reflect.DeepEqual(ofOne, ofTwo) {
+		t.Errorf("want the same note whichever brokers it is about, got %+v and %+v", ofOne, ofTwo)
+	}
+
+	w.Members[0].Node.BrokersWithoutAuthorizer = []int32{query.UnnamedBroker}
+	if ofUnnamed := w.Status(w.img).Checks; !reflect.DeepEqual(ofUnnamed, ofTwo) {
+		t.Errorf("a report without the ids gives %+v, want %+v", ofUnnamed, ofTwo)
+	}
+
+	w.Members[0].Node.NoAuthorizer = true
+	if checks := w.Status(w.img).Checks; len(checks) > 0 {
+		t.Errorf("a cluster without any authorizer has the checks %+v", checks)
 	}
 }

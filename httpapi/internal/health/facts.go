@@ -180,6 +180,8 @@ type Node struct {
 	BrokersWithoutACL map[int32]string `json:"brokersWithoutAcl"`
 	// AuthorizingBrokers has the brokers with an authorizer, each with the evidence.
 	AuthorizingBrokers map[int32]string `json:"authorizingBrokers,omitempty"`
+	// BrokersWithoutAuthorizer has the sorted ids of the brokers that are known to have none, or only query.UnnamedBroker.
+	BrokersWithoutAuthorizer []int32 `json:"brokersWithoutAuthorizer,omitempty"`
 	// BrokerOverrides has the brokers whose own min.insync.replicas is higher than the stored one.
 	BrokerOverrides map[int32]Override `json:"brokerOverrides"`
 	// BrokerMinISRs compares the min.insync.replicas of the brokers with the stored one. An earlier release has none.

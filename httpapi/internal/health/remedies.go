@@ -54,6 +54,7 @@ const (
 	StoreSetting     Action = "store-setting"
 	AuthorizeBrokers Action = "authorize-brokers"
 	SetAuthorizer    Action = "set-authorizer"
+	ProtectBrokers   Action = "protect-brokers"
 	ReplaceRules     Action = "replace-rules"
 	ReplaceConfigs   Action = "replace-configs"
 	AlignListeners   Action = "align-listeners"
@@ -198,6 +199,8 @@ var sentences = []struct {
 	{SetAuthorizer, "On NODES, set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer, and list the " +
 		"principals of all brokers, controllers and administrators in super.users; a broker that is denied shuts down. " +
 		"Then restart one controller at a time."},
+	{ProtectBrokers, "Give each broker the authorizer.class.name, super.users and allow.everyone.if.no.acl.found of the controllers, " +
+		"and restart one at a time. First create the ACLs that the applications need, and add the brokers' principals to super.users."},
 	{AlignSettings, "Unless a rolling change is under way, give all controllers the same values, and restart the changed " +
 		"controllers one at a time. `yakt config` shows where a value comes from."},
 	{StoreSetting, "If the value stored in the cluster is right, correct or remove the line in the properties file. " +

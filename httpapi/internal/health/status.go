@@ -157,6 +157,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 
 	// Does the cluster do what the settings say?
 	c.checkAuthorizerMissing(&checks)
+	c.checkBrokerAuthorizerMissing(&checks)
 	c.checkMinISRNotApplied(&checks)
 	c.checkConfigsUnchecked(&checks)
 	c.checkSettingsDiffer(&checks)

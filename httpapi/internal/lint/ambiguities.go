@@ -24,6 +24,8 @@ func ambiguousResource(acl *records.AccessControlEntry) string {
 	switch {
 	case name == wildcard || checkPattern(acl) != "":
 		return ""
+	case IsQuoted(name):
+		return QuotesAreLiteral(name)
 	case isUser && acl.PatternType == image.ACLLiteral && !strings.HasPrefix(name, userPrefix):
 		return fmt.Sprintf("A resource of type USER is a whole principal; for that user, write %.200q.", userPrefix+name)
 	case looksLikeList(name):
@@ -47,6 +49,8 @@ func ambiguousPrincipal(principal string) string {
 	switch {
 	case name == wildcard || checkPrincipal(principal) != "":
 		return ""
+	case IsQuoted(principal) || IsQuoted(name):
+		return QuotesAreLiteral(principal)
 	case !strings.HasPrefix(principal, userPrefix):
 		return fmt.Sprintf("The principal %.200q has the type %.200q, which only a plug-in of the brokers can produce; "+
 			"for a user of that name, write %.200q.", principal, principalType, userPrefix+principal)
@@ -60,6 +64,11 @@ func ambiguousPrincipal(principal string) string {
 		return "Kafka writes a subject's attributes in upper case, like CN=app,O=Shop, unless ssl.principal.mapping.rules changes that."
 	}
 	return ""
+}
+
+// QuotesAreLiteral returns the warning for a name for which [IsQuoted] holds.
+func QuotesAreLiteral(name string) string {
+	return fmt.Sprintf("The quotes in %.200q are part of the name; remove them, unless clients send them too.", name)
 }
 
 // looksLikeList reports whether a name has separators, other than the commas in the subject of a certificate.

@@ -111,12 +111,18 @@ func HasInvisibleCharacter(name string) bool {
 	return hasOuterSpace(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
+// IsQuoted finds a name with the inner quotes that some other tools need around a list or a subject.
+func IsQuoted(name string) bool { return strings.HasPrefix(name, `"`) || strings.HasPrefix(name, "'") }
+
 func hasOuterSpace(name string) bool { return name != strings.TrimSpace(name) }
 
 // checkUserName returns why no client has a name, or "".
 func checkUserName(name string) string {
 	if hasOuterSpace(name) {
 		return "The user name begins or ends with white space; remove it."
+	}
+	if IsQuoted(name) && strings.Contains(name, "=") {
+		return "The quotes are part of the name, and no certificate has such a subject; remove them."
 	}
 	mayBeOpenSSLs := strings.Contains(name, " = ") || strings.HasPrefix(name, "/") || strings.HasPrefix(name, "subject")
 	if mayBeOpenSSLs && opensslDN.MatchString(name) {

@@ -148,8 +148,8 @@ func TestCheckNamesWhatDecides(t *testing.T) {
 	c.wantRows(check+"describe", "Allowed. The ACL ALLOW User:alice READ on all topics decides.",
 		"Note: The resource has ACLs for particular hosts, which were left out; give the client's host.")
 	c.wantRows(check+"read --host 192.0.2.7", "Denied. The ACL DENY User:* READ on all topics from 192.0.2.7 decides.")
-	c.wantRows(check+"create", "Denied. The resource has ACLs, but none allows this operation for this principal and host.",
-		"Note: The principal has CREATE on the cluster, which is enough to create any topic.")
+	c.wantRows(check+"write", "Denied. The resource has ACLs, but none allows this operation for this principal and host.")
+	c.wantRows(check+"create", "Allowed. CREATE on the cluster is enough. That resource has no ACL, and allow.everyone.if.no.acl.found is true.")
 	c.wantRefusal(check+"read --topic other", "once for each")
 	c.wantRefusal("acls check --principal alice --operation read", "no resource")
 }

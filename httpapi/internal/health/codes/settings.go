@@ -65,6 +65,15 @@ var settingCodes = []codeEntry{
 			    yakt acls create --cluster --operation all --allow-principal User:broker --allow-principal User:admin --yes`,
 	},
 	{
+		code: "BROKER_AUTHORIZER_MISSING", severity: health.Note,
+		meaning: `The active controller has an authorizer, but a broker reports none. That broker lets any user produce and consume,
+			whatever the ACLs say. The controller still checks the requests that the broker forwards, such as DeleteTopics.
+
+			The check names the brokers only to a caller with DescribeConfigs on the cluster.`,
+		action: `[Turn on authorization](reference/security.md#authorization) on each broker, with the settings of the controllers, and
+			restart one at a time. First create the ACLs that the applications need, and add the brokers' principals to {super.users}.`,
+	},
+	{
 		code: "LEGACY_CONFIGS", severity: health.Note, except: exception{health.Warning, "if a registered broker cannot start because of one"},
 		meaning: `Some topics or brokers have configs from Kafka 3.9 that newer brokers reject or ignore. Brokers of Kafka 4.1 and
 			later exit at startup while any topic has a {segment.bytes} below 1 MiB. The check clears once {metadata.version} is 4.1 or later.`,

@@ -4,7 +4,7 @@
 import { bind, parameter, watch } from './address.js';
 import { get, Poller } from './api.js';
 import { byId, h, set, show } from './dom.js';
-import { capitalized, count, empty, exactBytes, exactNumber, literal, notice, number, Pager, table } from './parts.js';
+import { capitalized, count, empty, exactBytes, exactNumber, literal, notice, number, Pager, sentence, table } from './parts.js';
 
 // tabs has the lists by their routes. none is the text for an empty one.
 const tabs = {
@@ -71,8 +71,12 @@ export const getTopicACLs = (name, paging, signal) =>
 export function topicACLs({ page, problem }, paging) {
   if (problem?.status === 403) return empty('You need DESCRIBE on the cluster to see ACLs.');
   if (problem) return explain(problem);
-  if (page.total > 0) return [aclTable(page), paging.buttons(page)];
-  return empty('No ACL applies. Only super users have access, unless ', h('code', null, 'allow.everyone.if.no.acl.found'), ' is true.');
+  const notes = page.notes?.map((note) => h('p.empty.remark', null, sentence(note)));
+  if (page.total > 0) return [aclTable(page), paging.buttons(page), notes];
+  return [
+    empty('No ACL applies, so ', h('code', null, 'allow.everyone.if.no.acl.found'), ' decides for all but super users.'),
+    notes,
+  ];
 }
 
 function aclTable({ acls }) {
