@@ -107,30 +107,19 @@ func isInNetworks(host string, networks []netip.Prefix) bool {
 	return slices.ContainsFunc(networks, func(network netip.Prefix) bool { return network.Contains(ip) })
 }
 
-// nodeList says which nodes a Metadata response lists.
-type nodeList int
-
-const (
-	// unfencedBrokers is what a broker lists. In an outage it is empty, so a client keeps its bootstrap address and asks again.
-	unfencedBrokers nodeList = iota
-	// withController adds the active controller.
-	withController
-	// withControllerAndFenced adds the active controller and a few fenced brokers.
-	withControllerAndFenced
-)
-
-// nodesFor decides which nodes a client sees in Metadata, by which it chooses its connections. It may wait for a moment.
-// "Which nodes a client sees" in docs/reference/configuration.md has the same cases as a table.
+// listsControllerInMetadata decides whether a Metadata response lists the active controller beside the unfenced brokers. Clients
+// choose their connections by it. It may wait for a moment. "Which nodes a client sees" in docs/reference/configuration.md has
+// the same cases as a table.
 //
 // An admin client that cannot use a broker needs the controller. A producer or a consumer has no use for it, and can be lost
 // if it sees nothing else: several libraries replace their bootstrap address by the listed nodes, and behind a forwarded port
-// the controller's own address leads nowhere.
-func (c *Controller) nodesFor(ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) nodeList {
+// the controller's own address leads nowhere. If they see no node at all, they keep that address and ask again.
+func (c *Controller) listsControllerInMetadata(ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) bool {
 	img := c.Image()
 	_, hasReal := dummies.FirstReal(img)
 	isStuck := func() bool { return hasReal && !c.hideController && c.visitors.KeepsComingBack(ctx, from, req) }
 	if !c.listsController(from) && !isStuck() {
-		return unfencedBrokers
+		return false
 	}
 
 	// A cluster without any broker is taken to wait for real ones, unless the operator asks for the controller.
@@ -139,25 +128,18 @@ func (c *Controller) nodesFor(ctx context.Context, from access.Caller, req *kmsg
 
 	switch {
 	case !expectsReal:
-		return withController
+		return true
 
 	case c.visitors.IsJavaAskingForTopics(ctx, from, req), c.visitors.IsLibrdkafkaConsumer(ctx, from):
 		// These are spared whatever the reason for the listing is, and even if that is a mistake.
-		return unfencedBrokers
+		return false
 
 	case isByOperator, !isOutage(img):
-		return withController
-
-	case c.visitors.MayBeNewProducer(ctx, from):
-		// If it is Java's admin client instead, it asks again.
-		return unfencedBrokers
-
-	case query.AllowsTopicCreation(req), c.visitors.IsKafkaPython(ctx, from):
-		// This may be a producer or a consumer, which finds its way back through a fenced broker. Other requests get none,
-		// because some admin clients fail if they pick a node that is down.
-		return withControllerAndFenced
+		return true
 	}
-	return withController
+
+	// The response has no node without the controller. So an admin client that is taken for a producer at first asks again.
+	return !c.visitors.MayBeNewProducer(ctx, from)
 }
 
 // isOutage reports whether no broker is unfenced. That includes the time before the first broker has registered.
@@ -170,7 +152,7 @@ func isOutage(img *image.Image) bool {
 	return true
 }
 
-// mayWaitForListing reports whether nodesFor may have to wait.
+// mayWaitForListing reports whether listsControllerInMetadata may have to wait.
 func mayWaitForListing(c *Controller, ctx context.Context, from access.Caller) bool {
 	img := c.Image()
 	_, hasReal := dummies.FirstReal(img)

@@ -40,27 +40,31 @@ func (v *visitor) expectListed(req *kmsg.MetadataRequest, when string, want ...i
 }
 
 func TestNodesInAnOutage(t *testing.T) {
-	controller, both := []int32{1}, []int32{1, 101}
+	controller := []int32{1}
 	for name, tc := range map[string]struct {
 		software string
 		earlier  []kmsg.Request
 		request  *kmsg.MetadataRequest
 		// The nodes that the client must see by default, and with a setting that lists the controller for it.
-		beforeFirstBroker, inOutage, inOutageWithSetting []int32
+		byDefault, withSetting []int32
 	}{
-		"Java's first request": {clients.Java, nil, askNodes(), nil, nil, controller},
-		"Java's admin client":  {clients.Java, []kmsg.Request{askNodes()}, askNodes(), controller, both, controller},
-		"Java's idle producer": {clients.Java, []kmsg.Request{askNodes(), new(kmsg.InitProducerIDRequest)}, askNodes(), nil, nil, controller},
-		"Java's transactions":  {clients.Java, []kmsg.Request{askNodes(), askCoordinator()}, askNodes(), nil, nil, controller},
-		"Java with a topic":    {clients.Java, []kmsg.Request{askNodes()}, askOrders(), nil, nil, nil},
+		"Java's first request": {clients.Java, nil, askNodes(), nil, controller},
+		"Java's admin client":  {clients.Java, []kmsg.Request{askNodes()}, askNodes(), controller, controller},
+		"Java's idle producer": {clients.Java, []kmsg.Request{askNodes(), new(kmsg.InitProducerIDRequest)}, askNodes(), nil, controller},
+		"Java's transactions":  {clients.Java, []kmsg.Request{askNodes(), askCoordinator()}, askNodes(), nil, controller},
+		"Java with a topic":    {clients.Java, []kmsg.Request{askNodes()}, askOrders(), nil, nil},
 
-		"librdkafka's consumer":     {"librdkafka", []kmsg.Request{askCoordinator()}, askNodes(), nil, nil, nil},
-		"librdkafka's admin client": {"librdkafka", nil, &kmsg.MetadataRequest{Version: 12}, controller, controller, controller},
+		"librdkafka's consumer":     {"librdkafka", []kmsg.Request{askCoordinator()}, askNodes(), nil, nil},
+		"librdkafka's admin client": {"librdkafka", nil, &kmsg.MetadataRequest{Version: 12}, controller, controller},
+		"kcat with a topic":         {"librdkafka", nil, askOrders(), controller, controller},
 
-		"kafka-python":          {"kafka-python", nil, &kmsg.MetadataRequest{Version: 12}, controller, both, controller},
-		"another producer":      {"unknown", nil, askOrders(), controller, both, controller},
-		"a client of version 1": {"unknown", nil, &kmsg.MetadataRequest{Version: 1}, controller, both, controller},
-		"sarama":                {"sarama", nil, &kmsg.MetadataRequest{Version: 10}, controller, controller, controller},
+		// These send a call to any listed node, and fail if that is down.
+		"kafka-python's admin client":  {"kafka-python", nil, askNodes(), controller, controller},
+		"an admin client of version 1": {"unknown", nil, &kmsg.MetadataRequest{Version: 1}, controller, controller},
+		"sarama":                       {"sarama", nil, &kmsg.MetadataRequest{Version: 10}, controller, controller},
+		"sarama without full metadata": {"sarama", nil, askNodes(), controller, controller},
+
+		"franz-go, which has all roles in one client": {"kgo", []kmsg.Request{askCoordinator()}, askOrders(), controller, controller},
 	} {
 		expect := func(t *testing.T, c *Controller, when string, want []int32) {
 			t.Helper()
@@ -81,10 +85,10 @@ func TestNodesInAnOutage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				network := []netip.Prefix{netip.MustParsePrefix(elsewhere + "/32")}
-				expectWith(t, func(*Config) {}, "by default", tc.beforeFirstBroker, tc.inOutage)
+				expectWith(t, func(*Config) {}, "by default", tc.byDefault, tc.byDefault)
 				expectWith(t, func(cfg *Config) { cfg.HideController = true }, "never listed", nil, nil)
-				expectWith(t, func(cfg *Config) { cfg.ListController = true }, "always listed", controller, tc.inOutageWithSetting)
-				expectWith(t, func(cfg *Config) { cfg.ListControllerFor = network }, "in a network", controller, tc.inOutageWithSetting)
+				expectWith(t, func(cfg *Config) { cfg.ListController = true }, "always listed", controller, tc.withSetting)
+				expectWith(t, func(cfg *Config) { cfg.ListControllerFor = network }, "in a network", controller, tc.withSetting)
 			})
 		})
 	}
@@ -99,20 +103,13 @@ func TestDefaultClientIDShowsAProducer(t *testing.T) {
 		{"producer-1", clients.Java, nil},
 		{"kafka-python-producer-1", "kafka-python", nil},
 		{"producer-1", "kgo", []int32{1}},
+		{"producer-of-orders", clients.Java, []int32{1}},
+		{"kafka-python-3.0.13", "kafka-python", []int32{1}},
 	} {
 		client := visit(t, c, elsewhere, tc.clientID, tc.software)
 		client.ask(askNodes())
 		client.expectListed(askNodes(), tc.clientID+" of "+tc.software, tc.want...)
 	}
-}
-
-func TestOutageListsTheThreeBrokersThatRegisteredLast(t *testing.T) {
-	c, _ := start(t)
-	for _, id := range []int32{103, 105, 104, 101, 102} {
-		register(t, c, id)
-	}
-	visit(t, c, elsewhere, "app", "kafka-python").expectListed(askNodes(), "with five fenced brokers", 1, 101, 102, 104)
-	visit(t, c, elsewhere, "app", "sarama").expectNodes("the next client, which shares the cached lists", 1, 1)
 }
 
 func TestFirstRequestOfJavaGetsTheControllerIfAnUnfencedBrokerIsOfNoUse(t *testing.T) {

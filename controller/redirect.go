@@ -83,14 +83,9 @@ func metadata(c *Controller, ctx context.Context, from access.Caller, req *kmsg.
 	}
 
 	// A client that must repeat its request at a broker sees only brokers.
-	nodes := unfencedBrokers
-	if !referral.ByClient {
-		nodes = c.nodesFor(ctx, from, req)
-	}
-
+	listed := !referral.ByClient && c.listsControllerInMetadata(ctx, from, req)
 	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {
-		q.HideController = nodes == unfencedBrokers
-		q.ListFenced = nodes == withControllerAndFenced
+		q.HideController = !listed
 
 		// librdkafka takes a response with topics for complete, and drops each node that it lacks. Without any node, it never
 		// connects again (its issue 5301). It asks again after an empty response.

@@ -31,8 +31,6 @@ type Viewpoint struct {
 type BrokerList struct {
 	from  Viewpoint
 	nodes []node
-	// fenced has the brokers for Context.ListFenced. It is empty unless nodes is.
-	fenced []node
 	// anyServes says that the caller can use one of the nodes.
 	anyServes bool
 	// encoded has the forms that responses have needed so far.
@@ -41,9 +39,8 @@ type BrokerList struct {
 
 // encodedNodes is the field Brokers of a Metadata response, for one listing and version.
 type encodedNodes struct {
-	listing    listing
-	withFenced bool
-	version    int16
+	listing listing
+	version int16
 	// bytes includes the length of the list. It is nil if a name is too long to encode.
 	bytes []byte
 	// counted is what the list adds to the size of a response.
@@ -63,9 +60,6 @@ func (q *Context) unfencedBrokers() *BrokerList {
 
 	nodes := q.brokers(false)
 	list := &BrokerList{from: from, nodes: nodes, anyServes: slices.ContainsFunc(nodes, func(n node) bool { return n.serves })}
-	if len(nodes) == 0 {
-		list.fenced = q.latestRealBrokers()
-	}
 	q.cacheBrokers(list)
 	return list
 }
@@ -81,23 +75,13 @@ func (q *Context) cacheBrokers(list *BrokerList) {
 func (q *Context) encodedClientNodes(version int16) (_ *encodedNodes, controllerID int32) {
 	brokers := q.unfencedBrokers()
 	listing, controllerID := q.listingOf(brokers.nodes)
-
-	// Without the controller, an admin client would give up its bootstrap address for nodes that are all down.
-	withFenced := q.ListFenced && len(brokers.fenced) > 0 && listing.addsController
 	for _, encoded := range brokers.encoded {
-		if encoded.version == version && encoded.listing == listing && encoded.withFenced == withFenced {
+		if encoded.version == version && encoded.listing == listing {
 			return encoded, controllerID
 		}
 	}
 
-	nodes := brokers.nodes
-	if withFenced {
-		// The broker of a former combined node must not hide the controller with the same id.
-		nodes = slices.DeleteFunc(slices.Clone(brokers.fenced), func(n node) bool { return n.id == controllerID })
-	}
-	encoded := encodeNodes(nodes, listing, version)
-	encoded.withFenced = withFenced
-
+	encoded := encodeNodes(brokers.nodes, listing, version)
 	extended := *brokers
 	extended.encoded = append(slices.Clone(brokers.encoded), encoded)
 	q.cacheBrokers(&extended)

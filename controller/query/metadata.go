@@ -101,11 +101,6 @@ func asksForAllTopics(req *kmsg.MetadataRequest) bool {
 	return req.Topics == nil
 }
 
-// AllowsTopicCreation reports whether a broker may create the missing topics of a request. Before version 4, it always may.
-func AllowsTopicCreation(req *kmsg.MetadataRequest) bool {
-	return req.Version < 4 || req.AllowAutoTopicCreation
-}
-
 func hasTopicID(t kmsg.MetadataRequestTopic) bool { return t.TopicID != [16]byte{} }
 
 // metadataResponse is a response whose brokers and topics are already encoded.

@@ -2,7 +2,7 @@ package query
 
 // This file chooses the brokers and controllers that a response lists. endpoints.go chooses among a broker's listeners.
 // Unlike Apache's controllers, YAKt also answers ordinary clients. It lists the active controller beside the brokers only
-// for a client that cannot use any of those, and fenced brokers only in an outage (decision 2).
+// for a client that cannot use any of those (decision 2).
 
 import (
 	"cmp"
@@ -18,8 +18,6 @@ type node struct {
 	port   int32
 	rack   *string
 	fenced bool
-	// epoch is a broker's epoch, which grows with each registration in the cluster.
-	epoch int64
 	// listener is the name of the endpoint. It is empty for a controller.
 	listener string
 	// dummy says that the broker has no process.
@@ -60,26 +58,11 @@ func (q *Context) brokers(withFenced bool) []node {
 		}
 
 		nodes = append(nodes, node{
-			id: b.ID, host: e.Host, port: int32(e.Port), rack: b.Rack, fenced: b.Fenced, epoch: b.Epoch,
+			id: b.ID, host: e.Host, port: int32(e.Port), rack: b.Rack, fenced: b.Fenced,
 			listener: e.Name, dummy: b.Manual(), here: q.isOwnAddress(e), serves: q.canServe(b, e),
 		})
 	}
 	return nodes
-}
-
-// maxFencedListed limits the fenced brokers in a response. A client needs only one of them to return. But an admin client may
-// try each before the controller, and Java's waits 10 of its 60 seconds for one whose machine is off.
-const maxFencedListed = 3
-
-// latestRealBrokers returns the real brokers that have registered last, in the order of their ids. They are the most likely to
-// return after an outage, because a retired broker keeps its old registration.
-func (q *Context) latestRealBrokers() []node {
-	nodes := slices.DeleteFunc(q.brokers(true), func(n node) bool { return n.dummy })
-	slices.SortFunc(nodes, func(a, b node) int { return cmp.Compare(b.epoch, a.epoch) })
-
-	latest := slices.Clone(nodes[:min(len(nodes), maxFencedListed)])
-	slices.SortFunc(latest, func(a, b node) int { return cmp.Compare(a.id, b.id) })
-	return latest
 }
 
 // standIn returns the broker that plays the controller for the caller, and forwards the requests that it gets in that role.

@@ -60,8 +60,6 @@ type Context struct {
 	// HideController removes the active controller from the nodes for clients. They see a broker
 	// as the controller instead, and it forwards their requests.
 	HideController bool
-	// ListFenced makes Metadata list a few fenced brokers beside the active controller, if no broker is unfenced.
-	ListFenced bool
 	// Properties are the server properties of this node.
 	Properties map[string]string
 	// SecretProperties has the keys of Properties whose values no response may show.

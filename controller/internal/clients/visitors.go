@@ -49,9 +49,8 @@ type Visitors struct {
 
 // connection is what the requests on one connection have shown.
 type connection struct {
-	isJava        bool
-	isLibrdkafka  bool
-	isKafkaPython bool
+	isJava       bool
+	isLibrdkafka bool
 
 	askedForBrokers     bool
 	askedForCoordinator bool
@@ -86,7 +85,6 @@ func (v *Visitors) Note(ctx context.Context, from access.Caller, req kmsg.Reques
 	case *kmsg.ApiVersionsRequest:
 		v.with(ctx, from, func(conn *connection, _ *client) {
 			conn.isJava = req.ClientSoftwareName == Java
-			conn.isKafkaPython = req.ClientSoftwareName == "kafka-python"
 			// Wrappers have names of their own. Most add librdkafka's version to theirs, or keep its default client id.
 			names := req.ClientSoftwareName + req.ClientSoftwareVersion + from.ClientID
 			conn.isLibrdkafka = strings.Contains(names, "rdkafka") || strings.HasPrefix(names, "confluent-kafka")
@@ -154,17 +152,19 @@ func (v *Visitors) IsJavaAskingForTopics(ctx context.Context, from access.Caller
 	return is
 }
 
-// MayBeNewProducer reports whether a client may be a producer of Java or kafka-python that has no topic yet. Its first request is
-// the same as an admin client's, and only a default client id tells them apart. But before Java's producer repeats that request, an
+// MayBeNewProducer reports whether a client may be a producer that has no topic yet, and asks only for the nodes as an admin client
+// does. A default client id shows that. So does the next request of Java's producer: before it asks for the nodes again, an
 // idempotent one asks for its producer id, and a transactional one for its coordinator.
 func (v *Visitors) MayBeNewProducer(ctx context.Context, from access.Caller) (may bool) {
-	if strings.HasPrefix(from.ClientID, "kafka-python-producer-") {
+	// A default client id ends with a sequence number. Any other id may be shared by an application's producer and admin client.
+	idPrefix := strings.TrimRight(from.ClientID, "0123456789")
+	if idPrefix == "kafka-python-producer-" {
 		return true
 	}
 
-	hasDefaultID := strings.HasPrefix(from.ClientID, "producer-")
 	v.with(ctx, from, func(conn *connection, _ *client) {
-		may = conn.isJava && (hasDefaultID || conn.metadataRequests == 1 || conn.askedForProducerID || conn.askedForCoordinator)
+		isFirstRequest := conn.metadataRequests == 1
+		may = conn.isJava && (idPrefix == "producer-" || isFirstRequest || conn.askedForProducerID || conn.askedForCoordinator)
 	})
 	return may
 }
@@ -181,12 +181,6 @@ func (v *Visitors) IsLibrdkafkaFromOutage(ctx context.Context, from access.Calle
 		keepsNodes := conn.metadataRequests > 0 && conn.metadataVersion < droppingMetadataVersion
 		is = conn.isLibrdkafka && conn.sawOutage && !keepsNodes
 	})
-	return is
-}
-
-// IsKafkaPython reports whether a client uses that library, which never returns to its bootstrap address.
-func (v *Visitors) IsKafkaPython(ctx context.Context, from access.Caller) (is bool) {
-	v.with(ctx, from, func(conn *connection, _ *client) { is = conn.isKafkaPython })
 	return is
 }
 

@@ -26,7 +26,6 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
 	"yakt/records"
 )
 
@@ -60,6 +59,8 @@ const (
 	// lastSingleKeyVersion is the last version of FindCoordinator that has one key. Later ones have a list.
 	lastSingleKeyVersion = 3
 
+	// autoCreationFlagVersion is the first version of Metadata with which a client can forbid the creation of topics.
+	autoCreationFlagVersion = 4
 	// relayedMetadataVersion is the version in which this node relays Metadata.
 	relayedMetadataVersion = 9
 
@@ -166,7 +167,7 @@ func (r *Referrals) Coordinator(
 func (r *Referrals) Creation(
 	ctx context.Context, img *image.Image, from access.Caller, req *kmsg.MetadataRequest,
 ) Referral {
-	if !query.AllowsTopicCreation(req) {
+	if req.Version >= autoCreationFlagVersion && !req.AllowAutoTopicCreation {
 		return Referral{}
 	}
 

@@ -46,7 +46,6 @@ func TestNoCallerGetsTheBrokersOfAnother(t *testing.T) {
 					OnlyListener:     rapid.Bool().Draw(t, "only"),
 					SecurityProtocol: protocols.Draw(t, "protocol"),
 					HideController:   rapid.Bool().Draw(t, "hide"),
-					ListFenced:       rapid.Bool().Draw(t, "list fenced"),
 				}
 				q.Caller.Host = hosts.Draw(t, "caller")
 				q.Caller.Port = rapid.Uint16Max(2).Draw(t, "port")
