@@ -30,13 +30,9 @@ func TestNoLibrdkafkaConsumerHangs(t *testing.T) {
 	python := pythonWithLibrdkafka(t)
 
 	// YAKt advertises the proxy, so that it is also slow as a node of its own response.
-	proxy, err := net.Listen("tcp", harness.FreeAddr(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { proxy.Close() })
-	y := harness.NewYakt(t, "--advertise", proxy.Addr().String())
-	go serveSlowly(t.Context(), proxy, y.Addr, topic, 200*time.Millisecond)
+	proxy := harness.FreeAddr(t)
+	y := harness.NewYakt(t, "--advertise", proxy)
+	startSlowProxy(t, proxy, y.Addr, topic, 200*time.Millisecond)
 	y.Start(t)
 
 	broker := StartBroker(t, Current, 101, y, ByBootstrapServers(y))
@@ -46,11 +42,11 @@ func TestNoLibrdkafkaConsumerHangs(t *testing.T) {
 	}
 
 	var out strings.Builder
-	cmd := exec.Command(python, filepath.Join(applicationDir, "consumers.py"), proxy.Addr().String(), topic, "500")
+	cmd := exec.Command(python, filepath.Join(applicationDir, "consumers.py"), proxy, topic, "500")
 	cmd.Stdout, cmd.Stderr = &out, &out
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
-	err = harness.RunProcess(ctx, cmd)
+	err := harness.RunProcess(ctx, cmd)
 	if err != nil || !strings.Contains(out.String(), "500 consumers got a partition") {
 		t.Fatalf("want a partition for each of 500 consumers: %v\n%s", err, &out)
 	}
@@ -103,26 +99,19 @@ func TestLibrdkafkaConsumerOutlivesATimeWithoutBrokers(t *testing.T) {
 	consumer.waitConsumed(t)
 }
 
-// serveSlowly passes connections on to an address until the listener is closed.
-func serveSlowly(ctx context.Context, l net.Listener, to, topic string, topicDelay time.Duration) {
-	for {
-		client, err := l.Accept()
+// startSlowProxy passes the connections at one address on to another, and delays the responses.
+func startSlowProxy(t *testing.T, addr, to, topic string, topicDelay time.Duration) {
+	harness.ServeTCP(t, addr, func(client net.Conn) {
+		server, err := net.Dial("tcp", to)
 		if err != nil {
 			return
 		}
 		go func() {
-			defer client.Close()
-			server, err := net.Dial("tcp", to)
-			if err != nil {
-				return
-			}
-			go func() {
-				defer server.Close()
-				io.Copy(server, client)
-			}()
-			io.Copy(lateWriter{ctx: ctx, to: client, topic: []byte(topic), topicDelay: topicDelay}, server)
+			defer server.Close()
+			io.Copy(server, client)
 		}()
-	}
+		io.Copy(lateWriter{ctx: t.Context(), to: client, topic: []byte(topic), topicDelay: topicDelay}, server)
+	})
 }
 
 // lateWriter delays responses. Those about its topic wait longest, so that the broker overtakes them.

@@ -3,7 +3,6 @@ package apache
 import (
 	"fmt"
 	"maps"
-	"net"
 	"path"
 	"slices"
 	"strings"
@@ -21,31 +20,38 @@ const (
 	atForwardedPort = "Forwarded"
 )
 
-// impossible has the checks that no answer of YAKt lets a client pass, unless another cell fails instead. "Clients in an outage" in
-// docs/reference/configuration.md tells users of them.
+// roles are those of each library, and extraRoles those of some. The README in hostDir describes them.
+var (
+	roles      = []string{"Producer", "IdleProducer", "Consumer", "Admin"}
+	extraRoles = map[string][]string{
+		"java-3.9": {"IdleProducerWithAcks1"},
+		"java-4.4": {"IdleProducerWithAcks1"},
+		"sarama":   {"AdminWithoutFullMetadata"},
+	}
+)
+
+// impossible has patterns of the checks that no answer of YAKt lets a client pass, unless an admin client on the direct route fails or
+// waits instead. "Clients in an outage" in docs/reference/configuration.md tells users of them.
 var impossible = []string{
-	// The only node to list is the controller, which an admin client on the direct route needs. These send the same request as that
-	// one, and do not return to their bootstrap address.
-	"StartedBeforeTheFirstBroker/Afterwards/java-3.9/Admin/Forwarded",
-	"StartedBeforeTheFirstBroker/Afterwards/kafka-python/Admin/Forwarded",
+	// These send the same requests as an admin client on the direct route, which needs the controller as its only node. They do
+	// not return to their bootstrap address.
 	"StartedBeforeTheFirstBroker/Afterwards/kafka-python/Consumer/Forwarded",
 	"StartedBeforeTheFirstBroker/Afterwards/kafka-python/IdleProducer/Forwarded",
-	"StartedBeforeTheFirstBroker/Afterwards/sarama/Admin/Forwarded",
-	"StartedDuringTheOutage/Afterwards/sarama/Admin/Forwarded",
+	"StartedBeforeTheFirstBroker/Afterwards/kafka-python/Admin/Forwarded",
+	"StartedBeforeTheFirstBroker/Afterwards/java-3.9/Admin/Forwarded",
+	"StartedDuringTheOutage/Afterwards/kafka-python/Consumer/Forwarded",
+	"StartedDuringTheOutage/Afterwards/kafka-python/IdleProducer/Forwarded",
+	"StartedDuringTheOutage/Afterwards/kafka-python/Admin/Forwarded",
+	"StartedDuringTheOutage/Afterwards/java-3.9/Admin/Forwarded",
+	"Started*/Afterwards/sarama/Admin*/Forwarded",
 
-	// These know only the broker, and do not ask YAKt again in time.
+	// These know only the broker, and do not ask YAKt again.
 	"StartedBeforeTheOutage/WithoutBrokers/java-3.9/Admin/Direct",
 	"StartedBeforeTheOutage/WithoutBrokers/kafka-python/Admin/Direct",
-	"StartedBeforeTheOutage/WithoutBrokers/sarama/Admin/Direct",
 
 	// KafkaJS rejects a response in which any partition has no leader.
-	"StartedBeforeTheOutage/WithoutBrokers/kafkajs/Admin/Direct",
-	"StartedDuringTheOutage/WithoutBrokers/kafkajs/Admin/Direct",
+	"Started*Outage/WithoutBrokers/kafkajs/Admin/Direct",
 }
-
-// mayFailAtFirst is the one new admin client that needs several attempts. It picks a node at random, and must see the fenced brokers
-// because it sends the same request as its library's consumer.
-const mayFailAtFirst = "StartedDuringTheOutage/WithoutBrokers/kafka-python/Admin/Direct"
 
 // cell is one client of the matrix.
 type cell struct {
@@ -57,7 +63,11 @@ type cell struct {
 func (c cell) check(t *testing.T, expect func(*testing.T)) {
 	name := path.Join(c.library, c.role, c.route)
 	_, stage, _ := strings.Cut(t.Name(), "/")
-	if !slices.Contains(impossible, path.Join(stage, name)) {
+	matches := func(pattern string) bool {
+		matched, _ := path.Match(pattern, path.Join(stage, name))
+		return matched
+	}
+	if !slices.ContainsFunc(impossible, matches) {
 		t.Run(name, expect)
 	}
 }
@@ -81,7 +91,7 @@ func TestClientsRideOutAnOutage(t *testing.T) {
 
 	startCells := func(when string) (cells []cell) {
 		for _, library := range slices.Sorted(maps.Keys(hostCommands)) {
-			for _, role := range []string{"Producer", "IdleProducer", "Consumer", "Admin"} {
+			for _, role := range slices.Concat(roles, extraRoles[library]) {
 				start := func(route string, host *clientHost, bootstrap string) {
 					id := strings.Join([]string{when, library, role, route}, "-")
 					cells = append(cells, cell{host.startClient(t, id, role, bootstrap), library, role, route})
@@ -131,13 +141,9 @@ func TestManyLibrdkafkaConsumersRideOutAnOutage(t *testing.T) {
 	for i := range clusters {
 		t.Run(fmt.Sprint("Cluster", i+1), func(t *testing.T) {
 			network := startOutageNetwork(t)
-			proxy, err := net.Listen("tcp", outsideAddr(t, network))
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { proxy.Close() })
-			go serveSlowly(t.Context(), proxy, network.Addr(controllerHost), "consumed", 3*time.Second)
-			cluster := startOutageCluster(t, network, "--advertise", proxy.Addr().String())
+			proxy := outsideAddr(t, network)
+			startSlowProxy(t, proxy, network.Addr(controllerHost), "consumed", 3*time.Second)
+			cluster := startOutageCluster(t, network, "--advertise", proxy)
 
 			race := func(when string) {
 				host := cluster.startHost(t, "librdkafka", hostCommands["librdkafka"](t), nearHost)
@@ -145,7 +151,7 @@ func TestManyLibrdkafkaConsumersRideOutAnOutage(t *testing.T) {
 
 				var consumers []*hostedClient
 				for j := range consumersAtOnce {
-					consumer := host.startClient(t, fmt.Sprint(when, "-", j), "Consumer", proxy.Addr().String())
+					consumer := host.startClient(t, fmt.Sprint(when, "-", j), "Consumer", proxy)
 					waitForReport(t, consumer, "started", time.Now().Add(applicationTimeout))
 					consumers = append(consumers, consumer)
 				}
@@ -184,12 +190,12 @@ func expectAllToWork(t *testing.T, cells []cell) {
 func expectAdminsToWork(t *testing.T, cells []cell, areNew bool) {
 	deadline := time.Now().Add(applicationTimeout)
 	for _, c := range cells {
-		if c.role != "Admin" || c.route != direct {
+		if !strings.HasPrefix(c.role, "Admin") || c.route != direct {
 			continue
 		}
 		c.check(t, func(t *testing.T) {
 			waitForReport(t, c.hostedClient, "ok", deadline)
-			if !areNew || strings.HasSuffix(t.Name(), mayFailAtFirst) {
+			if !areNew {
 				return
 			}
 			if reports := c.reports(); !slices.Equal(reports[:2], []string{"started", "ok"}) {

@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"testing"
+
+	"yakt/integration/harness"
 )
 
 // relays are TCP proxies that share a limit on the bytes that they pass to their servers. The zero value has no limit.
@@ -17,22 +19,7 @@ type relays struct {
 
 // start returns the address of a new relay to a server.
 func (r *relays) start(t *testing.T, server string) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-
-	go func() {
-		for {
-			client, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go r.serve(client, server)
-		}
-	}()
-	return listener.Addr().String()
+	return harness.ServeTCP(t, "127.0.0.1:0", func(client net.Conn) { r.serve(client, server) })
 }
 
 // blockAfter lets about so many further bytes pass. The channel is closed when they have.
@@ -69,7 +56,6 @@ func (r *relays) admit(bytes int) bool {
 
 // serve relays one connection. After the first bytes that may not pass, it discards all others, as a dead link does.
 func (r *relays) serve(client net.Conn, address string) {
-	defer client.Close()
 	server, err := net.Dial("tcp", address)
 	if err != nil {
 		return

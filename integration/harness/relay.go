@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// StartSlowRelay returns an address that leads to a server, whose bytes arrive there with a delay.
-// Unlike the links of a Network it needs no privileges, but TCP itself sees no delay.
-func StartSlowRelay(t testing.TB, server string, delay time.Duration) string {
+// ServeTCP listens at an address until the test ends, and calls serve for each connection in a goroutine of its own. It closes the
+// connection when serve returns. The result is the address, with the chosen port instead of 0.
+func ServeTCP(t testing.TB, addr string, serve func(net.Conn)) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,18 +20,27 @@ func StartSlowRelay(t testing.TB, server string, delay time.Duration) string {
 
 	go func() {
 		for {
-			near, err := listener.Accept()
+			conn, err := listener.Accept()
 			if err != nil {
 				return
 			}
-			go relaySlowly(t.Context(), near, server, delay)
+			go func() {
+				defer conn.Close()
+				serve(conn)
+			}()
 		}
 	}()
 	return listener.Addr().String()
 }
 
+// StartSlowRelay returns an address that leads to a server, whose bytes arrive there with a delay.
+// Unlike the links of a Network it needs no privileges, but TCP itself sees no delay.
+func StartSlowRelay(t testing.TB, server string, delay time.Duration) string {
+	t.Helper()
+	return ServeTCP(t, "127.0.0.1:0", func(near net.Conn) { relaySlowly(t.Context(), near, server, delay) })
+}
+
 func relaySlowly(ctx context.Context, near net.Conn, server string, delay time.Duration) {
-	defer near.Close()
 	far, err := net.Dial("tcp", server)
 	if err != nil {
 		return

@@ -33,11 +33,12 @@ public class Clients {
         Callable<?> work = switch (role) {
             case "Admin" -> admin(settings);
             case "Consumer" -> consumer(settings, name);
+            case "IdleProducerWithAcks1" -> producer(Map.of("bootstrap.servers", bootstrap, "acks", "1"));
             default -> producer(settings);
         };
         System.out.println(name + " started");
 
-        for (long pause = role.equals("IdleProducer") ? 3000 : 0; ; pause = 1000) {
+        for (long pause = role.startsWith("Idle") ? 3000 : 0; ; pause = 1000) {
             try {
                 Thread.sleep(pause);
                 work.call();

@@ -17,8 +17,11 @@ type constructor func(name, bootstrap string) (work func() error, err error)
 
 var libraries = map[string]map[string]constructor{
 	"franz-go": {"Producer": franzGoProducer, "Consumer": franzGoConsumer, "Admin": franzGoAdmin},
-	"sarama":   {"Producer": saramaProducer, "Consumer": saramaConsumer, "Admin": saramaAdmin},
 	"kafka-go": {"Producer": kafkaGoProducer, "Consumer": kafkaGoConsumer, "Admin": kafkaGoAdmin},
+	"sarama": {
+		"Producer": saramaProducer, "Consumer": saramaConsumer, "Admin": saramaAdmin,
+		"AdminWithoutFullMetadata": saramaAdminWithoutFullMetadata,
+	},
 }
 
 func main() {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -57,18 +58,26 @@ func (r receiver) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama
 }
 
 func saramaAdmin(name, bootstrap string) (func() error, error) {
-	admin, err := sarama.NewClusterAdmin([]string{bootstrap}, saramaConfig(name))
+	return saramaAdminWith(saramaConfig(name), bootstrap)
+}
+
+func saramaAdminWithoutFullMetadata(name, bootstrap string) (func() error, error) {
+	config := saramaConfig(name)
+	config.Metadata.Full = false
+	return saramaAdminWith(config, bootstrap)
+}
+
+func saramaAdminWith(config *sarama.Config, bootstrap string) (func() error, error) {
+	admin, err := sarama.NewClusterAdmin([]string{bootstrap}, config)
 	return func() error {
-		if _, err := admin.ListTopics(); err != nil {
-			return err
+		// ListTopics never refreshes the nodes, but the other calls do after a failure. If they did not run after its failure, the
+		// outcome would depend on which call the broker's death interrupts.
+		_, listErr := admin.ListTopics()
+		_, describeErr := admin.DescribeTopics([]string{"consumed"})
+		createErr := admin.CreateTopic("refused", &sarama.TopicDetail{NumPartitions: 1, ReplicationFactor: tooManyReplicas}, false)
+		if errors.Is(createErr, sarama.ErrInvalidReplicationFactor) {
+			createErr = nil
 		}
-		if _, err := admin.DescribeTopics([]string{"consumed"}); err != nil {
-			return err
-		}
-		topic := &sarama.TopicDetail{NumPartitions: 1, ReplicationFactor: tooManyReplicas}
-		if err := admin.CreateTopic("refused", topic, false); !errors.Is(err, sarama.ErrInvalidReplicationFactor) {
-			return err
-		}
-		return nil
+		return cmp.Or(listErr, describeErr, createErr)
 	}, err
 }
