@@ -43,6 +43,8 @@ var impossible = []string{
 	"StartedDuringTheOutage/Afterwards/kafka-python/IdleProducer/Forwarded",
 	"StartedDuringTheOutage/Afterwards/kafka-python/Admin/Forwarded",
 	"StartedDuringTheOutage/Afterwards/java-3.9/Admin/Forwarded",
+
+	// Sarama returns there only while it retries a refresh that has found no leader, so it passes only after a short outage.
 	"Started*/Afterwards/sarama/Admin*/Forwarded",
 
 	// These know only the broker, and do not ask YAKt again.
