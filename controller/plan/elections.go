@@ -118,6 +118,11 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 	if c.operatorDecides && chosenCanLead && leader != records.NoLeader {
 		leader = c.chosenLeader
 	}
+
+	// The next step would take this winner out again, and the replicas with the records would have lost their claim for nothing.
+	if c.view.Departing != nil && c.view.Departing(leader) {
+		return records.NoLeader, false
+	}
 	return leader, leader != records.NoLeader
 }
 

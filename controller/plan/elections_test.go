@@ -322,3 +322,14 @@ func TestOnlyAnOperatorChoosesTheWinnerOfAnUncleanElection(t *testing.T) {
 		}
 	}
 }
+
+func TestUncleanElectionTakesNoBrokerWhoseFencingHasBegun(t *testing.T) {
+	for departing, want := range map[int32]int32{1: records.NoLeader, 2: 1} {
+		s := withOrders(t, records.Partition{Replicas: idList(9, 1), ISR: idList(9), Leader: records.NoLeader})
+		s.settings.UncleanElection = true
+		s.doAll(func(v *View) { v.Departing = func(id int32) bool { return id == departing } }, ElectLeaderless)
+		if p := s.orders(0); p.Leader != want {
+			t.Errorf("while broker %d departs, the partition is %s", departing, partitionText(p))
+		}
+	}
+}

@@ -127,6 +127,8 @@ type View struct {
 	// OnLeave is called if the plan takes a broker out of a partition because the broker or its log directory is
 	// gone or stops. The writer runs only one such operation at a time. It may be nil.
 	OnLeave func(broker int32)
+	// Departing reports whether another such operation is between its steps for a broker. It may be nil.
+	Departing func(broker int32) bool
 
 	// Denied is the first right that the caller lacked. A plan sets it, for the log.
 	Denied access.Denial

@@ -37,8 +37,18 @@ func (r *round) noteLeaving(broker int32) {
 	op := r.planning
 	if !op.isDeparture {
 		op.isDeparture = true
+		op.leavingBroker = broker
 		op.leavingReplicas, _ = r.view.Image.NumReplicas(broker)
 	}
+}
+
+// isDeparting is plan.View.Departing.
+func (r *round) isDeparting(w *Writer, broker int32) bool {
+	if len(w.departures) == 0 || w.isCurrentDeparture(r.planning) {
+		return false
+	}
+	current := w.departures[0]
+	return current.isDeparture && current.leavingBroker == broker
 }
 
 // isCurrentDeparture reports whether an operation is the one departure that may run now.
@@ -95,6 +105,7 @@ func (w *Writer) noteDepartureStep(op *Operation, step plan.Result) {
 
 	case !continues && w.isCurrentDeparture(op):
 		w.setDepartures(slices.Delete(w.departures, 0, 1))
+		w.WantLeaders() // Unclean elections have passed the broker over, which may only have lost one of its directories.
 		if len(w.departures) > 0 {
 			w.Schedule(w.departures[0])
 		} else {

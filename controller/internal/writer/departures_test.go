@@ -3,6 +3,7 @@ package writer
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -101,6 +102,26 @@ func TestOtherOperationsNeitherWaitForADepartureNorHoldItUp(t *testing.T) {
 	f.settle()
 	if got := f.topicsFrom(begin); !strings.HasPrefix(got, "x1 a1 y") {
 		t.Errorf("the steps are %s", got)
+	}
+}
+
+func TestOnlyOtherOperationsBetweenItsStepsSeeADeparture(t *testing.T) {
+	f := start(t, nil)
+	var seen []bool
+	look := func(v *plan.View) plan.Result {
+		seen = append(seen, v.Departing(1) && !v.Departing(2))
+		return plan.Result{Records: topicNamed(fmt.Sprint("t", len(seen)))}
+	}
+	fencing := track(nil)
+	fencing.Plan = func(*plan.View) plan.Result { return plan.Result{Records: topicNamed("a1"), Rest: look} }
+
+	f.writer.ScheduleFencing(&asDeparture("a", fencing).Operation)
+	f.writer.Schedule(&Operation{Name: "test", Plan: look})
+	f.settle()
+	f.writer.Schedule(&Operation{Name: "test", Plan: look})
+	f.settle()
+	if want := []bool{true, false, false}; !slices.Equal(seen, want) {
+		t.Errorf("between the steps, in the last one and afterwards, the broker departs: %v, expected %v", seen, want)
 	}
 }
 

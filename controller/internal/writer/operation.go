@@ -69,7 +69,8 @@ type Operation struct {
 	lastStepRecords int
 	// isDeparture says that a plan of the operation has taken a broker out of an ISR (departures.go).
 	isDeparture bool
-	// leavingReplicas is the number of replicas that this broker had then.
+	// leavingBroker is that broker, and leavingReplicas is the number of replicas that it had then.
+	leavingBroker   int32
 	leavingReplicas int
 }
 

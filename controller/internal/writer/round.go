@@ -89,6 +89,7 @@ func (w *Writer) runRound() bool {
 func (w *Writer) resetView(r *round) {
 	r.view = w.View(r.now)
 	r.view.OnLeave = r.noteLeaving
+	r.view.Departing = func(broker int32) bool { return r.isDeparting(w, broker) }
 }
 
 // nextOperation takes the operation whose turn it is, or returns nil if none waits. On the way it ends
