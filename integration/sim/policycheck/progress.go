@@ -117,7 +117,7 @@ func (k *Checker) reliefAction(c *Cluster, b *Broker) clockAction {
 	case b.Drained, !b.serves(), !b.Disk.hasReached(RelieveAbove), isOutage(c.absentBrokers()):
 		return reset
 	case !b.Disk.hasReached(critical) && k.awaitsMoveOff(c, b.Disk):
-		return pause
+		return reset
 	}
 	return run
 }
