@@ -18,6 +18,8 @@ type Recoveries struct {
 	Limited bool `json:"limited,omitempty"`
 	// Unaskable has the brokers that do not describe their logs, with the reasons.
 	Unaskable map[int32]string `json:"unaskable,omitempty"`
+	// Unconfirmed has the brokers that have not yet shown this controller that they do.
+	Unconfirmed []int32 `json:"unconfirmed,omitempty"`
 }
 
 // Recovery is the state of one such election.

@@ -39,6 +39,8 @@ type access struct {
 	missingPermission error
 	// wasChecked says that this term has sent a check.
 	wasChecked bool
+	// wasReached says that the broker has answered any request of this term, and hasAnsweredCheck that one of those was a check.
+	wasReached, hasAnsweredCheck bool
 
 	// epoch is the broker epoch to which the other fields belong.
 	epoch int64
@@ -60,9 +62,13 @@ type access struct {
 // observe takes the state of the broker and the results of all requests into account. Each round calls it.
 func (a *access) observe(img *image.Image, b *image.Broker, account query.Account, reach brokerinfo.Reachability, now time.Time) {
 	if a.epoch != b.Epoch {
-		*a = access{excusedAt: a.excusedAt, lastErr: a.lastErr, missingPermission: a.missingPermission, wasChecked: a.wasChecked}
+		*a = access{
+			excusedAt: a.excusedAt, lastErr: a.lastErr, missingPermission: a.missingPermission,
+			wasChecked: a.wasChecked, hasAnsweredCheck: a.hasAnsweredCheck,
+		}
 		a.epoch = b.Epoch
 	}
+	a.wasReached = reach.Reached
 
 	// After a power failure, a new controller finds dead brokers unfenced. Their silence says nothing about the way.
 	if b.Fenced || !account.SendsHeartbeats() {
@@ -130,6 +136,7 @@ func (a *access) notePartialResponse(beginsAttempt bool, now uptime) {
 
 // noteCheckAnswer notes the answer to a check. Only a check sees a missing permission.
 func (a *access) noteCheckAnswer(answer brokerinfo.LogAnswer, now time.Time) {
+	a.hasAnsweredCheck = true
 	a.missingPermission = nil
 	a.checkedAt, a.pause = now, workingCheckInterval
 	if answer.Refused {
