@@ -35,7 +35,7 @@ func (s *Server) topicChangeRisks(r *changeRequest, change plan.TopicChange) []r
 	if change.NumPartitions != nil {
 		found = append(found, risks.OfPartitionCount(topic.NumPartitions(), int(*change.NumPartitions))...)
 	}
-	return found
+	return append(found, s.topicGuaranteeRisks(r.ctx, v, topic, change)...)
 }
 
 func (s *Server) topicConfigRisks(r *changeRequest, v viewer, topic *image.Topic, edits map[string]*string) []risks.Risk {
@@ -94,7 +94,8 @@ func (s *Server) brokerConfigRisks(r *changeRequest, resource string, edits map[
 		}
 		return s.brokerConfigLayers(r, v, ids)
 	})
-	return risks.BrokerConfigChange{Edits: edits, AllBrokers: resource == allBrokers, Brokers: brokers}.Risks()
+	found := risks.BrokerConfigChange{Edits: edits, AllBrokers: resource == allBrokers, Brokers: brokers}.Risks()
+	return append(found, s.brokerGuaranteeRisks(r.ctx, v, resource, edits)...)
 }
 
 // brokerConfigLayers returns the configs of some brokers. They are asked together, once a rule needs a value from a file.

@@ -35,13 +35,7 @@ type securityPlan struct {
 }
 
 // after returns the metadata as the change would leave it.
-func (p securityPlan) after() *image.Image {
-	edit := p.before.image.Edit()
-	for i, record := range p.records {
-		edit.Replay(record, p.before.image.EndOffset()+int64(i))
-	}
-	return edit.Image()
-}
+func (p securityPlan) after() *image.Image { return replayed(p.before.image, p.records) }
 
 // isVisible reports whether the caller may learn what is stored. Otherwise the preview has only what the request says.
 func (p securityPlan) isVisible() bool { return p.before.may(access.Describe, access.Cluster) }

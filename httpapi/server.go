@@ -38,6 +38,7 @@
 //	validation.go      the parameter validateOnly of changes
 //	v1configs.go       the dynamic configs of one broker, and of all
 //	configrisks.go     the facts for the risks of changing topics, configs and quotas
+//	guaranteerisks.go  the facts for what a change does to the guarantee, and who may see a topic's verdict
 //	pages.go           paging and search for lists
 //	listcache.go       keeps the lists of ACLs and quotas sorted between two pages
 //	v1goals.go         /v1/goals: the balancer

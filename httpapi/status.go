@@ -15,6 +15,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/httpapi/internal/guarantee"
 	"yakt/httpapi/internal/health"
 )
 
@@ -48,6 +49,8 @@ type (
 	BrokerLoginFacts = health.BrokerLogin
 	// OverrideFacts describes a setting for which the cluster stores something else.
 	OverrideFacts = health.Override
+	// ElectionFacts has the settings of a member on which the guarantee depends.
+	ElectionFacts = guarantee.Settings
 	// FetcherFacts describes a broker from which nothing but fetches arrives.
 	FetcherFacts = health.Fetcher
 	// RefusedTopicFacts describes a topic that a member keeps refusing to create.
@@ -131,6 +134,8 @@ func (s *Server) gatherHealthInput(r *http.Request, collectFacts func(context.Co
 		Configs: func(topic string) bool { return v.may(access.DescribeConfigs, access.Topic(topic)) },
 
 		ClusterConfigs: v.may(access.DescribeConfigs, access.Cluster),
+		Guarantee:      health.OncePerACLPattern(v.image, v.seesGuarantee),
+		AllTopics:      v.seesAllGuarantees(),
 	}
 	return healthInput{image: v.image, facts: facts, sight: sight}, nil
 }

@@ -221,6 +221,11 @@ func (s *Server) createTopic(r *changeRequest, body createTopicBody) (createdTop
 		created.TopicID = records.ZeroUUID // Kafka's response has an id that no topic will get.
 	}
 
+	judgement := r.judged(func() []risks.Risk {
+		found := risks.OfNewTopic(body.Configs, int(created.ReplicationFactor))
+		return append(found, s.newTopicGuaranteeRisks(r, body, created.ReplicationFactor)...)
+	})
+
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
 	return createdTopicJSON{
 		Name:              created.Topic,
@@ -228,7 +233,7 @@ func (s *Server) createTopic(r *changeRequest, body createTopicBody) (createdTop
 		NumPartitions:     created.NumPartitions,
 		ReplicationFactor: created.ReplicationFactor,
 		Offset:            s.config.Controller.Image().EndOffset(),
-		validationJSON:    r.judged(func() []risks.Risk { return risks.OfNewTopic(body.Configs, int(created.ReplicationFactor)) }),
+		validationJSON:    judgement,
 	}, nil
 }
 

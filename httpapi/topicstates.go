@@ -24,12 +24,18 @@ func (s *Server) viewerAndStates(r *http.Request) (viewer, partitionStateFunc, e
 	if err != nil {
 		return viewer{}, nil, err
 	}
+	v, stateOf := s.viewerAndStatesBy(r, facts)
+	return v, stateOf, nil
+}
+
+// viewerAndStatesBy is viewerAndStates for a caller that has the facts.
+func (s *Server) viewerAndStatesBy(r *http.Request, facts Facts) (viewer, partitionStateFunc) {
 	if s.config.History != nil {
 		facts.History = s.historyLookupFor(r)
 	}
 
 	v := s.viewerOf(r)
-	return v, health.States(v.image, facts), nil
+	return v, health.States(v.image, facts)
 }
 
 // cachedFacts is a result of Config.TopicFacts that further requests may use until it expires.

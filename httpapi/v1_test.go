@@ -67,6 +67,9 @@ func (p topicPageJSON) names() (all []string) {
 
 func TestV1Reads(t *testing.T) {
 	const (
+		noELR       = "eligible leader replicas (ELR) are off"
+		fewReplicas = "a partition has only one replica, or fewer than min.insync.replicas"
+
 		topic = `"name":"a<b","topicId":"EAAAAAAAAAAAAAAAAAAABQ","internal":false,"numPartitions":2,
 			"replicationFactor":1,"offlinePartitions":1,"underReplicatedPartitions":1,
 			"state":"offline","partitionsInState":1`
@@ -74,6 +77,9 @@ func TestV1Reads(t *testing.T) {
 			"endpoints":[{"name":"PLAINTEXT","host":"127.0.0.1","port":9092,"securityProtocol":"PLAINTEXT"}]`
 		brokers = `{"offset":17,"total":1,"next":null,"totalReplicas":2,"totalLeaders":1,"brokers":[{` + broker + `}]}`
 		detail  = `{` + topic + `,"offset":17,"configs":{"retention.ms":"1000"},
+			"guarantee":{"status":"outside",
+				"summary":"One failure can lose acknowledged messages: ` + noELR + `; ` + fewReplicas + `.",
+				"reasons":[{"condition":"elr","message":"` + noELR + `"},{"condition":"replicas","message":"` + fewReplicas + `"}]},
 			"partitions":[{"state":"uncertain",` + partition0 + `},{"state":"offline",` + partition1 + `}]}`
 	)
 	s := serverOf(&fakeController{image: fullImage()})

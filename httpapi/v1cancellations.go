@@ -220,13 +220,16 @@ func (s *Server) describeCancellations(
 	r *changeRequest, selected []image.Place, refusals []refusedCancellation,
 ) cancelledReassignmentsJSON {
 	v := s.viewerOf(r.Request)
+	judgement := r.judged(func() []risks.Risk {
+		return append(s.cancellationRisks(r.ctx, v, selected, refusals), s.cancellationGuaranteeRisks(r, selected, refusals)...)
+	})
 	result := cancelledReassignmentsJSON{
 		// Kafka's response has no offset. But the change is committed, so the present image contains it.
 		Offset:         v.image.EndOffset(),
 		Cancelled:      len(selected) - len(refusals),
 		Failed:         len(refusals),
 		Failures:       []string{},
-		validationJSON: r.judged(func() []risks.Risk { return s.cancellationRisks(r.ctx, v, selected, refusals) }),
+		validationJSON: judgement,
 	}
 	for _, refusal := range refusals[:min(len(refusals), maxListedFailures)] {
 		result.Failures = append(result.Failures, refusal.problem.Detail)

@@ -201,6 +201,8 @@ func (s *Server) patchFeatures(r *changeRequest, body patchFeaturesBody) (change
 		maps.Copy(after, body.Features)
 		after[records.FeatureKRaftVersion] = img.KRaftVersion() // No request changes it.
 	}
-	judgement := r.judged(func() []risks.Risk { return risks.OfFeatures(levelsOf(img), body.Features) })
+	judgement := r.judged(func() []risks.Risk {
+		return append(risks.OfFeatures(levelsOf(img), body.Features), s.featureGuaranteeRisks(r, req)...)
+	})
 	return changedFeaturesJSON{featureLevelsJSON{Offset: img.EndOffset(), Features: describeFeatures(after)}, judgement}, nil
 }

@@ -191,7 +191,7 @@ func (s *Server) changeGoals(r *changeRequest, body goalsBody) (query.Preview, e
 		return query.Preview{}, p
 	}
 
-	preview, refusal, err := b.ChangeGoals(r.ctx, r.caller, change)
+	preview, refusal, err := s.changeGoalsWithGuarantee(r, b, change)
 	if err != nil {
 		return query.Preview{}, err
 	}

@@ -325,6 +325,7 @@ func (s *Server) postReassignments(r *changeRequest, body postReassignmentsBody)
 	var found []risks.Risk
 	if r.validateOnly {
 		found, result.Rollback = s.previewReassignments(r, entries)
+		found = append(found, s.reassignmentGuaranteeRisks(r, entries)...)
 	}
 	if slices.ContainsFunc(entries, assignment.namesLogDir) {
 		ignored := risks.IgnoredLogDirs()

@@ -18,6 +18,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/httpapi/internal/effective"
+	"yakt/httpapi/internal/guarantee"
 	"yakt/httpapi/internal/health"
 	"yakt/httpapi/risks"
 	"yakt/records"
@@ -140,6 +141,8 @@ type topicHeadJSON struct {
 	Offset  int64             `json:"offset" doc:"The response shows the metadata up to this offset."`
 	Configs map[string]string `json:"configs" nullable:"true" doc:"The configs set for it. Null if the caller lacks DescribeConfigs."`
 
+	Guarantee *guarantee.Report `json:"guarantee" doc:"Whether it is within the durability guarantee. Null if the caller lacks DescribeConfigs."`
+
 	sizesOriginJSON
 	effectiveConfigsJSON
 }
@@ -166,10 +169,11 @@ func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
 		return p
 	}
 
-	v, stateOf, err := s.viewerAndStates(r)
+	facts, err := s.recentFacts(r.Context())
 	if err != nil {
 		return err
 	}
+	v, stateOf := s.viewerAndStatesBy(r, facts)
 	topic, p := s.topicNamed(r, v.image, name)
 	if p != nil {
 		return p
@@ -191,6 +195,7 @@ func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
 			topicSummaryJSON:     toTopicSummary(topic, stateOf, sizes),
 			Offset:               v.image.EndOffset(),
 			Configs:              v.visibleConfigs(v.image, image.ConfigTopic, topic.Name),
+			Guarantee:            v.guaranteeOf(topic, facts),
 			sizesOriginJSON:      sizes.originForTopics(v.image, topic),
 			effectiveConfigsJSON: applied,
 		})

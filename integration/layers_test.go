@@ -118,7 +118,7 @@ var pure = []string{
 	"controller/internal/dummies", "controller/internal/errortext", "controller/internal/goals", "controller/internal/lastknown",
 	"controller/internal/minisr", "controller/internal/ownstate", "controller/internal/planner", "controller/internal/printed",
 	"controller/internal/shell", "controller/internal/suspension", "controller/internal/workplan",
-	"httpapi/risks", "httpapi/internal/health", "httpapi/internal/lint", "cmd/internal/migration/election",
+	"httpapi/risks", "httpapi/internal/guarantee", "httpapi/internal/health", "httpapi/internal/lint", "cmd/internal/migration/election",
 }
 
 // dataTypes lists what a pure package may import besides records, although that has locks or does I/O. It uses only their data types.

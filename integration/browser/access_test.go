@@ -166,7 +166,7 @@ func TestPageShowsWhatEachPermissionAllows(t *testing.T) {
 
 	// The configs of a topic need no permission on the cluster.
 	createACL(t, y, "ALLOW", "User:alice", "DESCRIBE_CONFIGS", "TOPIC", "LITERAL", "orders")
-	c.waitText(t, "#topic", noSizes, "retention.ms")
+	c.waitText(t, "#topic", noSizes, "retention.ms", "Guarantee", "Outside", "min.insync.replicas is 1")
 	c.press(t, "Escape")
 
 	createACL(t, y, "ALLOW", "User:alice", "DESCRIBE", "CLUSTER", "LITERAL", "kafka-cluster")

@@ -48,6 +48,10 @@ func (p *page) addHealth(health monitor.Result) {
 
 	p.gauge("yakt_health_verdict", "Verdict of yakt status: 0 is ok, 1 a warning, and 2 a failure.",
 		verdictValues[string(health.Report.Verdict)])
+	p.gauge("yakt_topics_outside_guarantee", "Topics that lack a condition of the durability guarantee.",
+		float64(health.Report.Guarantee.Outside))
+	p.gauge("yakt_topics_guarantee_unknown", "Other topics, for which a condition of that guarantee is not confirmed.",
+		float64(health.Report.Guarantee.Unknown))
 	for _, check := range health.Checks {
 		labels := []string{"code", check.Code, "severity", string(check.Severity)}
 		p.gauge("yakt_health_check", "1 for each check that yakt status reports. The series is absent once the check clears.",

@@ -22,6 +22,7 @@ var ownVersion = version.Current().Short()
 func (n *Node) addSettings(facts *httpapi.NodeFacts) {
 	facts.Version = ownVersion
 	facts.NoAuthorizer = n.settings.Authorizer == nil
+	facts.Elections = n.settings.Elections()
 
 	// An old image would show differences that have long been mended.
 	if !n.log.Replayed() {
@@ -79,6 +80,7 @@ func (n *Node) visibleFacts(from access.Caller) httpapi.NodeFacts {
 
 	if !authorizer.Allowed(img, from, access.DescribeConfigs, access.Cluster) {
 		facts.Settings = nil
+		facts.Elections = nil
 		facts.Overridden = nil
 		facts.BrokerOverrides = nil
 

@@ -14,6 +14,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/survey"
+	"yakt/controller/configs"
 	"yakt/httpapi"
 	"yakt/wire"
 )
@@ -70,6 +71,15 @@ func (s *shadow) lastLeader() leader {
 	return s.leader
 }
 
+// elections returns the settings that YAKt would take from the leader's file, or nil if the leader has not reported that.
+func (l leader) elections() *httpapi.ElectionFacts {
+	if l.properties == nil {
+		return nil
+	}
+	unclean, _ := configs.ParseBool(l.properties["unclean.leader.election.enable"])
+	return &httpapi.ElectionFacts{UncleanElection: unclean}
+}
+
 // askVoter is the shadow's survey.Ask.
 func (s *shadow) askVoter(ctx context.Context, reply *survey.Reply) error {
 	quorum, err := s.describeQuorum(ctx, reply.Member.Address)
@@ -121,6 +131,7 @@ func (s *shadow) factsOf(ctx context.Context, found survey.Survey) httpapi.Facts
 	facts.Shadow = true
 	facts.ShadowTasks = s.tasks.Failing()
 	facts.NodeID = noNode
+	facts.SuccessorElections = s.lastLeader().elections()
 	facts.Stale = found.Quorum != nil && !s.catchUp(ctx, found.Quorum)
 	isForStop := !found.Since.IsZero()
 	facts.Fetches = s.withoutRestarted(ctx, found.Fetches(), isForStop)

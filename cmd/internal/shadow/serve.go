@@ -88,7 +88,13 @@ func (s *shadow) starting() error {
 }
 
 func (s *shadow) reportJSON() json.RawMessage {
-	text, _ := json.Marshal(s.report()) // Plain data cannot fail to encode.
+	report := s.report()
+	current := s.lastLeader()
+	facts := httpapi.Facts{SuccessorElections: current.elections()}
+	facts.LeaderID = current.Leader
+	report.Guarantee = facts.GuaranteeOutlook(s.Image())
+
+	text, _ := json.Marshal(report) // Plain data cannot fail to encode.
 	return text
 }
 

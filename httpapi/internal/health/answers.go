@@ -17,6 +17,7 @@
 //	truncation.go      the caution before any step that could destroy the last copy of records
 //	racks.go           names brokers by their racks
 //	shadow.go          what differs beside Apache's controllers
+//	aclpatterns.go     checks a permission once for many topics
 //	words.go           parts of sentences
 //
 // The three questions:
@@ -41,6 +42,7 @@
 //	fetchers.go        whether they reach the address that the active controller advertises
 //	internaltopics.go  the topics that they create for themselves, or for clients
 //	settings.go        whether settings agree with each other, and with what the cluster stores
+//	guarantee.go       the topics outside the guarantee; guaranteeremedy.go says how they get in
 //	legacyconfigs.go   configs that only Kafka 3.9 accepts
 //	partitions.go      partitions
 //	goals.go           the balancer
@@ -104,6 +106,8 @@ type Report struct {
 
 	MetadataVersion string           `json:"metadataVersion" doc:"The name of the metadata.version level. Empty if the node has no metadata."`
 	Features        map[string]int16 `json:"features" doc:"The levels of the features that are on, by name."`
+
+	Guarantee GuaranteeCounts `json:"guarantee" doc:"The topics that are not known to be covered, among those whose configs the caller may describe."`
 
 	Overview Overview `json:"overview,omitzero" doc:"The report arranged for display. Missing in older releases."`
 }

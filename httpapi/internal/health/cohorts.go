@@ -3,7 +3,10 @@ package health
 // This file spares the scan of a whole cluster most of its work. Many partitions have the same replicas in the same
 // roles, so one of them is judged for all.
 
-import "yakt/controller/image"
+import (
+	"yakt/controller/image"
+	"yakt/httpapi/internal/guarantee"
+)
 
 // Few partitions are alike in a cluster with hundreds of brokers, or many disks in each. These limit what the search loses then.
 const (
@@ -23,14 +26,17 @@ type cohort struct {
 	rank int
 	// confined says that their replicas are all in one rack.
 	confined bool
+	// placement is what each of them adds to the verdict on its topic.
+	placement guarantee.Placement
 }
 
 // scanAll gives the result of a scan of all partitions. It takes those beyond limit cohorts one by one.
 func (c *cluster) scanAll(limit int) *scanResult {
-	cohorts, rest := c.findCohorts(limit)
+	result := &scanResult{guarantee: guaranteeCensus{sight: c.sight}}
+	topics := guarantee.NewScan(guarantee.NewJudge(c.img, GuaranteeFacts(c.facts)), result.guarantee.add)
+	cohorts, rest := c.findCohorts(limit, topics)
 	c.scansAll = true
 
-	result := new(scanResult)
 	var first image.Partition
 	for _, alike := range cohorts {
 		first, _ = alike.topic.Partition(alike.id)
@@ -39,9 +45,12 @@ func (c *cluster) scanAll(limit int) *scanResult {
 	if rest != nil {
 		c.img.EachPartitionFrom(*rest, func(topic *image.Topic, id int32, stored *image.Partition) bool {
 			c.addToScan(result, topic, id, stored, 1)
+			topics.Enter(topic)
+			topics.Add(topics.PlacementOf(stored))
 			return true
 		})
 	}
+	topics.End()
 
 	for i := range result.groups {
 		c.clearLeaders(&result.groups[i].remedy)
@@ -52,8 +61,8 @@ func (c *cluster) scanAll(limit int) *scanResult {
 }
 
 // findCohorts returns at most limit cohorts, in the order of their first partitions. rest is where the partitions begin that
-// they do not cover, or nil.
-func (c *cluster) findCohorts(limit int) (cohorts []cohort, rest *image.Place) {
+// they do not cover, or nil. It also adds each partition before rest to topics.
+func (c *cluster) findCohorts(limit int, topics *guarantee.Scan) (cohorts []cohort, rest *image.Place) {
 	// A partition is a cohort by itself if the report lists it, if the facts say something about its election, or if a
 	// throttle may be the cause of its state.
 	var numVisible [len(AllStates)]int
@@ -65,7 +74,7 @@ func (c *cluster) findCohorts(limit int) (cohorts []cohort, rest *image.Place) {
 		return hasRecovery || mayBeThrottled || (listHasRoom && c.visible(topic))
 	}
 
-	index := cohortIndex{img: c.img, byMinISR: map[string]map[image.Shape]int{}}
+	index := cohortIndex{topics: topics, byMinISR: map[string]map[image.Shape]int{}}
 	joins := 0
 	var stored image.Partition
 	c.img.EachShape(func(topic *image.Topic, id int32, shape image.Shape) bool {
@@ -73,6 +82,7 @@ func (c *cluster) findCohorts(limit int) (cohorts []cohort, rest *image.Place) {
 		if i, known := positions[shape]; known && !standsAlone(topic, id, &cohorts[i]) {
 			cohorts[i].size++
 			joins++
+			topics.Add(cohorts[i].placement)
 			return true
 		}
 		if len(cohorts) >= min(limit, trialCohorts+joins*cohortsPerJoin) {
@@ -83,6 +93,9 @@ func (c *cluster) findCohorts(limit int) (cohorts []cohort, rest *image.Place) {
 		stored, _ = topic.Partition(id)
 		rank := c.classify(topic, id, &stored).state.rank()
 		added := cohort{topic: topic, id: id, size: 1, rank: rank, confined: c.confiningRack(&stored) != ""}
+		added.placement = topics.PlacementOf(&stored)
+		topics.Add(added.placement)
+
 		// Each reassignment has its own age.
 		if !standsAlone(topic, id, &added) && !stored.Reassigning() {
 			positions[shape] = len(cohorts)
@@ -102,7 +115,8 @@ func (c *cluster) findCohorts(limit int) (cohorts []cohort, rest *image.Place) {
 
 // cohortIndex has the positions of the cohorts that further partitions may join.
 type cohortIndex struct {
-	img *image.Image
+	// topics reads the configs of each topic, once for both purposes. The method of makes its argument the current topic there.
+	topics *guarantee.Scan
 	// byMinISR keeps topics apart by their min.insync.replicas, the only config of theirs on which a state depends.
 	byMinISR map[string]map[image.Shape]int
 	// lastTopic and lastPositions are the argument and the result of the previous call of the method of.
@@ -113,7 +127,7 @@ type cohortIndex struct {
 // of returns the positions for the partitions of a topic. The caller may add to them.
 func (x *cohortIndex) of(topic *image.Topic) map[image.Shape]int {
 	if topic != x.lastTopic {
-		minISR, _ := x.img.Config(image.ConfigTopic, topic.Name, "min.insync.replicas")
+		minISR := x.topics.Enter(topic).MinISR
 		if x.byMinISR[minISR] == nil {
 			x.byMinISR[minISR] = map[image.Shape]int{}
 		}

@@ -8,6 +8,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/httpapi/internal/guarantee"
 	"yakt/integration/harness/testenv"
 	"yakt/integration/harness/tier"
 	"yakt/records"
@@ -59,6 +60,7 @@ func TestCohortsGiveTheResultOfAScanOfEachPartition(t *testing.T) {
 			Topic:   func(name string) bool { return !strings.HasSuffix(name, fmt.Sprint(seed%3)) },
 			Configs: func(string) bool { return true },
 		}
+		sight.Guarantee = sight.Topic
 		describe := func(c *cluster, result *scanResult) string {
 			listed, _ := worstPartitions(result.groups[:])
 			needs := &result.needs
@@ -67,14 +69,23 @@ func TestCohortsGiveTheResultOfAScanOfEachPartition(t *testing.T) {
 		}
 
 		c := newCluster(w.img, w.Facts, sight)
-		want := describe(c, c.scan(w.img.EachPartition))
+		judge := guarantee.NewJudge(w.img, GuaranteeFacts(w.Facts))
+		oneByOne := c.scan(w.img.EachPartition)
+		oneByOne.guarantee.sight = sight
+		for topic := range w.img.Topics() {
+			if topic.NumPartitions() > 0 {
+				oneByOne.guarantee.add(topic, judge.Topic(topic))
+			}
+		}
+		want := describe(c, oneByOne)
 		for _, limit := range []int{0, 3 * MaxListed, maxCohorts} {
 			c := newCluster(w.img, w.Facts, sight)
 			if got := describe(c, c.scanAll(limit)); got != want {
 				t.Fatalf("seed %d, at most %d cohorts:\n got %s\nwant %s", seed, limit, got, want)
 			}
 		}
-		if cohorts, _ := c.findCohorts(maxCohorts); len(cohorts) == w.img.NumPartitions() {
+		topics := guarantee.NewScan(judge, func(*image.Topic, guarantee.Answer) {})
+		if cohorts, _ := c.findCohorts(maxCohorts, topics); len(cohorts) == w.img.NumPartitions() {
 			t.Errorf("seed %d: no two partitions share a cohort", seed)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/httpapi/internal/guarantee"
 	"yakt/records"
 )
 
@@ -52,6 +53,8 @@ type Facts struct {
 	ShadowTasks map[string]string
 	// QuorumUnknown says that a shadow has found no leader, but cannot rule out that there is one.
 	QuorumUnknown bool
+	// SuccessorElections is Node.Elections for a YAKt that would replace Apache's active controller. It is nil if that is unknown.
+	SuccessorElections *guarantee.Settings
 }
 
 // Member is a controller with what it has said about itself.
@@ -161,6 +164,8 @@ type Node struct {
 	Version string `json:"version"`
 	// Settings has the values in effect that all controllers should have in common, by key. An empty one is not set.
 	Settings map[string]string `json:"settings"`
+	// Elections has the settings on which the guarantee depends. It is nil if the node that asks may not read them.
+	Elections *guarantee.Settings `json:"elections,omitempty"`
 	// NoAuthorizer says that the node allows every request.
 	NoAuthorizer bool `json:"noAuthorizer,omitempty"`
 	// Overridden has the node's settings for which the cluster stores something else.
@@ -278,6 +283,10 @@ type Sight struct {
 	Configs func(topic string) bool
 	// ClusterConfigs says that the caller may describe the configs of brokers and controllers.
 	ClusterConfigs bool
+	// Guarantee reports whether both Topic and Configs are true, quickly enough for a scan. With nil, no verdict is shown.
+	Guarantee func(topic string) bool
+	// AllTopics says that Guarantee is true for any name.
+	AllTopics bool
 }
 
 // seesAll is the Sight of a caller with all permissions.
@@ -286,6 +295,7 @@ var seesAll = Sight{
 	Configs: func(string) bool { return true },
 
 	ClusterConfigs: true,
+	AllTopics:      true,
 }
 
 // Status is the function Status for a caller that may see everything.

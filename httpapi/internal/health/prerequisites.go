@@ -11,7 +11,7 @@ import (
 	"yakt/records"
 )
 
-// A prerequisite is a step without which the controller would refuse some commands.
+// A prerequisite is a step without which the controller would refuse some commands, or they would do harm.
 type prerequisite struct {
 	// neededBy matches a text with such a command.
 	neededBy *regexp.Regexp
@@ -52,6 +52,9 @@ func (c *cluster) unmetPrerequisites() []prerequisite {
 	}
 	if !version.HasELR() {
 		unmet = append(unmet, raiseVersionForELR)
+	}
+	if advice := c.adviceBeforeELR(); advice != "" {
+		unmet = append(unmet, prerequisite{neededBy: enablesELR, sentence: advice})
 	}
 	return unmet
 }

@@ -289,13 +289,8 @@ func (c *cluster) checkELROff(checks *checkList) {
 
 	var found finding
 	found.add("feature", "eligible.leader.replicas.version", "its level is 0")
-	fix := newRemedy(UpgradeFeatures, noNode)
-	fix.hint = "To enable ELR, run " + c.raiseFeaturesCommand("eligible.leader.replicas.version=1") + "; see ELR_OFF in docs/health.md."
-	if c.hasKafka39Broker() {
-		fix.hint = "Kafka 3.9 has no ELR, so upgrade the brokers first; see docs/kafka-3.9.md."
-	}
 	checks.add("ELR_OFF", Note, found, "Eligible leader replicas (ELR) are off, so YAKt's durability guarantee does not apply: "+
-		"the last in-sync replica leads again after a crash, even if it has lost acknowledged records.", fix)
+		"the last in-sync replica leads again after a crash, even if it has lost acknowledged records.", c.remedyForELR())
 }
 
 // checkLogsUnchecked notes that the active controller does not compare logs, or the brokers that it cannot ask for them.

@@ -90,7 +90,11 @@ func TestNoComparisonIsPromisedThatCannotHappen(t *testing.T) {
 		w := newWorld(test.elr)
 		w.add(allThree, allThree)
 		w.Members[0].Node.Recoveries, w.Members[0].Node.RecoveryOff = test.node.Recoveries, test.node.RecoveryOff
-		if report := w.Status(w.img); report.Verdict != OK || codes(report.Checks) != test.note {
+		outside := ""
+		if test.note != "" {
+			outside = " TOPICS_OUTSIDE_GUARANTEE"
+		}
+		if report := w.Status(w.img); report.Verdict != OK || codes(report.Checks) != test.note+outside {
 			t.Errorf("%s: the status is %s [%s]", name, report.Verdict, codes(report.Checks))
 		}
 

@@ -108,6 +108,10 @@ const (
 	RestoreState     Action = "restore-state"
 	RestoreConfigs   Action = "restore-configs"
 	RemoveThrottle   Action = "remove-throttle"
+	ReplicateTopics  Action = "replicate-topics"
+	RaiseMinISR      Action = "raise-min-isr"
+	DisableUnclean   Action = "disable-unclean-elections"
+	RemoveWaitLimit  Action = "remove-wait-limit"
 )
 
 // sentences has the text of each action, in the order in which an operator should do them. NODES stands for the
@@ -273,6 +277,13 @@ var sentences = []struct {
 		"`yakt brokers alter --all --set min.insync.replicas=N --yes`."},
 	{ApplyMinISR, "In the properties file of NODES, set min.insync.replicas to the dynamic cluster default, " +
 		"and restart one broker at a time."},
+	{ReplicateTopics, "Give each topic at least three replicas, and add brokers first if there are too few. If its min.insync.replicas " +
+		"exceeds its replication factor, first lower it to that factor, or writes with acks=all would stop during the move."},
+	{RaiseMinISR, "Raise min.insync.replicas to 2, but only for topics whose partitions all have three replicas in sync. " +
+		"With two, the restart of one broker would stop writes with acks=all."},
+	{DisableUnclean, "Unless availability matters more than the messages, disable unclean leader elections."},
+	{RemoveWaitLimit, "Unless it is set on purpose, remove yakt.unclean.recovery.startup.timeout.ms from the controllers' settings, " +
+		"and restart them one at a time."},
 	{SpreadReplicas, "Unless it is intended, move a replica of each such partition to another rack."},
 	{SetRack, "Set broker.rack on NODES, and restart each changed broker."},
 	{RaiseRate, "Raise the balancer's rate with `yakt goals --rate RATE`."},

@@ -22,6 +22,8 @@ type scanResult struct {
 	blocked [numLeaderFaults]blockedWrites
 	// confined has the partitions whose replicas are all in one rack.
 	confined confinedPartitions
+	// guarantee has the topics outside the guarantee. Only scanAll fills it.
+	guarantee guaranteeCensus
 }
 
 // scan classifies some partitions. It also notes in the cluster which brokers have a replica on a failed disk.

@@ -107,7 +107,9 @@ func (c *cluster) addOverrides(found *finding, kind string, nodes nodesBy[Overri
 	for _, override := range nodes.keys {
 		detail := fmt.Sprintf("%.1000s on %s, but the cluster stores %.1000s",
 			override.Given, nameAll(kind, nodes.ids[override]), override.Stored)
-		if override.Command != "" {
+		if advice := c.adviceBeforeELR(); advice != "" && override.enablesELR() {
+			detail += ". " + advice + " Then `" + override.Command + "` changes the stored value"
+		} else if override.Command != "" {
 			detail += "; `" + override.Command + "` changes the stored value"
 		}
 		found.add(kindSetting, override.Setting, c.ifValuesVisible(detail))

@@ -150,7 +150,7 @@ func TestShadowSavesTheOtherReplicaBeforeAnEmptyOneIsElected(t *testing.T) {
 			}
 		}
 	}
-	if got := codes(report.Checks); got != "PARTITIONS_OFFLINE BROKER_FENCED RECORDS_MAY_BE_LOST SHADOW_UNCHECKED" {
+	if got := codes(report.Checks); got != "PARTITIONS_OFFLINE BROKER_FENCED RECORDS_MAY_BE_LOST TOPICS_OUTSIDE_GUARANTEE SHADOW_UNCHECKED" {
 		t.Errorf("the checks are %s", got)
 	}
 	for _, firstLine := range []string{report.Overview.Headline[0], why.Reason} {

@@ -31,6 +31,7 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 	}
 	report.Partitions, report.Counts.Troubled = worstPartitions(partitions.groups.troubled())
 	report.Counts.Uncertain = partitions.groups.of(Uncertain).total
+	report.Guarantee = GuaranteeCounts{Outside: partitions.guarantee.outside.total, Unknown: partitions.guarantee.unknown}
 	report.Counts.SpareControllers = c.spareControllers()
 	for _, b := range report.Brokers {
 		if c.isDummy(b.ID) {
@@ -165,6 +166,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkBrokersWithoutACL(&checks)
 	c.checkIneffectiveRules(&checks)
 	c.checkLegacyConfigs(&checks)
+	c.checkGuarantee(&checks, &partitions.guarantee)
 
 	// How are the brokers' disks, the policies and the balancer?
 	c.checkDisksAndPolicies(&checks)

@@ -1,9 +1,11 @@
-// Package fakelogs lets a fake broker answer the controller's requests about its logs, as unclean recovery sends them.
+// Package fakelogs lets a fake broker answer the controller's requests about its logs, as unclean recovery sends them, and
+// about its min.insync.replicas.
 package fakelogs
 
 import (
 	"context"
 	"net"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -12,8 +14,20 @@ import (
 
 // Serve returns a value for FakeBroker.Serve, with which all logs of the broker end at one offset.
 func Serve(end int64) func(context.Context, net.Listener, func()) {
+	return serve(simulatedLogs{end: end})
+}
+
+// ServeWithMinISR is Serve for a broker with empty logs that also describes the min.insync.replicas in its file, and the one
+// that it applies.
+func ServeWithMinISR(inFile int, applied func() int) func(context.Context, net.Listener, func()) {
+	return serve(simulatedLogs{minISRInFile: inFile, appliedMinISR: applied})
+}
+
+func serve(logs simulatedLogs) func(context.Context, net.Listener, func()) {
 	return func(ctx context.Context, listener net.Listener, waitWhileFrozen func()) {
-		server := wire.NewServer(wire.Config{Handler: simulatedLogs{waitWhileFrozen: waitWhileFrozen, end: end}})
+		handler := logs
+		handler.waitWhileFrozen = waitWhileFrozen
+		server := wire.NewServer(wire.Config{Handler: handler})
 		_ = server.Serve(listener) // The end of the process closes the listener.
 		_ = server.Shutdown(ctx)
 	}
@@ -24,14 +38,21 @@ func Serve(end int64) func(context.Context, net.Listener, func()) {
 type simulatedLogs struct {
 	waitWhileFrozen func()
 	end             int64
+	minISRInFile    int
+	// appliedMinISR is nil for a broker that describes no configs.
+	appliedMinISR func() int
 }
 
-func (simulatedLogs) Versions() []wire.APIVersions {
-	return []wire.APIVersions{
+func (l simulatedLogs) Versions() []wire.APIVersions {
+	versions := []wire.APIVersions{
 		{Key: kmsg.Fetch.Int16(), Min: 13, Max: 13},
 		{Key: kmsg.ListOffsets.Int16(), Min: 7, Max: 7},
 		{Key: kmsg.ApiVersions.Int16(), Min: 0, Max: 4},
 	}
+	if l.appliedMinISR != nil {
+		versions = append(versions, wire.APIVersions{Key: kmsg.DescribeConfigs.Int16(), Min: 1, Max: 4})
+	}
+	return versions
 }
 
 func (l simulatedLogs) Begin(_ context.Context, _ wire.Caller, req kmsg.Request) (func() (kmsg.Response, error), bool) {
@@ -48,9 +69,22 @@ func (l simulatedLogs) Begin(_ context.Context, _ wire.Caller, req kmsg.Request)
 			resp.Topics = l.offsets(req.(*kmsg.ListOffsetsRequest))
 		case *kmsg.FetchResponse:
 			resp.Topics = l.epochs(req.(*kmsg.FetchRequest))
+		case *kmsg.DescribeConfigsResponse:
+			resp.Resources = []kmsg.DescribeConfigsResponseResource{{Configs: l.configs()}}
 		}
 		return resp, nil
 	}, false
+}
+
+func (l simulatedLogs) configs() []kmsg.DescribeConfigsResponseResourceConfig {
+	const name = "min.insync.replicas"
+	return []kmsg.DescribeConfigsResponseResourceConfig{{
+		Name:  name,
+		Value: new(strconv.Itoa(l.appliedMinISR())),
+		ConfigSynonyms: []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
+			{Name: name, Value: new(strconv.Itoa(l.minISRInFile)), Source: kmsg.ConfigSourceStaticBrokerConfig},
+		},
+	}}
 }
 
 func (l simulatedLogs) offsets(req *kmsg.ListOffsetsRequest) (topics []kmsg.ListOffsetsResponseTopic) {

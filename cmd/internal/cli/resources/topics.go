@@ -172,7 +172,8 @@ type DescribeTopic struct {
 // Help implements kong.HelpProvider.
 func (*DescribeTopic) Help() string {
 	return "SIZE is one copy of the records, and DISK all replicas. CONFIGS has what is set for the topic, and " +
-		"EFFECTIVE CONFIGS what applies, with the brokers that report each inherited value."
+		"EFFECTIVE CONFIGS what applies, with the brokers that report each inherited value. " +
+		"GUARANTEE says whether acknowledged messages survive the loss of one replica's data."
 }
 
 // Run implements cli.Command.
@@ -202,7 +203,9 @@ type topicDetails struct {
 	sizesOrigin
 	effectiveConfigs
 	// Configs is nil if the caller may not describe them.
-	Configs    map[string]string
+	Configs map[string]string
+	// Guarantee is nil in that case too, and if the controller runs an earlier release.
+	Guarantee  *struct{ Status, Summary string }
 	Partitions []struct {
 		PartitionID            int32
 		Leader                 int32
@@ -233,6 +236,9 @@ func (d topicDescription) Text(w io.Writer) {
 	cli.Line(table, "PARTITIONS\t%d", t.NumPartitions)
 	cli.Line(table, "REPLICAS\t%d", t.ReplicationFactor)
 	cli.Line(table, "STATE\t%s", orDash(t.State))
+	if t.Guarantee != nil {
+		cli.Line(table, "GUARANTEE\t%s. %s", t.Guarantee.Status, t.Guarantee.Summary)
+	}
 	hasSizes := d.omitted.sizes == ""
 	if hasSizes {
 		cli.Line(table, "SIZE\t%s", bytesCell(t.SizeBytes))

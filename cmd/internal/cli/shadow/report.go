@@ -127,6 +127,10 @@ func (r report) Text(w io.Writer) {
 			r.From, r.To-1, clusterName(r.ClusterID), r.Since.Format(time.RFC3339), r.Until.Format(time.RFC3339))
 	}
 
+	if r.Guarantee != "" {
+		cli.Line(w, "\n%s", r.Guarantee)
+	}
+
 	r.printCounts(w)
 	printReasons(w, "Not judged, because:", r.Doubts)
 	printFindings(w, "The latest differences without a known reason; please report them:", r.Differing)

@@ -34,6 +34,22 @@ func start(t *testing.T, c Follow) {
 	})
 }
 
+func TestReportCountsTheTopicsOutsideTheGuarantee(t *testing.T) {
+	tier.Gate(t)
+	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	cmdtest.NewCluster(t, 1, n).Send("POST", "/v1/topics", `{"name": "orders"}`)
+	c := follow(t, addr)
+	start(t, c)
+
+	const count = "1 of 1 topic is outside the guarantee"
+	harness.WaitForAnswer(t, http.DefaultClient, "GET", "http://"+c.Addr+"/v1/shadow", count)
+	var text strings.Builder
+	err := cmdtest.Execute(t, &Report{Flags: client.Flags{Server: c.Addr, Timeout: time.Minute}}, &text)
+	if err != nil || !strings.Contains(text.String(), count) {
+		t.Errorf("got %v and\n%s", err, text.String())
+	}
+}
+
 func TestShadowServesReadsAndRefusesChanges(t *testing.T) {
 	tier.Gate(t)
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
@@ -47,6 +63,7 @@ func TestShadowServesReadsAndRefusesChanges(t *testing.T) {
 	expect("GET", "/v1/health", "SHADOW_UNCHECKED")
 	expect("GET", "/metrics", `yakt_shadow_decisions_total{kind="fencing",verdict="differs"} 0`)
 	expect("GET", "/metrics", "\nyakt_shadow_offset ") // The alert rules recognize a shadow by this series.
+	expect("GET", "/metrics", "\nyakt_topics_outside_guarantee ")
 	expect("GET", "/v1/goals", "This is a shadow")
 	for _, path := range strings.Fields("topics brokers acls quotas policies events can-stop?ids=1") {
 		expect("GET", "/v1/"+path, "200 OK")

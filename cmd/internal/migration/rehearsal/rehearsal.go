@@ -10,6 +10,7 @@
 //	settings.go   the settings and configs, and what YAKt will do differently with them
 //	authorizer.go whether the controllers would lose their authorizer
 //	kafka39.go    what the operator of a Kafka 3.9 cluster should know
+//	guarantee.go  how many topics will be outside the guarantee
 //	report.go     the result as text and as JSON
 package rehearsal
 
@@ -172,6 +173,7 @@ func (r *Report) checkImage() {
 	r.checkKafka39Configs()
 	r.checkOldKeys()
 	r.checkDifferences()
+	r.checkGuarantee()
 }
 
 // tryMigration runs the steps of `yakt migrate in` on the copy of the log, and measures them. It never finishes the new

@@ -224,6 +224,8 @@ type Report struct {
 	Limits    []string `json:"limits"`
 	// Warnings says what keeps a running shadow from judging all decisions.
 	Warnings []string `json:"warnings"`
+	// Guarantee says how many topics would be outside the guarantee after a migration. Only a running shadow fills it.
+	Guarantee string `json:"guarantee,omitempty"`
 }
 
 // Report returns a copy of the tally. None of its lists and maps is nil.

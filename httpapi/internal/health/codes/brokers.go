@@ -201,7 +201,20 @@ var brokerCodes = []codeEntry{
 		meaning: `[Eligible leader replicas](reference/configuration.md#eligible-leader-replicas) (ELR) are disabled, so
 			[the guarantee](../README.md#the-guarantee) does not apply. After a crash, the last in-sync replica leads again even if it
 			has lost acknowledged messages.`,
-		action: `Once all brokers support ELR, [enable the feature](upgrade.md#raise-kafkas-features).`,
+		action: `Once all brokers support ELR, store the {min.insync.replicas} that they use, and then
+			[enable the feature](reference/configuration.md#eligible-leader-replicas). The remedy has the commands.`,
+	},
+	{
+		code: "TOPICS_OUTSIDE_GUARANTEE", severity: health.Note,
+		meaning: `The listed topics lack a [condition of the guarantee](reference/failures.md#conditions-of-the-guarantee), so the loss
+			of one replica's data can lose acknowledged messages. With default settings, that is true of all topics. The check counts
+			only the topics whose configs you may describe. A shadow counts the topics that would be outside after a migration.`,
+		action: `Ignore the note for topics whose messages you can afford to lose. Otherwise follow the remedy, and check again until
+			the note clears. It begins with ELR, then adds replicas, and then raises {min.insync.replicas}.
+
+			It prints a command that raises the minimum only while each affected partition has three replicas in sync, and all
+			unfenced brokers are healthy. A topic with two replicas and a minimum of 2 is covered too, but rejects writes with
+			{acks=all} whenever one of its brokers restarts.`,
 	},
 	{
 		code: "BROKER_LOGS_UNCHECKED", severity: health.Note,

@@ -48,7 +48,8 @@ const lasts = (i) => new Date(i.until) - new Date(i.time) >= 1000;
 
 const summary = (r) => h('div.goals', { key: 'summary' },
   h('p', null, plain(r.summary), r.since && h('span.faint', null, ' Counted since ', time(r.since), '.')),
-  r.bookkeepingSummary && h('p', null, plain(r.bookkeepingSummary)));
+  r.bookkeepingSummary && h('p', null, plain(r.bookkeepingSummary)),
+  r.guarantee && h('p', null, prose(r.guarantee)));
 
 const counts = ({ kinds }) => Object.keys(kinds).length > 0 && table(
   ['Kind', 'Same.number', 'By design.number', 'Differs.number', 'Not judged.number'],

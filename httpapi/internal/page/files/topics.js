@@ -9,7 +9,7 @@ import { configsSection } from './configs.js';
 import { byId, h, show } from './dom.js';
 import { drawer } from './drawer.js';
 import { findings, stateBadge, states } from './partitions.js';
-import { count, empty, facts, ids, notice, number, Pager, section, table, visible } from './parts.js';
+import { badge, count, empty, facts, ids, notice, number, Pager, section, table, visible } from './parts.js';
 import { getList, onSizesToggled, size, sizesNote } from './sizes.js';
 
 const pager = new Pager(byId('topics'), 15, () => topics.now());
@@ -102,11 +102,19 @@ function describe({ detail, why }) {
     (why.problem || why.total > 0) && section('Why', notice(why.problem),
       h('ul.rows', null, findings(why.partitions, true)),
       why.total > why.partitions.length && empty(`And ${count(why.total - why.partitions.length, 'more partition')}.`)),
+    detail.guarantee && guaranteeSection(detail.guarantee),
     configsSection('topic', detail.configs, info.configs),
     section('Partitions',
       partitionTable(detail.partitions.slice(first, first + limit), info.sizes.value?.partitions),
       partitionPager.buttons({ total, next: first + limit < total ? first + limit : null })),
   ];
+}
+
+// guaranteeBadges has the tone and the name of each status. A topic may be outside on purpose, so that is no warning.
+const guaranteeBadges = { covered: ['ok', 'Covered'], outside: ['note', 'Outside'], unknown: ['unknown', 'Unknown'] };
+
+function guaranteeSection({ status, summary }) {
+  return section('Guarantee', h('p', null, badge(...guaranteeBadges[status] ?? ['unknown', status]), ' ', summary));
 }
 
 // partitionTable has no room for a further column on a phone, so there the size is below the state.

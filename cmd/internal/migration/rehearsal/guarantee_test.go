@@ -1,0 +1,36 @@
+package rehearsal
+
+import (
+	"strings"
+	"testing"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+func TestCheckCountsTheTopicsOutsideTheGuarantee(t *testing.T) {
+	edit := new(image.Image).Edit()
+	for offset, record := range []records.Record{
+		&records.FeatureLevel{Name: records.FeatureELRVersion, Level: 1},
+		&records.Config{ResourceType: image.ConfigBroker, Name: "min.insync.replicas", Value: new("2")},
+		&records.Topic{Name: "replicated", TopicID: records.UUID{1}},
+		&records.Partition{TopicID: records.UUID{1}, Replicas: []int32{1, 2, 3}},
+		&records.Topic{Name: "single", TopicID: records.UUID{2}},
+		&records.Partition{TopicID: records.UUID{2}, Replicas: []int32{1}},
+	} {
+		edit.Replay(record, int64(offset))
+	}
+	img := edit.Image()
+
+	for unclean, want := range map[bool]string{false: "1 of 2 topics is outside", true: "2 of 2 topics are outside"} {
+		settings := config.Default()
+		settings.UncleanElection = unclean
+		r := &Report{quorum: new(client.Quorum), image: img, settings: Accepted(settings)}
+		r.checkGuarantee()
+		if len(r.Notes) != 1 || !strings.Contains(r.Notes[0], want) || !r.Ready() {
+			t.Errorf("unclean elections %t: got %q, want a note with %q", unclean, r.Notes, want)
+		}
+	}
+}

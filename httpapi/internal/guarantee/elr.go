@@ -1,0 +1,107 @@
+package guarantee
+
+// This file is about the step that gives a migrated cluster the guarantee. With ELR, all brokers have one min.insync.replicas.
+// So enabling it deletes the values of single brokers, and stores the controller's own setting unless a value for all brokers
+// is stored. That overrides the brokers' files, whose value may be higher.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"yakt/controller/image"
+	"yakt/httpapi/risks"
+)
+
+// kafkasDefaultMinISR stands in for the file of a dummy broker, which has none.
+const kafkasDefaultMinISR = 1
+
+// MinISRs has the distinct values of min.insync.replicas that some brokers use, in ascending order. 0 stands for unknown ones.
+type MinISRs []int
+
+// MinISRsInUse returns the values that the brokers apply to a topic which sets none.
+func MinISRsInUse(img *image.Image, facts Facts) MinISRs {
+	var values MinISRs
+	for b := range img.Brokers() {
+		inFile := facts.MinISRs[b.ID].Static
+		if b.Manual() {
+			inFile = kafkasDefaultMinISR
+		}
+		values = append(values, cmp.Or(storedMinISR(img, nodeResource(b.ID)), storedMinISR(img, allBrokers), inFile))
+	}
+	slices.Sort(values)
+	return slices.Compact(values)
+}
+
+// Common returns the value that all brokers are known to use, or 0.
+func (m MinISRs) Common() int {
+	if len(m) != 1 {
+		return 0
+	}
+	return m[0]
+}
+
+// areKeptBy reports whether no broker's value changes if all get the one that an image stores for all.
+func (m MinISRs) areKeptBy(img *image.Image) bool {
+	return len(m) == 0 || (m.Common() != 0 && m.Common() == storedMinISR(img, allBrokers))
+}
+
+// whyNotCommon says why Common returns 0, as a part of a sentence.
+func (m MinISRs) whyNotCommon() string {
+	var known []string
+	for _, value := range m {
+		if value != 0 {
+			known = append(known, strconv.Itoa(value))
+		}
+	}
+	switch len(known) {
+	case 0:
+		return "the values that the brokers use today are unknown"
+	case 1:
+		return "some brokers use " + known[0] + " today, but the values of the others are unknown"
+	}
+	return "the values that the brokers use today differ (" + strings.Join(known, ", ") + ")"
+}
+
+// AdviceBeforeELR returns the sentences on what to do before ELR is enabled, or "" if there is nothing. storeCommand returns the
+// command that stores a value for all brokers.
+func AdviceBeforeELR(img *image.Image, facts Facts, storeCommand func(value int) string) string {
+	const effect = "Enabling ELR gives all brokers one min.insync.replicas, which overrides their own"
+	switch inUse := MinISRsInUse(img, facts); {
+	case inUse.areKeptBy(img):
+		return ""
+	case inUse.Common() == 0:
+		return effect + ", and " + inUse.whyNotCommon() + ". So first choose a value, and store it for all brokers."
+	default:
+		return effect + ". So first store the value that they use today: `" + storeCommand(inUse.Common()) + "`."
+	}
+}
+
+// RisksOfEnablingELR warns if the records that enable ELR change the min.insync.replicas of any broker, or may.
+func RisksOfEnablingELR(before, after *image.Image, facts Facts) []risks.Risk {
+	inUse := MinISRsInUse(before, facts)
+	if inUse.areKeptBy(after) {
+		return nil
+	}
+
+	const cause = "enabling ELR stores one min.insync.replicas for all brokers and deletes those of single brokers"
+	from, to := inUse.Common(), storedMinISR(after, allBrokers)
+	var message string
+	switch {
+	case from == 0:
+		message = fmt.Sprintf("%s, so it is %d for each topic that sets none; %s, so check whether %[2]d is right",
+			cause, to, inUse.whyNotCommon())
+	case to < from:
+		message = fmt.Sprintf("%s, so it falls from %d to %d for each topic that sets none, and fewer replicas acknowledge a message",
+			cause, from, to)
+	default:
+		message = fmt.Sprintf("%s, so it rises from %d to %d for each topic that sets none, which can stop writes with acks=all",
+			cause, from, to)
+	}
+	if from != 0 {
+		message += fmt.Sprintf("; to keep or restore the value, run `yakt brokers alter --all --set min.insync.replicas=%d --yes`", from)
+	}
+	return []risks.Risk{{Code: risks.MinISRReplaced, Message: message}}
+}
