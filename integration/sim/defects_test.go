@@ -265,6 +265,12 @@ var defects = []struct {
 		New:  "if b, ok := v.Image.Broker(id); ok && b.Fenced { delete(unneeded, id) }",
 	}, "surviving-records-are-found"},
 	{harness.Defect{
+		Name: "cover-unclean-topics", // a topic is reported as covered although the controller's file allows unclean elections
+		File: "httpapi/internal/guarantee/judge.go",
+		Old:  " && f.Settings[controller].UncleanElection",
+		New:  " && false",
+	}, "verdicts-match-the-conditions"},
+	{harness.Defect{
 		Name: "keep-marks", // a mark stays although the cluster has healed
 		File: "controller/plan/lastknownelr.go",
 		Old:  "if len(unneeded) == 0 {",
@@ -380,7 +386,7 @@ var testOf = map[string]string{
 	"relapses-wait-longer": tests[Sickness], "starting-brokers-are-awaited": "TestPinnedSeedsWithAndWithoutEarlyFencing",
 	"due-elections-happen": tests[Slowness], "handovers-are-independent": tests[Slowness],
 	"late-answers-lose-no-records": tests[Slowness], "restarted-brokers-lead-early": tests[Slowness],
-	"hung-disks-block-few-handlers": tests[Slowness],
+	"hung-disks-block-few-handlers": tests[Slowness], "verdicts-match-the-conditions": tests[Outages],
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be

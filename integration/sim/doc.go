@@ -49,6 +49,7 @@
 //	demotions.go   which broker may be demoted, and for how long
 //	hardships.go   slow starts, late returns, slow answers and crashing controllers, for Outages and Elections
 //	guarantee.go   when no acknowledged record may be lost
+//	coverage.go    the controller's verdict on each topic agrees with that
 //	bestlogs.go    elections by the logs are no worse than those by the metadata
 //	waits.go       they wait long enough, and no longer
 //	marks.go       the marks of restarted brokers go when the cluster has healed
@@ -152,6 +153,10 @@
 //     applies.
 //   - surviving-records-are-found: No record is lost while fewer than that many have lost power or their disks, however
 //     long a broker is down or starting. The exceptions are listed below.
+//   - verdicts-match-the-conditions: A topic is reported as covered only if the simulator finds all conditions met, and as
+//     outside only if it does not, or if a broker's answers fail.
+//   - covered-topics-lose-nothing: A record that was acknowledged while its topic was reported as covered is lost only after
+//     the topic was reported as outside, after two replicas have lost data, or to an event that the guarantee excludes.
 //   - no-worse-log-wins: By its last epoch and its length, the winner's log is at least as good as that of the replica which
 //     the metadata alone would elect. A log without records is worse than any log that ends later. Only yakt elect may guess
 //     if an epoch is hidden.

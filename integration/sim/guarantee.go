@@ -212,6 +212,7 @@ func (b *broker) checkGuarantee(key partitionKey, leaderEpoch int32) {
 		fail("surviving-records-are-found")
 	}
 
+	w.checkPromises(key, lost, cause)
 	w.count("losses because " + string(cause))
 	for _, a := range lost {
 		past.explained[a] = true

@@ -245,6 +245,7 @@ func (o *oracle) endOperation(op *operation) {
 	o.w.count("operation " + op.api)
 	if o.w.ledger != nil && strings.HasSuffix(op.api, "AlterConfigs") {
 		o.w.noteMinISR(o.head)
+		o.w.readCoverage(o.head)
 	}
 	if o.w.sick != nil {
 		o.w.checkDemotions(o.head, op.api)

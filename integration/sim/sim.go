@@ -132,6 +132,7 @@ type world struct {
 
 	// Only where brokers store records.
 	ledger        ledger
+	coverage      coverage
 	plot          *rand.Rand    // draws the faults
 	minISRInFiles int           // min.insync.replicas in the brokers' properties; 0: as in the controllers'
 	hiddenUntil   time.Duration // nothing may show the latest faults before

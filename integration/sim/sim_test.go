@@ -318,6 +318,7 @@ var mustHappen = map[Scenario][]string{
 		"blackouts", "slow log recoveries", "slow answers", "questions timed out", "logins rejected",
 		"log recoveries without heartbeats", "clean restarts during a wait", "unclean restarts during a wait",
 		"waits of over two timeouts", "statuses during a start without heartbeats",
+		"topics reported covered", "topics reported outside", "records lost without a promise",
 	},
 	Restarts: {"shutdowns delayed", "delays that ran out", "failovers during a delay", "records acknowledged"},
 	Sickness: {
