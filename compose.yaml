@@ -28,12 +28,8 @@ x-broker-variables: &broker-variables
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,HOST:PLAINTEXT
   KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
 
-# Each controller builds an image of its own name, from the same layers. To use an image that you have
-# built, replace `build` by `image: yakt`.
 x-controller: &controller
-  build:
-    context: .
-    target: compiled
+  build: {context: ., target: compiled} # To use an image that you have built, replace this line by `image: yakt`.
   restart: unless-stopped
   mem_limit: 512m
 

@@ -67,7 +67,7 @@ need_prometheus() {
 
 # need_packaging installs what builds a release, and what runs its packages, its image and its chart.
 need_packaging() {
-  need systemd-analyze:systemd openssl buildah rpm zsh fish
+  need systemd-analyze:systemd openssl rpm zsh fish
   need mmdebstrap # builds the container in which systemd runs
   local library missing=()
   for library in libdevmapper1.02.1 libseccomp2; do # for Docker, which integration/rig fetches
@@ -75,5 +75,12 @@ need_packaging() {
   done
   apt_install "${missing[@]}"
   need_tool goreleaser goreleaser=2.11.2 github.com/goreleaser/goreleaser/v2@v2.11.2
+  need_publishing
+}
+
+# need_publishing installs what .ci/publish needs.
+need_publishing() {
+  need buildah jq
   need_tool helm kubernetes-helm=4.2.0 helm.sh/helm/v4/cmd/helm@v4.2.0
+  need_tool syft syft=1.44.0 github.com/anchore/syft/cmd/syft@v1.44.0
 }

@@ -63,6 +63,40 @@ func TestReleaseWaitsForTheGateAndPartsOfTheSoak(t *testing.T) {
 	}
 }
 
+// A tag in a registry can be pulled at once, so the image needs the same checks as the release, and the smoke test too.
+func TestRegistryWaitsForASmokeTestThatCannotSkip(t *testing.T) {
+	type conditions struct {
+		If              string
+		ContinueOnError string `yaml:"continue-on-error"`
+	}
+	var workflow struct {
+		Jobs map[string]struct {
+			Conditions conditions `yaml:",inline"`
+			Needs      []string
+			Steps      []struct {
+				Conditions conditions `yaml:",inline"`
+				Run        string
+			}
+		}
+	}
+	if err := yaml.Unmarshal([]byte(read(t, "../.github/workflows/release.yml")), &workflow); err != nil {
+		t.Fatal(err)
+	}
+	for _, job := range []string{"check", "soak", "smoke"} {
+		if !slices.Contains(workflow.Jobs["registry"].Needs, job) {
+			t.Errorf("the job registry does not wait for %s", job)
+		}
+	}
+
+	smoke := workflow.Jobs["smoke"]
+	for _, step := range smoke.Steps {
+		if strings.HasPrefix(step.Run, ".ci/smoke ") && step.Conditions == (conditions{}) && smoke.Conditions == (conditions{}) {
+			return
+		}
+	}
+	t.Error("the job smoke must run .ci/smoke without conditions")
+}
+
 // The newest patch of a Go version has its security fixes. A toolchain line would make each first build download one.
 func TestWorkflowAndImageFollowTheGoVersionOfTheModule(t *testing.T) {
 	module := read(t, "../go.mod")

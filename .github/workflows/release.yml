@@ -18,7 +18,7 @@ jobs:
   soak:
     uses: ./.github/workflows/soak.yml
     with:
-      parts: migrations migration_orders offline_migrations combined releases versions platforms packages containers kubernetes
+      parts: migrations migration_orders offline_migrations combined releases versions platforms packages containers kubernetes publishing
       seed: checked-in
 
   build:
@@ -52,10 +52,116 @@ jobs:
             dist/*.rpm
             dist/checksums.txt
             dist/THIRD-PARTY.txt
+      - uses: actions/upload-artifact@v4
+        with:
+          name: image-files
+          if-no-files-found: error
+          path: |
+            dist/metadata.json
+            dist/image.tar
+            dist/yakt_linux_*/yakt
 
-  # Only this job may write, and it runs no code of the project or its dependencies.
+  # The soak's tests of containers skip on these runners, which lack cgroups v1. This job publishes to a registry of its own,
+  # and runs the image from there with the runner's Docker.
+  smoke:
+    needs: [build]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    services:
+      registry:
+        image: registry:2
+        ports: ["5000:5000"]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/download-artifact@v4
+        with:
+          name: image-files
+          path: dist
+      - run: .ci/publish "127.0.0.1:5000/$GITHUB_REPOSITORY" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+      - run: .ci/smoke dist/published
+
+  # Only this job and the next may write. They run neither the program nor any code of its dependencies.
+  registry:
+    needs: [check, soak, smoke]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+      packages: write
+      id-token: write
+      attestations: write
+      artifact-metadata: write
+    env:
+      # A private repository can only have attestations with GitHub Enterprise Cloud.
+      ATTEST: ${{ !github.event.repository.private }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/download-artifact@v4
+        with:
+          name: image-files
+          path: dist
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+          path: release
+      - name: Publish the image and the chart
+        id: push
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          .ci/publish "ghcr.io/$GITHUB_REPOSITORY" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" >>"$GITHUB_OUTPUT"
+      - name: Attest the image's provenance
+        if: env.ATTEST == 'true'
+        uses: actions/attest@v4
+        with:
+          subject-name: ${{ steps.push.outputs.image }}
+          subject-digest: ${{ steps.push.outputs.image-digest }}
+          push-to-registry: true
+      - name: Attest the SBOM for amd64
+        if: env.ATTEST == 'true'
+        uses: actions/attest@v4
+        with:
+          subject-name: ${{ steps.push.outputs.image }}
+          subject-digest: ${{ steps.push.outputs.image-digest }}
+          sbom-path: dist/published/yakt_linux_amd64.spdx.json
+          push-to-registry: true
+      - name: Attest the SBOM for arm64
+        if: env.ATTEST == 'true'
+        uses: actions/attest@v4
+        with:
+          subject-name: ${{ steps.push.outputs.image }}
+          subject-digest: ${{ steps.push.outputs.image-digest }}
+          sbom-path: dist/published/yakt_linux_arm64.spdx.json
+          push-to-registry: true
+      - name: Attest the chart's provenance
+        if: env.ATTEST == 'true'
+        uses: actions/attest@v4
+        with:
+          subject-name: ${{ steps.push.outputs.chart }}
+          subject-digest: ${{ steps.push.outputs.chart-digest }}
+          push-to-registry: true
+      - name: Attest the files' provenance
+        if: env.ATTEST == 'true'
+        uses: actions/attest@v4
+        with:
+          subject-path: |
+            release/*
+            dist/published/*
+      - uses: actions/upload-artifact@v4
+        with:
+          name: published
+          if-no-files-found: error
+          path: dist/published
+
   publish:
-    needs: [check, soak, build]
+    needs: [check, soak, build, registry]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
@@ -64,6 +170,9 @@ jobs:
       - uses: actions/download-artifact@v4
         with:
           name: release
+      - uses: actions/download-artifact@v4
+        with:
+          name: published
       - name: Publish the files
         env:
           GH_TOKEN: ${{ github.token }}

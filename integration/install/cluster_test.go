@@ -51,17 +51,23 @@ func startCluster(t *testing.T, nodes int) *cluster {
 	t.Helper()
 	c := &cluster{operator: newOperator(t), nodes: nodes, scheme: "http"}
 	c.buildImage()
-	c.rig.StartKubernetes(t, nodes)
+	c.startKubernetes()
 	c.sh(`docker tag yakt local/yakt:1
-		docker tag yakt local/yakt:2
-		kubectl config set-context --current --namespace kafka`)
+		docker tag yakt local/yakt:2`)
 	c.rig.Load(t, "local/yakt:1", "local/yakt:2")
+	return c
+}
 
-	harness.StartProcess(t, "kubectl proxy", c.rig.Command("kubectl", "proxy"))
+// startKubernetes starts the nodes, without an image of YAKt.
+func (c *cluster) startKubernetes() {
+	c.t.Helper()
+	c.rig.StartKubernetes(c.t, c.nodes)
+	c.sh("kubectl config set-context --current --namespace kafka")
+
+	harness.StartProcess(c.t, "kubectl proxy", c.rig.Command("kubectl", "proxy"))
 	c.showOnFailure(`kubectl get pods,pvc -o wide
 		kubectl get events --sort-by .lastTimestamp | tail -20
 		for pod in $(kubectl get pods -o name); do echo == $pod; kubectl logs --tail 30 $pod || true; done`)
-	return c
 }
 
 // commands returns a block of commands of docs/kubernetes.md; see manual.

@@ -57,11 +57,11 @@ func (o *operator) compareMetadata(url string, voters int, topics []string) erro
 	return nil
 }
 
-// withClient repeats a function until it succeeds. Each attempt gets a new client of the broker at a published port.
-func (o *operator) withClient(port int, name string, f func(context.Context, *kgo.Client) error) {
+// withClient repeats a function until it succeeds. Each attempt gets a new client of the broker at an address.
+func (o *operator) withClient(broker, name string, f func(context.Context, *kgo.Client) error) {
 	o.t.Helper()
 	await(o.t, name, func() error {
-		client, err := kgo.NewClient(kgo.SeedBrokers(fmt.Sprint("localhost:", port)), kgo.Dialer(o.rig.Dial))
+		client, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.Dialer(o.rig.Dial))
 		if err != nil {
 			return err
 		}
@@ -74,9 +74,9 @@ func (o *operator) withClient(port int, name string, f func(context.Context, *kg
 }
 
 // fillTopic creates a topic unless it exists, and writes its name into it as a record, with acks=all.
-func (o *operator) fillTopic(port int, topic string, replicas int16) {
+func (o *operator) fillTopic(broker, topic string, replicas int16) {
 	o.t.Helper()
-	o.withClient(port, "a record is written to "+topic, func(ctx context.Context, client *kgo.Client) error {
+	o.withClient(broker, "a record is written to "+topic, func(ctx context.Context, client *kgo.Client) error {
 		// An earlier attempt may have created it. Without the topic, the write fails.
 		_, createErr := kadm.NewClient(client).CreateTopic(ctx, 1, replicas, nil, topic)
 		if err := client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte(topic)}).FirstErr(); err != nil {
@@ -87,9 +87,9 @@ func (o *operator) fillTopic(port int, topic string, replicas int16) {
 }
 
 // checkTopics reads back what fillTopic has written.
-func (o *operator) checkTopics(port int, topics ...string) {
+func (o *operator) checkTopics(broker string, topics ...string) {
 	o.t.Helper()
-	o.withClient(port, fmt.Sprint("the records of ", topics, " are read"), func(ctx context.Context, client *kgo.Client) error {
+	o.withClient(broker, fmt.Sprint("the records of ", topics, " are read"), func(ctx context.Context, client *kgo.Client) error {
 		client.AddConsumeTopics(topics...)
 		missing := slices.Clone(topics)
 		for len(missing) > 0 && ctx.Err() == nil {
@@ -129,7 +129,7 @@ func TestComposeRunsAClusterThatSurvivesALostVolume(t *testing.T) {
 	o.sh(commands)
 	o.retry("docker compose exec" + status)
 	mustContain(t, o.page("http://localhost:19093/"), "<title>")
-	o.fillTopic(19092, "hello", 3)
+	o.fillTopic("localhost:19092", "hello", 3)
 
 	// The first controller has started the cluster, and must not start another.
 	o.sh(`docker compose kill controller-1
@@ -140,7 +140,7 @@ func TestComposeRunsAClusterThatSurvivesALostVolume(t *testing.T) {
 	for _, port := range []int{19093, 29093, 39093} {
 		o.checkController(port, "hello")
 	}
-	o.checkTopics(29092, "hello")
+	o.checkTopics("localhost:29092", "hello")
 }
 
 func TestImageTakesOverTheVolumesOfApachesControllers(t *testing.T) {
@@ -151,7 +151,7 @@ func TestImageTakesOverTheVolumesOfApachesControllers(t *testing.T) {
 	o.sh(`for n in 1 2 3; do docker tag ` + kafkaImage + ` yakt-controller-$n; done
 		docker compose up --detach controller-1 controller-2 controller-3
 		docker compose up --detach --no-deps broker-1`) // Apache's image has no health check to wait for.
-	o.fillTopic(19092, "of-apache", 1)
+	o.fillTopic("localhost:19092", "of-apache", 1)
 	topics := []string{"of-apache"}
 
 	// Compose reads this file beside compose.yaml. Only containers that are created anew get the variable.
@@ -166,19 +166,19 @@ func TestImageTakesOverTheVolumesOfApachesControllers(t *testing.T) {
 		o.sh("docker compose up --wait " + service)
 
 		topics = append(topics, "after-"+service)
-		o.fillTopic(19092, "after-"+service, 1)
+		o.fillTopic("localhost:19092", "after-"+service, 1)
 	}
 
 	o.sh("docker compose kill controller-1; docker compose up --wait controller-1") // The variable can stay.
 	for _, port := range []int{19093, 29093, 39093} {
 		o.checkController(port, "of-apache")
 	}
-	o.checkTopics(19092, topics...)
+	o.checkTopics("localhost:19092", topics...)
 }
 
 func TestCombinedNodesOfComposeMoveToYAKtAndBack(t *testing.T) {
 	tier.Soak(t, "containers")
-	const page, broker = "migration-combined.md", 29092
+	const page, broker = "migration-combined.md", "localhost:29092"
 	o := startDocker(t)
 	o.buildKafka()
 	run(t, "", "cp", "testdata/docker-compose.yml", "../../docs/deploy/combined.compose.yaml", o.dir)

@@ -13,12 +13,14 @@
 //	cluster_test.go     installs the chart in Kubernetes, and watches its pods
 //	kubernetes_test.go  the sections of docs/kubernetes.md
 //	addresses_test.go   brokers whose controllers all get new addresses
+//	publish_test.go     the image and the chart from a registry
 //
 // The tests need Linux, root and the tools that .ci/soak installs for their parts:
 //
 //	packages    the release for all platforms, its archives and packages, and the chart without Kubernetes
 //	containers  the image and Compose under Docker, and the chart at an API server
 //	kubernetes  the chart in pods
+//	publishing  the scripts that publish and smoke-test a release
 //
 // To save the build, YAKT_RELEASE may name a clone that has a release in dist/.
 package install

@@ -31,13 +31,9 @@ func checkProgram(t *testing.T, program string) {
 	checkBroker(t, harness.Attach(t, harness.StartProcess(t, "yakt", cmd), addr, dir))
 }
 
-func TestArchiveHasAStaticProgramAndItsLicenses(t *testing.T) {
-	tier.Soak(t, "packages")
-	run(t, filepath.Join(release(t), "dist"), "sha256sum", "--check", "--strict", "checksums.txt")
-	dir := unpack(t)
-	program := filepath.Join(dir, "yakt")
-	checkVersion(t, run(t, "", program, "--version"))
-	mustContain(t, run(t, dir, "sh", "-c", "PATH= java-home/bin/java -version 2>&1"), "Kafka's dedicated controllers")
+// checkStatic checks that a program needs no shared library.
+func checkStatic(t *testing.T, program string) {
+	t.Helper()
 	file, err := elf.Open(program)
 	if err != nil {
 		t.Fatal(err)
@@ -46,6 +42,16 @@ func TestArchiveHasAStaticProgramAndItsLicenses(t *testing.T) {
 	if libraries, err := file.ImportedLibraries(); err != nil || len(libraries) > 0 {
 		t.Errorf("the program needs the libraries %v: %v", libraries, err)
 	}
+}
+
+func TestArchiveHasAStaticProgramAndItsLicenses(t *testing.T) {
+	tier.Soak(t, "packages")
+	run(t, filepath.Join(release(t), "dist"), "sha256sum", "--check", "--strict", "checksums.txt")
+	dir := unpack(t)
+	program := filepath.Join(dir, "yakt")
+	checkVersion(t, run(t, "", program, "--version"))
+	mustContain(t, run(t, dir, "sh", "-c", "PATH= java-home/bin/java -version 2>&1"), "Kafka's dedicated controllers")
+	checkStatic(t, program)
 	info, err := buildinfo.ReadFile(program)
 	if err != nil || len(info.Deps) == 0 {
 		t.Fatalf("the program names no dependencies: %v", err)
@@ -108,7 +114,9 @@ func TestGoInstallServesABroker(t *testing.T) {
 	bin := harness.TempDir(t)
 	t.Setenv("GOBIN", bin)
 	dir := clone(t, harness.TempDir(t))
-	run(t, dir, "go", "install", "-buildvcs=true", "./cmd/yakt")
+	t.Setenv("CGO_ENABLED", "1") // the default on a machine with a C compiler
+	run(t, dir, "sh", "-ec", manual(t, "install.md", "Go", 0, "install", "install -buildvcs=true"))
+	checkStatic(t, filepath.Join(bin, "yakt"))
 	checkProgram(t, filepath.Join(bin, "yakt"))
 }
 

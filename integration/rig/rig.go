@@ -13,8 +13,8 @@
 // /var/lib and /var/log. No process, mount or cgroup outlives the test, even if that is killed.
 //
 // It needs root, cgroups v1, micromamba, and Debian 12 with the packages that .ci/soak installs. The first start
-// fetches Kubernetes, Helm and Compose from conda-forge, and Docker and containerd from Debian, into the user's cache
-// directory.
+// fetches Kubernetes, Helm and Compose from conda-forge, and Docker, containerd and a registry from Debian, into the
+// user's cache directory.
 //
 // To look into a rig while its test runs, use the command that the test logs.
 package rig

@@ -1,8 +1,8 @@
 # docs/kubernetes.md describes the chart, with upgrades, backups and rescues.
 
 image:
-  # Build the image, push it to your registry, and name it here. The bare name only works on nodes
-  # that already have the image.
+  # A published chart names its image here. With the chart of a clone, build the image, push it to your
+  # registry, and name it here. A name without a registry only works on nodes that already have the image.
   repository: yakt
   # Empty: the appVersion of the chart. Quote a tag such as "1.10".
   tag: ""

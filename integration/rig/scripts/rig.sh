@@ -17,7 +17,7 @@ state=${RIG_STATE:-}
 hierarchies=(cpu cpuacct cpuset memory devices freezer blkio pids systemd)
 
 conda_packages=(kubernetes-{server,node,client}=1.34.3 etcd=3.4.16 coredns=1.8.4 kubernetes-helm=4.2.0 docker-compose=5.5.1)
-debian_packages=(docker.io containerd runc containernetworking-plugins busybox-static tini)
+debian_packages=(docker.io containerd runc containernetworking-plugins busybox-static tini docker-registry)
 # Another list of packages gets another folder.
 tools_version=$(echo "${conda_packages[*]} ${debian_packages[*]}" | cksum | cut -d' ' -f1)
 tools=${RIG_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/yakt/tools/rig-$tools_version}
