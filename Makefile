@@ -10,7 +10,7 @@ PACKAGES ?= ./records/... ./wire/... ./controller/... ./httpapi/...
 SEED ?= 1
 SIZE ?= 40
 
-.PHONY: help build test-unit test lint ci soak release mutate
+.PHONY: help build test-unit test lint ci soak release mutate measure
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-10s %s\n", $$1, $$2 }' Makefile
@@ -38,3 +38,6 @@ release: ## Build a release into dist/, with the newest patch of the Go version 
 
 mutate: ## Plant SIZE bugs, drawn by SEED, in the code that keeps data safe, and see which the tests catch
 	go run ./integration/mutate -seed $(SEED) -size $(SIZE)
+
+measure: ## Compare with Apache's controllers on loopback, and print the tables of docs/performance.md
+	@.ci/measure $(TABLES)

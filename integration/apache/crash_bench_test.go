@@ -33,9 +33,19 @@ const (
 // The brokers run without the JVM's optimizing compiler. With YAKt, most of the wait is the exit of the killed JVM and the
 // work of the new leaders.
 func BenchmarkBrokerCrash(b *testing.B) {
+	var table timeTable
+	defer table.print("stall of a producer")
+	compare := func(client, settings string, properties []string) {
+		for _, system := range comparedSystems {
+			b.Run(client+"/"+settings+"/"+system.name, func(b *testing.B) {
+				waits := crashBrokers(b, system.start(b), client, properties)
+				table.add(b, client+", brokers with "+settings+" settings", system.name, waits)
+			})
+		}
+	}
 	for _, client := range slices.Sorted(maps.Keys(producers)) {
-		b.Run(client+"/default", func(b *testing.B) { compareCrashes(b, client, nil) })
-		b.Run(client+"/recommended", func(b *testing.B) { compareCrashes(b, client, recommended) })
+		compare(client, "default", nil)
+		compare(client, "recommended", recommended)
 	}
 }
 
@@ -87,25 +97,6 @@ func BenchmarkIdleFollowers(b *testing.B) {
 	count(1)
 	for name, cpu := range used {
 		b.ReportMetric(100*cpu.Seconds()/b.Elapsed().Seconds()/3, "%core/broker-"+name)
-	}
-}
-
-func compareCrashes(b *testing.B, client string, properties []string) {
-	medians := map[string]time.Duration{}
-	for _, system := range []struct {
-		name  string
-		start func(testing.TB) *Controllers
-	}{{"yakt", StartYaktControllers}, {"apache", StartApacheControllers}} {
-		b.Run(system.name, func(b *testing.B) {
-			waits := crashBrokers(b, system.start(b), client, properties)
-			slices.Sort(waits)
-			medians[system.name] = waits[len(waits)/2]
-			b.ReportMetric(float64(medians[system.name].Milliseconds()), "ms/median")
-			b.Log(waits)
-		})
-	}
-	if theirs, ours := medians["apache"], medians["yakt"]; theirs > 0 && ours > 0 {
-		fmt.Printf("%s: Apache %v, YAKt %v, ratio %.1f\n", b.Name(), theirs, ours, theirs.Seconds()/ours.Seconds())
 	}
 }
 

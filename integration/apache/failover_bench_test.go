@@ -31,18 +31,21 @@ func (c *Controllers) startBrokers(b *testing.B) (brokers []*Broker, steady *ste
 // kill -9 or SIGTERM. It measures the longest time without an acknowledged create, for a client
 // that tries one controller after another.
 func BenchmarkFailoverBesideApache(b *testing.B) {
-	for _, kind := range []struct {
-		name  string
-		start func(testing.TB) *Controllers
-	}{{"yakt", StartYaktControllers}, {"apache", StartApacheControllers}} {
+	var table timeTable
+	defer table.print("time until")
+	for _, kind := range comparedSystems {
 		b.Run(kind.name, func(b *testing.B) {
 			c := kind.start(b)
 			c.WaitInSync(b)
 			brokers, steady := c.startBrokers(b)
-			b.Run("kill", func(b *testing.B) { c.failover(b, "kill", steady, (*harness.Process).Kill) })
+			b.Run("kill", func(b *testing.B) {
+				pauses := c.failover(b, "kill", steady, (*harness.Process).Kill)
+				table.add(b, "a topic is created after `kill -9` of the active controller", kind.name, pauses)
+			})
 			b.Run("stop", func(b *testing.B) {
 				stop := func(p *harness.Process) { _ = p.Stop(time.Minute) } // a JVM exits with 143, not 0
-				c.failover(b, "stop", steady, stop)
+				pauses := c.failover(b, "stop", steady, stop)
+				table.add(b, "a topic is created after SIGTERM to the active controller", kind.name, pauses)
 			})
 			for _, broker := range brokers {
 				broker.CheckUp(b)
@@ -51,10 +54,9 @@ func BenchmarkFailoverBesideApache(b *testing.B) {
 	}
 }
 
-// failover ends and restarts the active controller in each iteration. The names of the created
-// topics begin with prefix.
-func (c *Controllers) failover(b *testing.B, prefix string, steady *steadyProducer, end func(*harness.Process)) {
-	var pauses []time.Duration
+// failover ends and restarts the active controller in each iteration, and returns the pauses without an acknowledged
+// create. The names of the created topics begin with prefix.
+func (c *Controllers) failover(b *testing.B, prefix string, steady *steadyProducer, end func(*harness.Process)) (pauses []time.Duration) {
 	steady.pause() // forget the pauses before the first iteration
 	for b.Loop() {
 		b.StopTimer()
@@ -73,23 +75,19 @@ func (c *Controllers) failover(b *testing.B, prefix string, steady *steadyProduc
 	}
 	b.StopTimer()
 	steady.waitFor(b, aFew)
-	slices.Sort(pauses)
-	b.ReportMetric(float64(pauses[len(pauses)/2].Milliseconds()), "ms/median")
-	b.ReportMetric(float64(pauses[len(pauses)-1].Milliseconds()), "ms/max")
 	b.ReportMetric(float64(steady.pause().Milliseconds()), "ms/producer-max")
-	b.Logf("pauses without an acknowledged create: %v", pauses)
+	return pauses
 }
 
 // BenchmarkSilentLeader freezes the active one of three controllers in each iteration, and measures
 // the time until another one reports that it leads. Use -benchtime 10x.
 func BenchmarkSilentLeader(b *testing.B) {
-	for _, kind := range []struct {
-		name  string
-		start func(testing.TB) *Controllers
-	}{{"yakt", StartYaktControllers}, {"apache", StartApacheControllers}} {
+	var table timeTable
+	defer table.print("time until")
+	for _, kind := range comparedSystems {
 		b.Run(kind.name, func(b *testing.B) {
 			c := kind.start(b)
-			c.whileLeaderIsFrozen(b, func(leader int) {
+			times := c.whileLeaderIsFrozen(b, func(leader int) {
 				others := &Controllers{Addrs: slices.Delete(slices.Clone(c.Addrs), leader, leader+1)}
 				ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
 				defer cancel()
@@ -100,6 +98,7 @@ func BenchmarkSilentLeader(b *testing.B) {
 					<-time.After(10 * time.Millisecond)
 				}
 			})
+			table.add(b, "a frozen active controller is replaced", kind.name, times)
 		})
 	}
 }
@@ -129,14 +128,13 @@ func BenchmarkForwardedToSilentLeader(b *testing.B) {
 				}
 			}
 			create(0) // opens the broker's connection
-			c.whileLeaderIsFrozen(b, create)
+			reportTimes(b, c.whileLeaderIsFrozen(b, create))
 		})
 	}
 }
 
-// whileLeaderIsFrozen reports how long f takes.
-func (c *Controllers) whileLeaderIsFrozen(b *testing.B, f func(leader int)) {
-	var times []time.Duration
+// whileLeaderIsFrozen returns how long f takes in each iteration.
+func (c *Controllers) whileLeaderIsFrozen(b *testing.B, f func(leader int)) (times []time.Duration) {
 	for b.Loop() {
 		<-time.After(2*time.Second + mathrand.N(time.Second)) // the last leader has returned, and timers are in any phase
 		leader := c.WaitInSync(b)
@@ -151,8 +149,5 @@ func (c *Controllers) whileLeaderIsFrozen(b *testing.B, f func(leader int)) {
 			b.Fatal(err)
 		}
 	}
-	slices.Sort(times)
-	b.ReportMetric(float64(times[len(times)/2].Milliseconds()), "ms/median")
-	b.ReportMetric(float64(times[len(times)-1].Milliseconds()), "ms/max")
-	b.Log(times)
+	return times
 }
