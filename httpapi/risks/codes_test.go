@@ -30,7 +30,7 @@ func TestManualListsExactlyTheCodes(t *testing.T) {
 	for _, file := range files {
 		sources.WriteString(read(file))
 	}
-	_, table, _ := strings.Cut(read("../../docs/administration.md"), "\n## Risk codes\n")
+	_, table, _ := strings.Cut(read("../../docs/reference/previews.md"), "\n## Risk codes\n")
 
 	declared := find(` Code = "([A-Z_]+)"`, sources.String())
 	listed := find("`([A-Z_]+)`", table)
