@@ -6,6 +6,8 @@ package history
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
+	"sync"
 
 	"yakt/controller/events"
 )
@@ -96,8 +98,6 @@ const (
 
 	// targetFramePayload is the size at which a frame takes no more rows. A query decodes whole frames.
 	targetFramePayload = 8 << 10
-	// usualRowBytes is a guess at the size of an encoded row, for the first size of a buffer.
-	usualRowBytes = 64
 )
 
 // checksum is the CRC of a cluster id, from which the CRC of each frame continues. So the files of another cluster
@@ -120,6 +120,11 @@ func (c checksum) appendFrame(b []byte, f frame) []byte {
 	kind := byte(f.kind)
 	if f.thinned {
 		kind |= thinnedBit
+	}
+
+	// The buffer at least doubles when it grows. append would grow a whole segment in smaller steps, with more copies.
+	if needed := frameHeader + len(f.payload); needed > cap(b)-len(b) {
+		b = slices.Grow(b, max(needed, len(b)))
 	}
 
 	start := len(b)
@@ -190,9 +195,9 @@ func (c checksum) rowFrames(b []byte) []frame {
 // encode returns a frame with the first rows of a span, and the rows that did not fit. If all fit, the
 // frame reaches the end of the span.
 func encode(covers span, rows []row) (f frame, rest []row) {
-	// The last row of a frame goes beyond the target, so the buffer has room for a few more.
-	capacity := min(usualRowBytes*len(rows), targetFramePayload+8*usualRowBytes)
-	c := codec{data: make([]byte, 0, capacity)}
+	buffer := payloadBuffers.Get().(*payloadBuffer)
+	defer payloadBuffers.Put(buffer)
+	c := codec{data: buffer[:0]}
 
 	for i := range rows {
 		// Rows with the same offset stay together, because a frame has all events of the offsets that it covers.
@@ -203,8 +208,14 @@ func encode(covers span, rows []row) (f frame, rest []row) {
 		}
 		c.row(&rows[i])
 	}
-	return frame{kind: rowsFrame, span: covers, payload: c.data}, rest
+	return frame{kind: rowsFrame, span: covers, payload: slices.Clone(c.data)}, rest
 }
+
+// payloadBuffer is the memory in which encode works. The last row of a frame goes beyond the target, so it has room for more.
+type payloadBuffer [2 * targetFramePayload]byte
+
+// payloadBuffers spares each payload the growth of a buffer. The size of a row is not known before it is encoded.
+var payloadBuffers = sync.Pool{New: func() any { return new(payloadBuffer) }}
 
 // encodeSome returns the payload of a rowsFrame that has the wanted ones of some rows.
 func encodeSome(rows []row, wanted func(*row) bool) []byte {
