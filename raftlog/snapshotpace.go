@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// restFactor is how many times as long as its last step a snapshot rests. It then takes a twentieth of a processor.
-	restFactor = 19
+	// restFactor is how many times as long as its last step a snapshot rests. It then takes a fortieth of a processor.
+	restFactor = 39
 	// maxRest limits one rest, since a step that has waited for the disk or for a processor seems long. It is also how soon a
 	// snapshot notices that it has become urgent.
 	maxRest = 50 * time.Millisecond
