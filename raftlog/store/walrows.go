@@ -5,7 +5,9 @@ package store
 // reader panics on some of those.
 
 import (
+	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/batchrepr"
@@ -20,6 +22,8 @@ type walRow struct {
 
 // readRows returns the rows of a write up to the first malformed one, and whether it has read them all.
 func readRows(write []byte) (rows []walRow, complete bool) {
+	// The reader follows a cut length beyond the end of the write before it panics. That memory must be the write's own.
+	write = slices.Grow(write, binary.MaxVarintLen32)
 	reader := batchrepr.Read(write)
 	err := CatchPanic(func() error {
 		for {
