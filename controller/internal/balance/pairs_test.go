@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/records"
 )
 
 // These tests have a second fault while a handover waits.
@@ -180,4 +181,26 @@ func TestDeadSourceStaysWhileTooFewReplicasAreInSync(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The source has died long ago, so the second copy is on the broker that has just crashed. That one must not go in its place.
+func TestOutdatedSourceGoesBeforeAnEligibleReplica(t *testing.T) {
+	w := newWorld(t, brokers(4)...)
+	w.write(&records.FeatureLevel{Name: records.FeatureELRVersion, Level: 1})
+	w.topic("orders", 200*mib, []int32{1, 2})
+	w.setConfig(image.ConfigTopic, "orders", "min.insync.replicas", new("2"))
+	w.kill(1)
+	w.store(add(drain(1)))
+	w.until("the new replica is in sync", func() bool { return len(w.partition("orders", 0).ISR) == 2 })
+	w.kill(2)
+	if p := w.partition("orders", 0); len(p.Replicas) != 3 || !slices.Equal(p.ELR, []int32{2}) {
+		t.Fatalf("the partition is %+v, expected that the move has not ended, and that broker 2 is eligible", p)
+	}
+
+	w.store(add(drain(2)))
+	w.until("a replica is dropped", func() bool { return len(w.partition("orders", 0).Replicas) == 2 })
+	if p := w.partition("orders", 0); !p.HasReplica(2) {
+		t.Errorf("the partition is %+v, expected that broker 2 keeps its replica", p)
+	}
+	w.finish()
 }

@@ -174,10 +174,11 @@ func BegunMove(s goals.State, at image.PartitionKey, p *image.Partition) (_ goal
 }
 
 // CannotSpare reports whether a moving partition needs a replica until all its others are in sync. It needs a live one in sync.
-// Below min.insync.replicas it needs any, even a dead one: that may have the second copy of records which the leader has not flushed.
+// It also needs a dead one unless enough others are known to have all acknowledged records, because that replica may have the
+// second copy of records which the leader has not flushed.
 func (c *Cluster) CannotSpare(t *image.Topic, p *image.Partition, m goals.Move, broker int32) bool {
-	othersInSync := len(collections.Without(p.ISR, broker))
-	return c.IsLiveCopy(p, broker) || (p.HasReplica(broker) && othersInSync < c.copiesNeeded(t, p, m))
+	otherCopies := len(collections.Without(slices.Concat(p.ISR, p.ELR), broker))
+	return c.IsLiveCopy(p, broker) || (p.HasReplica(broker) && otherCopies < c.copiesNeeded(t, p, m))
 }
 
 // copiesNeeded returns how many replicas of a moving partition must be in sync for its acknowledged records to be safe.
