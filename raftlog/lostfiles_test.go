@@ -161,7 +161,7 @@ func TestIdleLogTakesNoSecondSnapshotButReplacesAnEmptiedOne(t *testing.T) {
 		})
 		n.lead()
 		n.set("a", "1")
-		time.Sleep(3 * time.Minute)
+		time.Sleep(3*time.Minute + time.Second) // The next steps must not race with a check of the files.
 		id, found := n.LatestSnapshot()
 		if !found || attempts.Load() != 1 {
 			t.Fatalf("%d attempts to take a snapshot", attempts.Load())
