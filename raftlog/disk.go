@@ -25,6 +25,9 @@ const (
 	// hysteresisFraction says by which part of a limit the free space must exceed it before the disk is no longer low
 	// or full: an eighth. That avoids frequent changes at the limit.
 	hysteresisFraction = 8
+	// reservesForADelay is how many times the reserve must stay free beside a snapshot that waits or rests. The second one is
+	// for the log's growth until the snapshot is finished.
+	reservesForADelay = 2
 
 	// diskTransferInterval is the time between two transfers of leadership from a low disk. The disks
 	// of all voters may be as low, and each new leader renews all sessions. With constant transfers, no
@@ -87,14 +90,18 @@ func (l *Log) noteDiskUse(bytes int64) {
 	}
 }
 
+// estimatedSnapshotSize returns the size of the last snapshot, since the next will be about as large. The first one is
+// estimated by the log.
+func (l *Log) estimatedSnapshotSize() int64 {
+	if newest, ok := l.snapshots.Newest(); ok {
+		return newest.Row.Size
+	}
+	return l.schedule.bytesSinceLast.Load()
+}
+
 // checkRoomForSnapshot returns an error if a snapshot would take the last bytes away from the log.
 func (l *Log) checkRoomForSnapshot() error {
-	// The next snapshot will be about as large as the last one. The first one is estimated by the log.
-	estimatedSize := l.schedule.bytesSinceLast.Load()
-	if newest, ok := l.snapshots.Newest(); ok {
-		estimatedSize = newest.Row.Size
-	}
-
+	estimatedSize := l.estimatedSnapshotSize()
 	free, known := l.FreeBytes()
 	if known && free < uint64(estimatedSize+l.criticalFreeBytes()) {
 		return fmt.Errorf("%w: a snapshot needs about %d bytes; free some space", ErrDiskFull, estimatedSize)
@@ -102,21 +109,17 @@ func (l *Log) checkRoomForSnapshot() error {
 	return nil
 }
 
-// watchDisk is the goroutine that checks the disk. It goes on during a snapshot, which a low disk makes urgent.
-func (l *Log) watchDisk() {
-	ticker := time.NewTicker(l.config.DiskInterval)
-	defer ticker.Stop()
-
-	for {
-		l.checkDisk()
-		select {
-		case <-ticker.C:
-			l.config.OnTask("delete an old snapshot", l.snapshots.RetryDeletions())
-		case <-l.disk.checkDue:
-		case <-l.closing:
-			return
-		}
+// hasRoomToDelaySnapshot reports whether the log may grow before the next snapshot is finished. Otherwise the log could take the
+// room that the snapshot needs, and nothing would ever compact it. It asks the disk, since no check runs during a snapshot.
+func (l *Log) hasRoomToDelaySnapshot() bool {
+	if l.config.MinFreeBytes <= 0 {
+		return true
 	}
+	usage, err := l.config.FS.GetDiskUsage(l.config.Dir)
+	if err != nil {
+		return errors.Is(err, vfs.ErrUnsupported)
+	}
+	return usage.AvailBytes >= uint64(l.estimatedSnapshotSize()+reservesForADelay*l.config.MinFreeBytes)
 }
 
 // checkDisk notices a low or full disk and transfers leadership, as long as the disk still works.

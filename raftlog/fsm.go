@@ -251,7 +251,16 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, fmt.Errorf("postponed: the metadata in memory is at offset %d of epoch %d, but the log ends at offset %d of epoch %d",
 			id.EndOffset, id.Epoch, logEnd.EndOffset, logEnd.Epoch)
 	}
-	writePaced := func(file io.Writer) error { return write(f.log.newPacedWriter(file)) }
+	writePaced := func(file io.Writer) error {
+		if err := write(f.log.newPacedWriter(file)); err != nil {
+			return err
+		}
+		// A finished snapshot deletes older entries, which a node that was quarantined meanwhile must keep.
+		if f.log.QuarantineReason() != "" {
+			return errors.New("abandoned: this node has been quarantined")
+		}
+		return nil
+	}
 	return &snapshot.State{ID: id, Write: writePaced}, nil
 }
 

@@ -2,7 +2,7 @@ package raftlog
 
 // This file decides when a node takes a snapshot (KIP-630), which lets it delete the older part of its log. One is due
 // once enough bytes are applied, once the last one is old, or when a new reader needs one (see voters.go). snapshotpace.go
-// decides how fast it is written.
+// decides how fast it is written. Between snapshots, the same goroutine checks the free disk space, see disk.go.
 
 import (
 	"errors"
@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"yakt/raftlog/snapshot"
 )
 
 const (
@@ -42,6 +44,8 @@ type snapshotSchedule struct {
 	// inProgress has a token while a snapshot is taken, so that there is one at a time. It is no mutex, because a wait
 	// for that would stop the virtual time of tests.
 	inProgress chan struct{}
+	// bytesDuringLast is the part of bytesSinceLast that was applied while the last snapshot was written.
+	bytesDuringLast atomic.Int64
 	// waitingCallers counts the calls of Snapshot that have not returned.
 	waitingCallers atomic.Int32
 	// readerNeedsLogBefore has the function that KeepForReaders has set, if any.
@@ -66,28 +70,38 @@ func (l *Log) noteAppliedBytes(bytes int) {
 	l.noteDiskUse(int64(bytes))
 }
 
-// maintenance is the goroutine that takes the snapshots that are due.
+// maintenance is the goroutine that takes the snapshots that are due, and watches the disk.
 func (l *Log) maintenance() {
 	snapshotTimer := time.NewTimer(l.untilSnapshotDue())
 	defer snapshotTimer.Stop()
+	diskTicker := time.NewTicker(l.config.DiskInterval)
+	defer diskTicker.Stop()
 
 	// failedAt is when a snapshot last failed. It is still due then, so each batch would cause another attempt.
 	var failedAt time.Time
 	snapshotIfDue := func() {
 		why := l.whySnapshotIsDue()
-		mayTry := why != "" && time.Since(failedAt) >= snapshotRetryInterval && !l.postponesSnapshot()
-		if mayTry && !l.trySnapshot(why) {
-			failedAt = time.Now()
+		if why != "" && time.Since(failedAt) >= snapshotRetryInterval && !l.postponesSnapshot() {
+			if !l.trySnapshot(why) {
+				failedAt = time.Now()
+			}
+			l.checkDisk() // The last check may be long ago, and the next snapshot may be due at once.
 		}
 		snapshotTimer.Reset(l.untilSnapshotDue())
 	}
 
+	l.checkDisk()
 	for {
 		select {
 		case <-l.schedule.due:
 			snapshotIfDue()
 		case <-snapshotTimer.C:
 			snapshotIfDue()
+		case <-diskTicker.C:
+			l.checkDisk()
+			l.config.OnTask("delete an old snapshot", l.snapshots.RetryDeletions())
+		case <-l.disk.checkDue:
+			l.checkDisk()
 		case <-l.closing:
 			return
 		}
@@ -100,10 +114,17 @@ func (l *Log) maintenance() {
 func (l *Log) postponesSnapshot() bool {
 	_, leads := l.Leading()
 	newest, hasSnapshot := l.snapshots.Newest()
-	if !leads || !hasSnapshot || l.snapshotIsUrgent() {
+	if !leads || !hasSnapshot || !l.someoneNeedsLogBefore(newest) {
 		return false
 	}
 
+	// A slow snapshot must not use up the time of a reader that began just before its end.
+	grownSinceItsEnd := l.schedule.bytesSinceLast.Load() - l.schedule.bytesDuringLast.Load()
+	return l.mayDelaySnapshot(grownSinceItsEnd)
+}
+
+// someoneNeedsLogBefore reports whether a reader or a follower catches up, and has not reached a snapshot yet.
+func (l *Log) someoneNeedsLogBefore(newest snapshot.Snapshot) bool {
 	if needsLogBefore := l.schedule.readerNeedsLogBefore.Load(); needsLogBefore != nil && (*needsLogBefore)(newest.ID.EndOffset) {
 		return true
 	}
@@ -116,13 +137,13 @@ func (l *Log) postponesSnapshot() bool {
 	return false
 }
 
-// snapshotIsUrgent reports whether nothing may hold the next snapshot back, or slow it down.
-func (l *Log) snapshotIsUrgent() bool {
+// mayDelaySnapshot reports whether the next snapshot may be held back or slowed down, after the log has grown by some bytes.
+func (l *Log) mayDelaySnapshot(grown int64) bool {
 	newest, _ := l.snapshots.Newest()
-	hasGrownTooMuch := l.schedule.bytesSinceLast.Load()/maxPostponedSnapshots >= l.config.SnapshotBytes
+	hasGrownTooMuch := grown/maxPostponedSnapshots >= l.config.SnapshotBytes
 	brokersWait := l.retiredAddressEnd.Load() > newest.ID.EndOffset // See StartsWithOldVoters.
 	callerWaits := l.schedule.waitingCallers.Load() > 0
-	return hasGrownTooMuch || brokersWait || callerWaits || l.Full()
+	return !hasGrownTooMuch && !brokersWait && !callerWaits && l.hasRoomToDelaySnapshot()
 }
 
 // KeepForReaders lets the leader postpone its snapshots for readers such as brokers, as it does for followers.
@@ -215,7 +236,7 @@ func (l *Log) takeSnapshot() error {
 	}
 
 	// What was applied meanwhile counts towards the next snapshot.
-	l.schedule.bytesSinceLast.Add(-bytesAtStart)
+	l.schedule.bytesDuringLast.Store(l.schedule.bytesSinceLast.Add(-bytesAtStart))
 	l.schedule.lastAt.Store(&start)
 
 	if taken, ok := l.snapshots.Newest(); ok {

@@ -424,7 +424,6 @@ func (l *Log) start() {
 	l.proposals.start()
 	l.running.Go(l.notifier)
 	l.running.Go(l.maintenance)
-	l.running.Go(l.watchDisk)
 	l.running.Go(l.watchFiles)
 	l.running.Go(func() { l.contacts.WatchRivals(l.ctx) })
 	l.quorum.Run(l.running.Go)

@@ -25,12 +25,16 @@ func TestSnapshotIsPostponedForAReaderBeforeTheNewestOne(t *testing.T) {
 
 // TestUrgentSnapshotWaitsForNoReader prevents that a slow reader fills the disk, or keeps new brokers from registering.
 func TestUrgentSnapshotWaitsForNoReader(t *testing.T) {
+	const reserve = 1 << 20
+	var disk *measuredDisk
 	for name, makeUrgent := range map[string]func(*node){
-		"the disk is low":        func(n *node) { n.disk.low.Store(true) },
+		"the disk is filling":    func(*node) { disk.free.Store(reservesForADelay * reserve) },
 		"a voter has moved":      func(n *node) { n.retiredAddressEnd.Store(n.EndOffset() + 1) },
 		"the log has grown much": func(n *node) { n.schedule.bytesSinceLast.Store(maxPostponedSnapshots * n.config.SnapshotBytes) },
 	} {
-		n := openNode(t, vfs.NewMem(), "d")
+		disk = &measuredDisk{FS: vfs.NewMem()}
+		disk.free.Store(100 * reserve)
+		n := openNode(t, disk, "d", func(c *Config) { c.MinFreeBytes = reserve })
 		n.lead()
 		n.snapshot()
 		n.KeepForReaders(func(int64) bool { return true })

@@ -22,6 +22,8 @@ const (
 type pacedWriter struct {
 	io.Writer
 	log *Log
+	// began is when the snapshot began.
+	began time.Time
 	// stepBegan is when the last call of Yield has returned.
 	stepBegan time.Time
 	// applied is the log's applied index when the last call of Yield began.
@@ -29,7 +31,8 @@ type pacedWriter struct {
 }
 
 func (l *Log) newPacedWriter(file io.Writer) *pacedWriter {
-	return &pacedWriter{Writer: file, log: l, stepBegan: time.Now(), applied: l.replay.applied.Load()}
+	now := time.Now()
+	return &pacedWriter{Writer: file, log: l, began: now, stepBegan: now, applied: l.replay.applied.Load()}
 }
 
 // Yield ends a step of the writing.
@@ -38,7 +41,8 @@ func (w *pacedWriter) Yield() {
 	isBusy := applied != w.applied
 	w.applied = applied
 
-	if isBusy && !w.log.snapshotIsUrgent() {
+	isOverdue := time.Since(w.began) >= w.log.config.SnapshotInterval
+	if isBusy && !isOverdue && w.log.mayDelaySnapshot(w.log.schedule.bytesSinceLast.Load()) {
 		w.rest(min(restFactor*time.Since(w.stepBegan), maxRest))
 	} else {
 		runtime.Gosched()

@@ -16,7 +16,10 @@ func TestSnapshotRestsOnlyWhileChangesArriveAndNobodyWaitsForIt(t *testing.T) {
 	const (
 		steps    = 20
 		stepTime = time.Millisecond
+		reserve  = 1 << 20
+		interval = time.Minute
 	)
+	var disk *measuredDisk
 	change := func(n *node, step int) { n.set("a", fmt.Sprint(step)) }
 
 	for name, test := range map[string]struct {
@@ -25,17 +28,21 @@ func TestSnapshotRestsOnlyWhileChangesArriveAndNobodyWaitsForIt(t *testing.T) {
 		atFirst    func(*node)
 		rests      bool
 	}{
-		"an idle log":        {inEachStep: func(*node, int) {}},
-		"constant load":      {inEachStep: change, rests: true},
-		"a low disk":         {inEachStep: change, atFirst: func(n *node) { n.disk.low.Store(true) }},
-		"a reader who waits": {inEachStep: change, atFirst: func(n *node) { n.retiredAddressEnd.Store(n.EndOffset()) }},
-		"a caller who waits": {inEachStep: change, atFirst: func(n *node) { go n.Snapshot() }},
+		"an idle log":                 {inEachStep: func(*node, int) {}},
+		"constant load":               {inEachStep: change, rests: true},
+		"a filling disk":              {inEachStep: change, atFirst: func(*node) { disk.free.Store(reservesForADelay * reserve) }},
+		"a disk that cannot be asked": {inEachStep: change, atFirst: func(*node) { disk.err.Store(&io.ErrUnexpectedEOF) }},
+		"an interval that has passed": {inEachStep: change, atFirst: func(*node) { time.Sleep(interval) }},
+		"a reader who waits":          {inEachStep: change, atFirst: func(n *node) { n.retiredAddressEnd.Store(n.EndOffset()) }},
+		"a caller who waits":          {inEachStep: change, atFirst: func(n *node) { go n.Snapshot() }},
 		"a log that has grown much": {inEachStep: change, atFirst: func(n *node) {
 			n.schedule.bytesSinceLast.Add(maxPostponedSnapshots * snapshotBytes)
 		}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			n := openNode(t, vfs.NewMem(), "d", smallSnapshots)
+			disk = &measuredDisk{FS: vfs.NewMem()}
+			disk.free.Store(100 * reserve)
+			n := openNode(t, disk, "d", smallSnapshots, func(c *Config) { c.MinFreeBytes, c.SnapshotInterval = reserve, interval })
 			n.lead()
 			took := make(chan time.Duration)
 			var isLater atomic.Bool
@@ -80,19 +87,43 @@ func TestShutdownWaitsForNoRestOfASnapshot(t *testing.T) {
 	})
 }
 
-func TestLowDiskIsNoticedDuringASnapshot(t *testing.T) {
+func TestNodeThatIsQuarantinedDuringASnapshotKeepsItsLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := &measuredDisk{FS: vfs.NewMem()}
-		disk.free.Store(1 << 30)
-		n := openNode(t, disk, "d", smallSnapshots, func(c *Config) { c.MinFreeBytes = 1 << 20 })
+		n := openNode(t, vfs.NewMem(), "d", smallSnapshots)
 		n.lead()
-		n.onCheckpointWrite(func(io.Writer) { time.Sleep(3 * defaultDiskInterval) })
+		n.slowSnapshots()
 		n.beginSnapshot()
+		n.quarantine("its log differs")
 
-		disk.free.Store(1 << 19)
-		time.Sleep(2 * defaultDiskInterval)
-		if _, taken := n.LatestSnapshot(); taken || !n.Full() {
-			t.Errorf("the snapshot has ended: %v; the node knows that its disk is low: %v", taken, n.Full())
+		time.Sleep(10 * snapshotTime)
+		if _, taken := n.LatestSnapshot(); taken {
+			t.Error("the node has finished the snapshot")
+		}
+	})
+}
+
+func TestSlowSnapshotDoesNotUseUpTheTimeOfAReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := openNode(t, vfs.NewMem(), "d", smallSnapshots)
+		n.lead()
+		begun := n.slowSnapshots()
+		n.KeepForReaders(func(int64) bool { return true })
+		n.beginSnapshot()
+		growBy := func(snapshots int) {
+			for range snapshots {
+				n.beginSnapshot()
+			}
+			time.Sleep(10 * snapshotTime)
+		}
+
+		growBy(maxPostponedSnapshots - 1) // during the first snapshot
+		growBy(maxPostponedSnapshots - 1)
+		if begun.Load() != 1 {
+			t.Errorf("%d snapshots have begun, expected that the second waits for the reader", begun.Load())
+		}
+		growBy(1)
+		if begun.Load() != 2 {
+			t.Errorf("%d snapshots have begun, expected that the wait has ended", begun.Load())
 		}
 	})
 }
