@@ -294,7 +294,7 @@ func dropDefaultCommands(group *kong.Node, args []string) {
 	}
 }
 
-// suggestServerFlag adds to an error of the parser what the command takes in place of the addresses of Kafka's tools.
+// suggestServerFlag adds to an error of the parser what the command takes in place of the flags of Kafka's tools or of the server.
 func suggestServerFlag(err error, args []string) error {
 	failure, ok := errors.AsType[*kong.ParseError](err)
 	if !ok || failure.Context == nil {
@@ -310,6 +310,10 @@ func suggestServerFlag(err error, args []string) error {
 	isServerFlag := func(flag *kong.Flag) bool { return flag.Name == "server" }
 	if slices.ContainsFunc(args, isKafkasFlag) && slices.ContainsFunc(flags, isServerFlag) {
 		return fmt.Errorf("%w; use --server with the address of a controller", err)
+	}
+	isCommandConfig := func(flag *kong.Flag) bool { return flag.Name == "command-config" }
+	if strings.HasPrefix(err.Error(), "unknown flag --config") && slices.ContainsFunc(flags, isCommandConfig) {
+		return fmt.Errorf("%w; use --command-config with a client's file, or with the controller's own", err)
 	}
 	if len(args) > 0 && strings.HasPrefix(args[0], "--server") {
 		return fmt.Errorf("%w; put --server after the command, as in `yakt status --server HOST:PORT`", err)

@@ -146,6 +146,7 @@ func TestHabitsFromOtherToolsGetASuggestion(t *testing.T) {
 		"server.properties":                        "--config",
 		"--server a:1 status":                      "after the command",
 		"shadow --bootstrap-server a:1":            "use --server",
+		"status --config a.properties":             "use --command-config",
 		"shadow a:1":                               "--server before",
 		"shadow status":                            "yakt status --server",
 		"quorum status --bootstrap-controller=a:1": "use --server",

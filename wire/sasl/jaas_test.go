@@ -56,6 +56,9 @@ func TestInvalidLoginModulesAreRefused(t *testing.T) {
 	if _, err := ParseLogin("GSSAPI", plainModule+" required;"); err == nil {
 		t.Error("GSSAPI was accepted")
 	}
+	if _, err := ParseLogin("", plainModule+" required;"); err == nil || !strings.Contains(err.Error(), "mechanism is missing") {
+		t.Errorf("a login without a mechanism gets the error %v", err)
+	}
 	if _, err := Users(plainModule + ` required user_a="";`); err == nil {
 		t.Error("an empty password was accepted")
 	}

@@ -88,7 +88,8 @@ func (l Login) Authorization(ctx context.Context, private bool) (string, error) 
 	case l.http == nil:
 		return "", errors.New("HTTP accepts no delegation tokens; authenticate as a user")
 	case l.http.needsPrivacy && !private:
-		return "", errors.New("HTTP would send the SCRAM password unencrypted; use a listener with TLS")
+		return "", errors.New("HTTP would send the SCRAM password unencrypted; " +
+			"set security.protocol=SASL_SSL in the client's file, and use a listener with TLS")
 	}
 	return l.http.header(ctx)
 }

@@ -198,8 +198,11 @@ func (c *Config) checkUserNames() error {
 
 // unsupported returns the error for a mechanism that this package lacks.
 func unsupported(mechanism string) error {
-	return fmt.Errorf("the mechanism %q is not supported; use %s, %s, %s or %s",
-		mechanism, ScramSHA512, ScramSHA256, OAuthBearer, Plain)
+	problem := fmt.Sprintf("the mechanism %q is not supported", mechanism)
+	if mechanism == "" {
+		problem = "the mechanism is missing"
+	}
+	return fmt.Errorf("%s; use %s, %s, %s or %s", problem, ScramSHA512, ScramSHA256, OAuthBearer, Plain)
 }
 
 // Mechanisms returns the enabled mechanisms.

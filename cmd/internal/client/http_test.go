@@ -128,5 +128,5 @@ func TestSCRAMPasswordNeverTravelsInTheClear(t *testing.T) {
 		}
 		return nil, err
 	})
-	cmdtest.CheckRefused(t, err, "TLS")
+	cmdtest.CheckRefused(t, err, "security.protocol=SASL_SSL")
 }

@@ -119,7 +119,7 @@ func parseServer(server string) (addr string, isHTTPS bool, _ error) {
 	}
 
 	if !strings.Contains(addr, ":") { // The server may be one of Apache's controllers, which have another usual port.
-		return "", false, fmt.Errorf("%q is not HOST:PORT; add the port, usually 5010 for YAKt and 9093 for Apache's controllers", addr)
+		return "", false, fmt.Errorf("%q is not HOST:PORT; add the port of the controller's listener, usually 9093, or 5010 by default", addr)
 	}
 	_, _, err := config.SplitAddr(addr)
 	return addr, isHTTPS, err
