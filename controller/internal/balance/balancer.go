@@ -66,8 +66,8 @@ type Balancer struct {
 	// plannedState and plannedBrokers are the goals and the brokers that the plan was made for.
 	plannedState   goals.State
 	plannedBrokers []planner.Broker
-	// plannedLoads is what each broker will hold once the plan has run. It is nil if there is no work.
-	plannedLoads []query.BrokerLoad
+	// plannedTasks is a copy of the tasks that the plan and the policies had when the plan was made. It never changes.
+	plannedTasks []workplan.Task
 	// workedSincePlan says that something has been done since the plan was made. Only another plan can then show that
 	// the goals are reached.
 	workedSincePlan bool
@@ -185,7 +185,7 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 	if len(r.step.Changes) > 0 || len(s.Moves) > 0 {
 		b.workedSincePlan = true
 	}
-	b.report.Store(&roundReport{state: s, progress: r.finalProgress(), plannedLoads: b.plannedLoads, movedAt: b.movedAt})
+	b.report.Store(&roundReport{state: s, progress: r.finalProgress(), plannedTasks: b.plannedTasks, movedAt: b.movedAt})
 
 	if !writesAnything(c.Image, r.step) {
 		return nil
@@ -274,12 +274,7 @@ func (b *Balancer) replan(c *Cluster, s goals.State) {
 	b.plannedState = s
 	b.plannedBrokers = c.Brokers(s)
 	b.workedSincePlan = false
-
-	b.plannedLoads = nil
-	tasks := withAutomatic(b.plan, b.automatic).AllTasks()
-	if len(tasks)+len(b.scan.WrongLeader)+len(s.Moves) > 0 {
-		b.plannedLoads, _ = c.Loads(s, b.scan.Sizes, tasks)
-	}
+	b.plannedTasks = slices.Clone(withAutomatic(b.plan, b.automatic).AllTasks())
 }
 
 // workLeft returns the moves and bytes that remain of a plan, and of the work of the policies.

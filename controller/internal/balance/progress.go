@@ -6,7 +6,6 @@ package balance
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 	"time"
 
@@ -25,8 +24,8 @@ type roundReport struct {
 	// state is the stored state on which the round has decided.
 	state    goals.State
 	progress query.Progress
-	// plannedLoads is what each broker will hold once the plan has run. It is nil if there is no work.
-	plannedLoads []query.BrokerLoad
+	// plannedTasks has the tasks of the plan, including those that are done.
+	plannedTasks []workplan.Task
 	// movedAt is when this round or an earlier one last saw a move.
 	movedAt time.Time
 }
@@ -145,18 +144,12 @@ func (b *Balancer) Loads(c Cluster, collector *brokerinfo.Collector) []query.Bro
 	s := goals.Read(c.Image)
 	maxAge := loadsAgeFactor * workplan.SizesInterval(c.Image)
 	sizes := collector.Sizes(c.SizesQuery(maxAge, false))
-	loads, _ := c.Loads(s, sizes, nil)
 
-	// Only the balancer's plan knows the loads at the end. It applies if it is for the same preview.
-	report := b.report.Load()
-	if report == nil || !s.HasGoal() || report.state.Planned != s.Planned {
-		return loads
+	// The balancer's plan applies if it is for the same preview. It may be older than the sizes, so they are added up here.
+	var tasks []workplan.Task
+	if report := b.report.Load(); report != nil && s.HasGoal() && report.state.Planned == s.Planned {
+		tasks = report.plannedTasks
 	}
-	for _, planned := range report.plannedLoads {
-		i := slices.IndexFunc(loads, func(load query.BrokerLoad) bool { return load.Broker == planned.Broker })
-		if i >= 0 {
-			loads[i].Goal = planned.Goal
-		}
-	}
+	loads, _ := c.Loads(s, sizes, tasks)
 	return loads
 }
