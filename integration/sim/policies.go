@@ -90,8 +90,14 @@ func (w *world) runPolicies() {
 		w.noteFault(0)
 		w.runFor(w.upToOneOf(time.Second, 20*time.Second, policycheck.RepairAfter+20*time.Second))
 	}
-	missing := w.within(30*time.Minute, w.missingRest)
-	if missing != "" && w.isAskedToRaiseTheRate() {
+	missing := w.within(30*time.Minute, func() string {
+		if w.isAskedToRaiseTheRate() {
+			return ""
+		}
+		return w.missingRest()
+	})
+	// The balancer never raises the rate itself, so no policy can get on until the operator follows that remedy.
+	if w.isAskedToRaiseTheRate() {
 		w.tell("the operator raises the rate")
 		w.storeGoals(query.GoalChange{Rate: 4 * moveRate})
 		missing = w.within(30*time.Minute, w.missingRest)

@@ -21,7 +21,7 @@ import (
 const paceWindow = 30 * time.Second
 
 // maxTrailTime is how long a new replica may be nearly as large as its leader, and outside the ISR, before the operator is told.
-const maxTrailTime = 10 * time.Minute
+const maxTrailTime = 5 * time.Minute
 
 // The configs of the throttle on the leader's side, which the balancer never sets.
 const (
