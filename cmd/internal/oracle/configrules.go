@@ -67,6 +67,15 @@ func configuresController(d dispute) bool {
 	return d.onlyYAKtRefuses(kerr.InvalidConfig) && slices.ContainsFunc(d.requestedConfigs(), wouldBeIgnored)
 }
 
+// setsOwnLogLevel: Apache's controller has loggers, so it changes one, or finds fault with its name or level.
+func setsOwnLogLevel(d dispute, req *kmsg.IncrementalAlterConfigsRequest) bool {
+	isDisputedLogger := func(r kmsg.IncrementalAlterConfigsRequestResource) bool {
+		id, err := strconv.ParseInt(r.ResourceName, 10, 32)
+		return d.subject == configsSubject(image.ConfigLogger, r.ResourceName) && err == nil && d.Settings.ControllerIDs(int32(id))
+	}
+	return d.yaktError == kerr.InvalidRequest && slices.ContainsFunc(req.Resources, isDisputedLogger)
+}
+
 // needsCheckByBroker: a broker would refuse the value, or its answer depends on its own state. The tests of package configs
 // compare both lists with a real broker.
 func needsCheckByBroker(d dispute) bool {

@@ -167,6 +167,9 @@ func (p *partitionCase) restartsUncleanly(broker int32) bool {
 // deriveLeader holds the election that follows from the wanted ISR and ELR. The wanted leader must still be the old one.
 func (p *partitionCase) deriveLeader() {
 	eligible := eligibleReplicas(p.want)
+	if !p.Before.ELREnabled() {
+		eligible = p.want.ISR // Apache's controller keeps the claims from the time when ELR was on, but they no longer count.
+	}
 	leader := p.firstThatCanLead(eligible)
 	election, isElection := p.Request.(*kmsg.ElectLeadersRequest)
 	prefersFirst := isElection && election.ElectionType == preferredElection && leader == p.want.Preferred()

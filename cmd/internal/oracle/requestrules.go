@@ -52,6 +52,7 @@ var requestRules = []requestRule{
 	{ruleELROff, forAPI(disablesNeededELR), "an offline partition needs its eligible leader replicas to elect a leader"},
 	{"ACL requests", forAPI(namesRangeWithZone), "the address range has a zone"},
 	{"configs for a controller's id", configuresController, "YAKt would not apply that config to a controller"},
+	{"a controller's log levels", forAPI(setsOwnLogLevel), "a controller cannot change its log levels at run time"},
 	{"`cordoned.log.dirs`", cordonsNothing, ""},
 	{"lists of throttled replicas", throttlesHugeID, "an id in the list of throttled replicas has more than 32 bits"},
 	{"numbers in configs", hasExoticNumber, "the value is not a decimal number"},

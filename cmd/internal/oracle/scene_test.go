@@ -119,6 +119,10 @@ func respond(request kmsg.Request, err *kerr.Error) kmsg.Response {
 		return &kmsg.AlterConfigsResponse{Resources: []kmsg.AlterConfigsResponseResource{
 			{ResourceType: req.Resources[0].ResourceType, ResourceName: req.Resources[0].ResourceName, ErrorCode: code},
 		}}
+	case *kmsg.IncrementalAlterConfigsRequest:
+		return &kmsg.IncrementalAlterConfigsResponse{Resources: []kmsg.IncrementalAlterConfigsResponseResource{
+			{ResourceType: req.Resources[0].ResourceType, ResourceName: req.Resources[0].ResourceName, ErrorCode: code},
+		}}
 	}
 	resp := request.ResponseKind()
 	reflect.ValueOf(resp).Elem().FieldByName("ErrorCode").SetInt(int64(code))
@@ -134,6 +138,13 @@ func setConfig(resource, key, value string) kmsg.Request {
 	return &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{
 		{ResourceType: kind, ResourceName: resource, Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: key, Value: &value}}},
 	}}
+}
+
+func setLogLevel(node string) kmsg.Request {
+	return &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBrokerLogger, ResourceName: node,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "root", Value: new("INFO")}},
+	}}}
 }
 
 // assignReplica assigns the replica of broker 1 to a directory.
