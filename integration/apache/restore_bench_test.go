@@ -1,7 +1,7 @@
 package apache
 
 import (
-	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -45,10 +45,7 @@ func BenchmarkRestoreOutage(b *testing.B) {
 		y.Dir = filepath.Join(work, "new")
 		must(harness.RunYakt(b, "restore", file, "-d", y.Dir, "--yes"))
 		y.Launch()
-		ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
-		all := func(out string) bool { return strings.Count(out, "metadata log is ahead") == len(brokers) }
-		must("", y.Process().Output().WaitFor(ctx, all))
-		cancel()
+		must("", harness.Poll(time.Minute, func() error { return checkAllAreAhead(b, y, brokers) }))
 
 		stopping := time.Now()
 		for _, broker := range brokers {
@@ -73,4 +70,18 @@ func BenchmarkRestoreOutage(b *testing.B) {
 		b.ReportMetric(outage.Seconds(), "outage-s")
 		b.ReportMetric(outage.Seconds()/start.Seconds(), "outage/start")
 	}
+}
+
+// checkAllAreAhead fails until the restored controller has noticed that each broker has newer metadata.
+func checkAllAreAhead(b *testing.B, y *harness.Yakt, brokers []*Broker) error {
+	status, err := harness.RunYakt(b, "quorum", "status", "--server", y.Addr)
+	if err != nil {
+		return err
+	}
+	for _, broker := range brokers {
+		if !strings.Contains(status, fmt.Sprintf("broker %d gets no metadata", broker.ID)) {
+			return fmt.Errorf("the quorum's status does not name broker %d:\n%s", broker.ID, status)
+		}
+	}
+	return nil
 }
