@@ -26,27 +26,11 @@ import (
 
 // respondWith starts a server that sends the same bytes to each client.
 func respondWith(t *testing.T, response string) (addr string) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer conn.Close()
-				conn.Read(make([]byte, 1))
-				conn.Write([]byte(response))
-				io.Copy(io.Discard, conn) // Closing with unread data would reset the connection.
-			}()
-		}
-	}()
-	return listener.Addr().String()
+	return harness.ServeTCP(t, "127.0.0.1:0", func(conn net.Conn) {
+		conn.Read(make([]byte, 1))
+		conn.Write([]byte(response))
+		io.Copy(io.Discard, conn) // Closing with unread data would reset the connection.
+	})
 }
 
 // serveHTTPS starts a web server with TLS, as a proxy has.
