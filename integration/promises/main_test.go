@@ -2,7 +2,6 @@
 // docs/reference/compatibility.md for what is promised. The gate builds only the previous release, and opens the archives of all.
 // The soak builds each release.
 //
-//	api_test.go         exported Go names
 //	commands_test.go    commands and flags
 //	properties_test.go  keys of the properties file
 //	http_test.go        routes, JSON fields and metrics
@@ -53,7 +52,7 @@ const (
 	withIncidents = "80a4d7ec"
 	// withDemotions adds the marks of unclean restarts, automatic demotions and delayed shutdowns.
 	withDemotions = "67d8eef6"
-	// withSuspensions adds suspended queries, and the package httpapi/risks.
+	// withSuspensions adds suspended queries.
 	withSuspensions = "9e3d0b9a"
 )
 
