@@ -99,16 +99,20 @@ func checkPreferred(c Cluster, checker *handoverChecker, collector *brokerinfo.C
 	return handovers
 }
 
-// namedPartitions returns the partitions that a request names, as far as they exist.
+// namedPartitions returns the partitions that a request names, as far as they exist. It returns each only once,
+// because the checker keeps one comparison for a partition.
 func namedPartitions(img *image.Image, req *kmsg.ElectLeadersRequest) (all []partition) {
+	seen := map[image.PartitionKey]bool{}
 	for _, topic := range req.Topics {
 		t, known := img.TopicByName(topic.Topic)
 		if !known {
 			continue
 		}
 		for _, id := range topic.Partitions {
-			if p, ok := t.Partition(id); ok {
-				all = append(all, partition{Partition: &p, at: image.PartitionKey{Topic: t.ID, ID: id}, topic: t})
+			at := image.PartitionKey{Topic: t.ID, ID: id}
+			if p, ok := t.Partition(id); ok && !seen[at] {
+				seen[at] = true
+				all = append(all, partition{Partition: &p, at: at, topic: t})
 			}
 		}
 	}

@@ -341,6 +341,20 @@ func TestOperatorElectsNoPreferredLeaderThatIsBehind(t *testing.T) {
 	})
 }
 
+func TestElectionThatNamesAPartitionTwiceIsCheckedOnce(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.topic("orders", mib, []int32{1, 2})
+	w.kill(1)
+	w.revive(1)
+	w.until("it has joined the ISR", func() bool { return len(w.partition("orders", 0).ISR) == 2 })
+	req := &kmsg.ElectLeadersRequest{Version: 2, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0, 0}}}}
+
+	choices := w.balancer.Choose(w.Context(), w.cluster, w.collector, req, nil)
+	w.do(func(v *plan.View) plan.Result { return plan.ElectChosen(v, req, choices.Leaders) })
+
+	w.wantPartition("orders", 1, 1, 2)
+}
+
 func TestBlockedHandoverNamesTheSuccessorThatHasNotAnswered(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", mib, []int32{1, 2, 3})

@@ -65,6 +65,8 @@ func (r *LeaderReturner) nextBatch(c *Cluster, collector *brokerinfo.Collector, 
 }
 
 // dequeue takes the handovers that wait for a slow broker, and then partitions from the queue until it has n more.
+// It takes each partition once, even if the queue has it twice: the checker keeps one comparison for a partition, and the first
+// handover would end it under the second.
 func (b *returningBroker) dequeue(c *Cluster, n int) (handovers []*handover) {
 	taken := make(map[image.PartitionKey]bool, len(b.slow))
 	for _, at := range b.slow {
@@ -81,6 +83,7 @@ func (b *returningBroker) dequeue(c *Cluster, n int) (handovers []*handover) {
 		if taken[at] {
 			continue
 		}
+		taken[at] = true
 		if h := b.handoverOf(c, at); h != nil {
 			handovers = append(handovers, h)
 		}

@@ -2,6 +2,7 @@ package balance
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -201,6 +202,42 @@ func TestReplicaThatJoinsAfterTheTimerNeedsFreshEvidenceUntilTheNext(t *testing.
 		w.leaveBehind(0)
 		w.wantAwayWithin(timerInterval-10*time.Second, 1)
 		w.wantAwayWithin(time.Minute, 0)
+	})
+}
+
+// Broker 1 has restarted, and lags. The brokers that lead its partitions now and then answer late, or with a passing error,
+// so its partitions move between the queue and the slow handovers.
+func TestLeadersReturnAlthoughBrokersAreSlowNowAndThen(t *testing.T) {
+	const seed = 15 // puts a partition into the queue twice
+	inSlowWorld(t, 4, func(w *slowWorld) {
+		random := rand.New(rand.NewPCG(seed, 1))
+		var replicas [][]int32
+		for range 25 + random.IntN(40) {
+			replicas = append(replicas, []int32{1, 2 + random.Int32N(3)})
+		}
+		w.topic("orders", 0, replicas...)
+		w.returnUntil(time.Second, -1)
+		w.restart(1)
+		w.set(1, habits{lag: 5 * time.Second})
+
+		for range 120 {
+			for id := int32(2); id <= 4; id++ {
+				var h habits
+				if random.IntN(5) == 0 {
+					h.delay = 400 * time.Millisecond
+				}
+				if random.IntN(5) == 0 {
+					h.unknown = "orders"
+				}
+				w.set(id, h)
+			}
+			w.returnUntil(500*time.Millisecond, 0)
+		}
+
+		for id := int32(1); id <= 4; id++ {
+			w.set(id, habits{})
+		}
+		w.wantAwayWithin(10*time.Minute, 0)
 	})
 }
 
