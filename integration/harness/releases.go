@@ -18,6 +18,7 @@ var releases = []string{
 	"80a4d7ec",
 	"67d8eef6",
 	"9e3d0b9a",
+	"449b95c0",
 }
 
 // FirstRelease returns the oldest released commit.

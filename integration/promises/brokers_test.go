@@ -2,6 +2,8 @@ package promises
 
 import (
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,6 +28,10 @@ func writeDemotion(t *testing.T, s sample) {
 	y, stalled, healthy := serveTopic(t, s.release, s.node(), 1)
 	s.release.setPolicies(t, y, "demote.after=5s")
 
+	// A broker is demoted only if it answers no request, while another one shows that the controller can reach the brokers.
+	stalled.moveTo(t, y, harness.ServeTCP(t, harness.FreeAddr(t), func(conn net.Conn) { io.Copy(io.Discard, conn) }))
+	healthy.moveTo(t, y, startDisks(t, false).addr)
+
 	send := connectForHeartbeats(t, y)
 	noProgress := harness.Heartbeat(stalled.id, stalled.epoch)
 	noProgress.CurrentMetadataOffset = stalled.epoch
@@ -34,6 +40,8 @@ func writeDemotion(t *testing.T, s sample) {
 		send(harness.Heartbeat(healthy.id, healthy.epoch))
 		return checkLeader(t, y, healthy)
 	})
+	stalled.moveTo(t, y, nowhere)
+	healthy.moveTo(t, y, nowhere)
 	s.kill(t, y, forOutages...)
 }
 
