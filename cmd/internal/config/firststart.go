@@ -26,6 +26,11 @@ func (s *Settings) CheckFirstStart() error {
 		return err
 	}
 
+	// Load only warns of this if an interrupted first start has left a database behind.
+	if err := s.checkControllerLists(); err != nil {
+		return s.withOrigin(err, "")
+	}
+
 	startsWithOthers := len(s.Voters) > 0 || s.Wait
 	if s.Standalone && startsWithOthers {
 		return errors.New("--standalone starts a cluster alone, so it cannot be combined with --wait or controller.quorum.voters; " +

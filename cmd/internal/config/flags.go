@@ -29,6 +29,16 @@ type Flags struct {
 
 	// Plugins holds a pointer to one struct, which has a field for each row of flagRows, in the same order.
 	kong.Plugins
+
+	// configIsEmpty says that --config is given without a file, as happens with an unset variable in a script.
+	configIsEmpty bool
+}
+
+// AfterApply is a hook of kong, which alone can tell an empty --config from a missing one.
+func (f *Flags) AfterApply(ctx *kong.Context) error {
+	isConfig := func(step *kong.Path) bool { return step.Flag != nil && step.Flag.Name == "config" }
+	f.configIsEmpty = f.Config == "" && slices.ContainsFunc(ctx.Path, isConfig)
+	return nil
 }
 
 // Sources are the flags that add properties to those of --config.

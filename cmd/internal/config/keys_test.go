@@ -57,7 +57,6 @@ func TestStockControllerFileIsAccepted(t *testing.T) {
 func TestKeysForBrokersAreIgnored(t *testing.T) {
 	const file = `
 listener.security.protocol.map=CONTROLLER:PLAINTEXT,CLIENTS:SASL_SSL
-controller.quorum.bootstrap.servers=
 ssl.keystore.location=/etc/kafka/broker.p12
 ssl.client.auth=required
 sasl.enabled.mechanisms=GSSAPI

@@ -18,6 +18,14 @@ import (
 // once, and returns what it could read even then. It opens no key store; package security does.
 func Load(flags Flags) (Settings, error) {
 	s, err := LoadRunning(flags)
+	if err == nil { // After another mistake, a list may be empty only because it could not be read.
+		s.addLenient(s.checkControllerLists())
+	}
+	s.addLenient(s.checkEmptyDataDir(flags))
+	if flags.configIsEmpty && !flags.HasProperties() {
+		s.addLenient(errors.New("--config is empty; name the properties file, or omit the flag"))
+	}
+
 	if s.TakeOver && s.Beside != nil {
 		err = errors.Join(s.checkBeside(), err)
 	}
@@ -54,6 +62,13 @@ func LoadRunning(flags Flags) (Settings, error) {
 		problems = append(problems, s.useQuorum()...)
 	}
 	return s, s.Mask(errors.Join(problems...))
+}
+
+// addLenient notes a mistake that stops only a node without data. It ignores nil.
+func (s *Settings) addLenient(problem error) {
+	if problem != nil {
+		s.inputs.lenientProblems = append(s.inputs.lenientProblems, problem)
+	}
 }
 
 // LoadListener is Load for a program that only takes the first listener of a file, and opens it at another address.

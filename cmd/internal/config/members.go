@@ -74,7 +74,7 @@ func (s *Settings) useListedVoters() []error {
 	listsOnlyThisNode := len(voters) == 1 && voters[0].NodeID == s.NodeID
 	if listsOnlyThisNode {
 		if !s.isOwnAddr(voters[0].Addr) {
-			return []error{s.addressMismatch("controller.quorum.voters", voters[0].Addr)}
+			return []error{s.addressMismatch(votersKey, voters[0].Addr)}
 		}
 		return nil
 	}
@@ -166,9 +166,9 @@ func (s *Settings) HowToList(node int32, addr string) string {
 // ControllerListOrigin describes the place where the settings list the controllers, for a message. If they have no list,
 // it names the flag -e. The separator stands there between an id and an address, and is "" for a list without ids.
 func (s *Settings) ControllerListOrigin() (place, separator string) {
-	key := "controller.quorum.bootstrap.servers"
+	key := bootstrapServersKey
 	if len(s.inputs.listedVoters) > 0 {
-		key = "controller.quorum.voters"
+		key = votersKey
 		separator = "@"
 	}
 

@@ -131,14 +131,17 @@ var securitySwitches = []string{authorizerKey, "ssl.client.auth", protocolMapKey
 // pastedPrefix matches what comes along when a key is pasted from a variable, a list or a web page.
 var pastedPrefix = regexp.MustCompile(`^[^a-z]*(kafka\.)?(cfg\.)?`)
 
+// withoutPastedPrefix turns a key such as KAFKA_CFG_SSL_CLIENT_AUTH into ssl.client.auth.
+func withoutPastedPrefix(key string) string {
+	dottedKey := strings.ReplaceAll(strings.ToLower(key), "_", ".")
+	return pastedPrefix.ReplaceAllString(dottedKey, "")
+}
+
 // checkForMisplacedSwitch returns an error if a key without an effect holds one of securitySwitches that is not set
 // itself. That finds the mistakes that are too large for checkForTypo.
 func (s *Settings) checkForMisplacedSwitch(key string) error {
 	value := s.Properties[key]
-
-	// This turns KAFKA_CFG_SSL_CLIENT_AUTH into ssl.client.auth.
-	dottedKey := strings.ReplaceAll(strings.ToLower(key), "_", ".")
-	bareKey := pastedPrefix.ReplaceAllString(dottedKey, "")
+	bareKey := withoutPastedPrefix(key)
 
 	for _, switchKey := range securitySwitches {
 		if key == switchKey || s.Properties[switchKey] != "" {

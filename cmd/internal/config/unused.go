@@ -1,11 +1,12 @@
 package config
 
 // This file decides for each key of the properties whether it has an effect on this node. A file from which Apache's
-// controller starts also starts YAKt, so a key without an effect is only listed in a warning. There are two exceptions:
+// controller starts also starts YAKt, so a key without an effect is only listed in a warning. There are three exceptions:
 //
 //   - YAKt cannot honour the key, and the operator relies on it: a Java plug-in, or one of the gaps in gaps.go.
 //   - The key looks like a typing error in a key for security (see typos.go). Kafka would ignore it, and run
 //     less secure than the file intends.
+//   - Its value shows that the file is damaged (see damage.go).
 
 import (
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"yakt/cmd/internal/config/source"
 	"yakt/wire/sasl"
@@ -62,11 +64,6 @@ func appliedIf(hasEffect bool) keyStatus {
 // classifyKeys fills Ignored, adds the warnings about keys, and returns an error for each key that prevents the start.
 // The listeners must have their names and protocols by then.
 func (s *Settings) classifyKeys() (problems []error) {
-	inTable := map[string]bool{}
-	for _, row := range rows(s) {
-		inTable[row.Key] = true
-		inTable[row.OldKey] = true
-	}
 	guarded := guardedKeys()
 
 	for _, key := range slices.Sorted(maps.Keys(s.Properties)) {
@@ -75,25 +72,38 @@ func (s *Settings) classifyKeys() (problems []error) {
 			continue
 		}
 
-		status, err := s.statusOfKey(key, inTable[key])
+		status, err := s.statusOfKey(key)
 		if err == nil {
 			err = s.checkSpelling(key, status, guarded)
 		}
 
 		switch {
 		case status != keyApplied && s.Properties[key] == "":
-			// An empty value is Kafka's way to leave a key unset. It asks for nothing, so nothing is reported.
+			continue // An empty value is Kafka's way to leave a key unset. It asks for nothing, so nothing is reported.
 		case err != nil:
 			problems = append(problems, fmt.Errorf("%s: %w", key, err))
+			continue
 		case status != keyApplied:
 			s.Ignored = append(s.Ignored, key)
 			s.noteGap(key)
 		}
+		s.addLenient(s.checkValue(key, status))
 	}
 
 	s.Values.Warnings = append(s.Values.Warnings, s.likelyMistakes()...)
 	return problems
 }
+
+// tableKeys returns the keys of the table, with their old names.
+var tableKeys = sync.OnceValue(func() map[string]bool {
+	keys := map[string]bool{}
+	for _, row := range rows(new(Settings)) {
+		keys[row.Key] = true
+		keys[row.OldKey] = true
+	}
+	delete(keys, "")
+	return keys
+})
 
 // ignoreValueWithoutKey warns of a line such as "=x". Whatever its value is, it stops no start, because Kafka and
 // releases of YAKt accept such a line.
@@ -139,7 +149,7 @@ func (s *Settings) checkSpelling(key string, status keyStatus, guarded []string)
 }
 
 // statusOfKey says what a key means to this node. It returns an error too if the node must not run with the key.
-func (s *Settings) statusOfKey(key string, inTable bool) (keyStatus, error) {
+func (s *Settings) statusOfKey(key string) (keyStatus, error) {
 	value := s.Properties[key]
 
 	// The full form of a key is listener.name.LISTENER.MECHANISM.KEY, in which both prefixes are optional.
@@ -169,7 +179,7 @@ func (s *Settings) statusOfKey(key string, inTable bool) (keyStatus, error) {
 		return appliedIf(hasAuthorizer), nil
 	case key == bitnamiClusterIDKey: // CLUSTER_ID and --cluster-id override it.
 		return appliedIf(value == s.ClusterID), nil
-	case inTable, source.IsProviderKey(key):
+	case tableKeys()[key], source.IsProviderKey(key):
 		return keyApplied, nil
 	case strings.HasPrefix(key, "yakt."): // No other program reads such a key, so it must be a mistake.
 		return keyUnknown, errors.New("no such key; correct it or remove it")

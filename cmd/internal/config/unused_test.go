@@ -45,6 +45,7 @@ group.share.record.lock.duration.ms=20000
 max.connections.per.ip=10
 log.cleanup.policy=
 controller.quorum.voters=
+controller.quorum.bootstrap.servers=127.0.0.1:5010
 connections.max.idle.ms=-1
 delegation.token.max.lifetime.ms=9223372036854775807
 `)
@@ -114,7 +115,7 @@ func TestPastedOrSwallowedSecurityKeysStopTheStart(t *testing.T) {
 
 func TestDoubtfulKeysGetAWarning(t *testing.T) {
 	for file, want := range map[string]string{
-		"controller.quorum.voter=1@k:1":                               "did you mean controller.quorum.voters?",
+		"num.partition=3":                                             "did you mean num.partitions?",
 		"cluster.id=abc":                                              "use --cluster-id",
 		"broker.session.timeout.ms=3000":                              "broker.session.timeout.ms to at least 4000",
 		"broker.heartbeat.interval.ms=6000":                           "broker.session.timeout.ms to at least 12000",
