@@ -276,11 +276,20 @@ func TestRecoveryWaitsForTheLateAnswersAboutARequiredLog(t *testing.T) {
 }
 
 func TestSlowBrokerThatAlwaysFailsDoesNotKeepAPartitionOffline(t *testing.T) {
-	inPooledSite(t, false, nil, func(s pooledSite) {
+	alwaysFails := func(cfg *Config) {
+		ask := cfg.AskOffsets
+		cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+			resp, err := ask(ctx, b, req)
+			if b.ID == 12 && err == nil {
+				return nil, errors.New("the response is malformed")
+			}
+			return resp, err
+		}
+	}
+	inPooledSite(t, false, alwaysFails, func(s pooledSite) {
 		s.pools[12].Set(handlerpool.Faults{Latency: 2 * time.Second})
 		s.kill(13, 12, 11)
 		s.boot(12, 100)
-		s.fail(errors.New("the response is malformed"), 12)
 		s.wait(60)
 		s.boot(13, 70)
 		s.boot(11, 80)

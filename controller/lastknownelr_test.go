@@ -5,7 +5,6 @@ package controller
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"syscall"
 	"testing"
@@ -79,7 +78,7 @@ func (o *blackout) loseLeadersTail() {
 
 func (o *blackout) wantMarked(want ...int32) {
 	o.t.Helper()
-	if got := slices.Sorted(maps.Keys(lastknown.Marked(o.c.Image()))); !slices.Equal(got, want) {
+	if got := lastknown.In(o.c.Image()).Brokers(lastknown.Restarted); !slices.Equal(got, want) {
 		o.t.Errorf("the brokers %v are marked, expected %v", got, want)
 	}
 }
@@ -168,8 +167,8 @@ func TestRequiredReplicaWithAWorseLogIsNotAwaitedAgain(t *testing.T) {
 
 func TestTimeoutStartsWhenTheRequiredReplicasAreBack(t *testing.T) {
 	inBlackout(t, nil, func(o *blackout) {
-		o.loseLeadersTail()
 		o.fail(context.DeadlineExceeded, 12)
+		o.loseLeadersTail()
 		o.register(12)
 		o.wait(200)
 		o.endRecovering(12, 100)
@@ -303,7 +302,7 @@ func TestEachWayOutOfTheWaitWorks(t *testing.T) {
 
 				test.end(o)
 				o.wantLeaderAfter(test.seconds, 11)
-				if !lastknown.Marked(o.c.Image())[12] {
+				if !lastknown.In(o.c.Image()).Has(lastknown.Restarted, 12) {
 					o.t.Error("broker 12 has lost its mark, so this test shows nothing")
 				}
 			})

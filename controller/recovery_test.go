@@ -354,7 +354,11 @@ func TestFailedRetryDoesNotCostAnUnfinishedAnswer(t *testing.T) {
 			return resp, err
 		}
 	}
-	inBlackout(t, failsAfterItsEnd, func(o *blackout) {
+	withLimit := func(cfg *Config) {
+		failsAfterItsEnd(cfg)
+		cfg.RecoveryStartupTimeout = time.Minute
+	}
+	inBlackout(t, withLimit, func(o *blackout) {
 		o.kill(13, 12, 11)
 		o.boot(12, 90)
 		o.boot(11, 0)
@@ -364,7 +368,6 @@ func TestFailedRetryDoesNotCostAnUnfinishedAnswer(t *testing.T) {
 
 func TestSilentLastLeaderIsNotTakenForEmpty(t *testing.T) {
 	inBlackout(t, nil, func(o *blackout) {
-		o.wait(3)
 		o.fail(context.DeadlineExceeded, 11)
 		o.beginWait()
 		o.boot(13, 100)

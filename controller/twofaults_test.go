@@ -157,9 +157,9 @@ func TestFailoverWithinTheReturnOfAnUnregisteredReplicaElectsNobody(t *testing.T
 
 func TestTimeoutCoversAnUnfencedBrokerWithAFailedDisk(t *testing.T) {
 	inBlackout(t, nil, func(o *blackout) {
+		o.fail(context.DeadlineExceeded, 11, 12, 13) // A firewall has always been in the way.
 		o.kill(13, 12, 11)
 		o.failOver()
-		o.fail(context.DeadlineExceeded, 11, 12, 13) // A firewall is in the way.
 		o.brokers[12].registration.LogDirs = [][16]byte{{9, 12}}
 		o.boot(12, 0)
 		o.boot(13, 50)

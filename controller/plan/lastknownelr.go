@@ -46,14 +46,19 @@ func (v *View) appendMarks(recs []records.Record, lost lostClaims) []records.Rec
 	}
 	for _, id := range slices.Sorted(maps.Keys(lost)) {
 		if !v.isMarked(id) {
-			recs = append(recs, lastknown.Mark(id))
+			recs = append(recs, lastknown.Restarted.Set(id))
 		}
 	}
 	return recs
 }
 
 // isMarked reports whether a broker may be in a last known ELR.
-func (v *View) isMarked(broker int32) bool { return v.marks.get(v.Image, lastknown.Marked)[broker] }
+func (v *View) isMarked(broker int32) bool { return v.hasMark(lastknown.Restarted, broker) }
+
+// hasMark reports whether the image has a mark on a broker.
+func (v *View) hasMark(kind lastknown.Kind, broker int32) bool {
+	return v.marks.get(v.Image, lastknown.In).Has(kind, broker)
+}
 
 // PruneLastKnownELR clears the marks of the brokers whose partitions all have min.insync.replicas in sync again, whether
 // those brokers run or not. Only the controller calls it.
@@ -61,7 +66,10 @@ func (v *View) isMarked(broker int32) bool { return v.marks.get(v.Image, lastkno
 // Nothing else clears a mark. After a clean restart, the broker may still have the only copy of some records. After an
 // election, the new leader may lose its own copy before another replica has joined its ISR.
 func PruneLastKnownELR(v *View) Result {
-	unneeded := lastknown.Marked(v.Image)
+	var unneeded map[int32]bool
+	for _, id := range lastknown.In(v.Image).Brokers(lastknown.Restarted) {
+		collections.Put(&unneeded, id, true)
+	}
 	if len(unneeded) == 0 {
 		return Result{}
 	}
@@ -87,7 +95,7 @@ func PruneLastKnownELR(v *View) Result {
 
 	var result Result
 	for _, id := range slices.Sorted(maps.Keys(unneeded)) {
-		result.Records = append(result.Records, lastknown.Unmark(id))
+		result.Records = append(result.Records, lastknown.Restarted.Clear(id))
 	}
 	return result
 }

@@ -3,7 +3,6 @@ package plan
 // The tests of package controller cover whole outages. There a broker is always fenced before it registers again.
 
 import (
-	"maps"
 	"slices"
 	"testing"
 
@@ -26,7 +25,7 @@ func TestUncleanRestartOfAnInSyncReplicaIsMarkedInItsFirstStep(t *testing.T) {
 	})
 
 	recs, next := v.removeIncarnation(2, false, image.Place{})
-	marked := slices.Sorted(maps.Keys(lastknown.Marked(v.afterRecords(recs).Image)))
+	marked := lastknown.In(v.afterRecords(recs).Image).Brokers(lastknown.Restarted)
 	if next == nil || !slices.Equal(marked, []int32{2}) {
 		t.Errorf("the step marks %v and continues at %v, expected broker 2 and another step", marked, next)
 	}
@@ -59,7 +58,7 @@ func TestBrokerIsMarkedOnlyIfItLosesAClaimThatThePartitionDependsOn(t *testing.T
 		s.sessions.forget(2)
 		s.doAll(s.logsOf(nil), func(v *View) Result { return RegisterBroker(v, restart) })
 
-		if marked := slices.Sorted(maps.Keys(lastknown.Marked(s.image))); !slices.Equal(marked, test.marked) {
+		if marked := lastknown.In(s.image).Brokers(lastknown.Restarted); !slices.Equal(marked, test.marked) {
 			t.Errorf("%s: %v are marked, expected %v", name, marked, test.marked)
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/collections"
 	"yakt/controller/internal/goals"
-	"yakt/controller/internal/ownstate"
 	"yakt/controller/internal/printed"
 	"yakt/controller/internal/shell"
 	"yakt/records"
@@ -66,9 +65,10 @@ func (t *partitionTally) addReplicas(brokers ...int32) {
 	}
 }
 
-// newPartitionLimits returns the limits for one request. It returns nil if the cluster stores no policy or goal at all.
+// newPartitionLimits returns the limits for one request. It returns nil if no policy sets any.
 func (v *View) newPartitionLimits() *partitionLimits {
-	if v.Image.NumConfigs(image.ConfigBroker, ownstate.Resource) == 0 {
+	isSet := func(limit goals.Policy) bool { return limit.In(v.Image) > 0 }
+	if !slices.ContainsFunc([]goals.Policy{goals.MinFactor, goals.MaxPerTopic, goals.MaxPerBroker, goals.MaxPartitions}, isSet) {
 		return nil
 	}
 	return &partitionLimits{

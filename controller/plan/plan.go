@@ -29,6 +29,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/bestlog"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/lastknown"
 	"yakt/records"
 )
 
@@ -139,8 +140,8 @@ type View struct {
 	goals imageCache[electionGoals]
 	// deferred remembers the deferred assignments of each broker that a plan has asked about.
 	deferred imageCache[deferredByBroker]
-	// marks remembers the brokers that may be in a last known ELR, once a plan has asked.
-	marks imageCache[map[int32]bool]
+	// marks remembers the marks of unclean recovery, once a plan has asked.
+	marks imageCache[lastknown.Marks]
 	// pool has the brokers that can take new replicas. It is nil until the plan places a partition.
 	pool *placementPool
 	// topicDefaults remembers the configs of a new topic that sets none.

@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/lastknown"
 	"yakt/records"
 )
 
@@ -54,7 +55,7 @@ func (c *partitionChange) newLogElection(candidate int32) *bestlog.Election {
 		// An unregistered broker may return with its logs, so it stays required, just as it would stay in the ELR.
 		r := bestlog.Replica{Broker: id, Expected: required}
 		if b, registered := c.view.Image.Broker(id); registered {
-			r = c.describeReplica(b, &evidence)
+			r = c.describeReplica(b, required, &evidence)
 			if required {
 				e.Epochs.Broker = max(e.Epochs.Broker, b.Epoch)
 			}
@@ -71,12 +72,17 @@ func (c *partitionChange) newLogElection(candidate int32) *bestlog.Election {
 }
 
 // describeReplica describes a replica by its broker's state and answer.
-func (c *partitionChange) describeReplica(b *image.Broker, evidence *bestlog.Evidence) bestlog.Replica {
+func (c *partitionChange) describeReplica(b *image.Broker, required bool, evidence *bestlog.Evidence) bestlog.Replica {
 	status := c.view.Inquiry.Status(b)
 	answer := evidence.AnswerOf(b, c.old.PartitionEpoch)
 	moved := c.lostDirectory(b.ID)
 	canLeadAsNew := moved && c.canLeadAsNew(b.ID) // Only a moved replica can be new, so this check just saves lookups.
 	diskFailed := moved && answer.NoLog
+
+	// A broker that the controllers have read before can be read again, however the requests to it fail now. Doing without it
+	// could cost the only copy. That does not hold if an ACL hides the topic, which then is outside the guarantee.
+	wasRead := required && !b.Manual() && !answer.Denied && c.view.hasMark(lastknown.Read, b.ID)
+	mayAnswer := wasRead || (status.Askable && !answer.Refused)
 	return bestlog.Replica{
 		Broker:     b.ID,
 		Log:        answer.Log(),
@@ -86,7 +92,8 @@ func (c *partitionChange) describeReplica(b *image.Broker, evidence *bestlog.Evi
 		CanLead:    c.canLead(b.ID) || canLeadAsNew,
 		Unfenced:   !b.Fenced,
 		Runs:       status.Runs && b.ID != c.transition.leaving,
-		Expected:   status.Askable && !answer.Refused && !diskFailed,
+		Expected:   mayAnswer && !diskFailed,
+		WasRead:    wasRead,
 		Moved:      moved,
 	}
 }

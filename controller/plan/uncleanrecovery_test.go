@@ -71,7 +71,7 @@ func TestElectionDoesWithoutALogOnlyIfItsDiskHasFailed(t *testing.T) {
 		s := withOrders(t, records.Partition{
 			Replicas: idList(1, 2), LastKnownELR: idList(1), Leader: records.NoLeader, Directories: []records.UUID{dirID("d1"), test.dir},
 		})
-		s.write(lastknown.Mark(2))
+		s.write(lastknown.Restarted.Set(2))
 		answer := bestlog.Answer{Broker: 2, BrokerEpoch: s.epoch(2), NoLog: test.noLog}
 		evidence := func(v *View) {
 			s.logsOf(map[int32]int64{1: 5})(v)
@@ -180,7 +180,7 @@ func TestReplicaIsRequiredOnlyIfItMayHaveTheOnlyCopy(t *testing.T) {
 		request(s, FenceBroker, 2)
 		s.write(&records.Config{ResourceType: image.ConfigTopic, ResourceName: "orders", Name: "min.insync.replicas", Value: &test.minISR})
 		if test.marked {
-			s.write(lastknown.Mark(2))
+			s.write(lastknown.Restarted.Set(2))
 		}
 		s.settings.UncleanElection = test.unclean
 

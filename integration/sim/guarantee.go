@@ -32,7 +32,7 @@ const (
 	operatorElected    lossCause = "the operator elected"
 	moveCancelled      lossCause = "a cancelled reassignment took the ISR below the minimum"
 	startupTimedOut    lossCause = "the optional startup timeout expired"
-	stayedSilent       lossCause = "an unfenced broker was silent for the whole timeout"
+	stayedSilent       lossCause = "a broker that was never read stayed silent"
 	answersUndecided   lossCause = "the answers did not show the best log"
 )
 
@@ -150,13 +150,13 @@ func (c *changeCheck) doubtAboutLogs() (doubt lossCause) {
 }
 
 // whyLogIsUnknown returns the reason why an election may go ahead now without the broker's log, or "". That a broker is
-// down, starting or late is no such reason.
+// down, starting or late is no such reason, and neither is the silence of one that has answered before.
 func (b *broker) whyLogIsUnknown(key partitionKey) lossCause {
 	w := b.w
 	switch {
 	case b.couldHaveAnswered(key):
 		return ""
-	case b.stayedSilent(key):
+	case b.stayedSilent(key) && !wasRead(w.oracle.head, b.id):
 		return stayedSilent
 	case w.startupTimeout > 0 && w.hasWaited(key, w.startupTimeout):
 		return startupTimedOut

@@ -10,9 +10,14 @@ import (
 // replicas without a limit. guarantee.go ignores the marks, so a missing one shows as a loss. This file checks that none
 // stays for too long.
 
-// isMarked reports whether the metadata has the mark of a broker.
-func isMarked(img *image.Image, id int32) bool {
-	_, marked := img.Config(image.ConfigBroker, "2147483647", fmt.Sprint("yakt.balance.policy.recovery.restarted.", id))
+// isMarked reports whether the metadata has the mark of a broker's unclean restart.
+func isMarked(img *image.Image, id int32) bool { return hasMark(img, "restarted", id) }
+
+// wasRead reports whether a controller has stored that it has read the broker.
+func wasRead(img *image.Image, id int32) bool { return hasMark(img, "read", id) }
+
+func hasMark(img *image.Image, kind string, id int32) bool {
+	_, marked := img.Config(image.ConfigBroker, "2147483647", fmt.Sprintf("yakt.balance.policy.recovery.%s.%d", kind, id))
 	return marked
 }
 

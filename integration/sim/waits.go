@@ -13,7 +13,8 @@ import (
 // An election by the logs must wait long enough, and no longer. This file has the facts about each wait, from which
 // guarantee.go judges a loss. It also checks the limits that the manual promises:
 //
-//   - A required replica is awaited until it can lead, unless the operator has set a startup timeout.
+//   - A required replica is awaited until it can lead, unless the operator has set a startup timeout. If its broker has
+//     been read before, it is also awaited until it answers.
 //   - All others get one timeout, which starts when the default candidate and the required replicas are back.
 //   - An unclean election gives that timeout to each broker that sends heartbeats, and a failover starts it again.
 
@@ -92,7 +93,8 @@ func (w *world) checkWait(img *image.Image, key partitionKey, p *image.Partition
 		b := w.broker(id)
 		wait.timeoutStart = max(wait.timeoutStart, b.unfencedAt, b.answers.latest())
 		isBackWithDisk := b.isBack(img) && !lacksDirectory(img, p, id)
-		if requiresReplicas && withinStartupTimeout && isMarked(img, id) && !isBackWithDisk {
+		owesAnswer := wasRead(img, id) && !b.couldHaveAnswered(key)
+		if requiresReplicas && withinStartupTimeout && isMarked(img, id) && (!isBackWithDisk || owesAnswer) {
 			wait.timeoutStart = w.now
 		}
 	}

@@ -41,7 +41,7 @@ type WaitStage int8
 const (
 	// Waiting waits for every replica that could change the winner.
 	Waiting WaitStage = iota
-	// TimedOut waits only for the required replicas that cannot lead.
+	// TimedOut waits only for the required replicas.
 	TimedOut
 	// LimitReached gives up those too. A wait gets there only if the operator has set a limit.
 	LimitReached
@@ -71,6 +71,8 @@ type Replica struct {
 	// Required says that it may have the only copy of acknowledged records, as a member of the last known ELR. That has
 	// no effect unless it is Expected.
 	Required bool
+	// WasRead says that the controllers have read its broker before, so its silence is not that of a permanent firewall.
+	WasRead bool
 	// Copying says that the balancer is still filling the replica, so it displaces nobody.
 	Copying bool
 	// Moved says that its broker lacks the log directory in which it was. It may have all its files, some or none.
@@ -88,17 +90,15 @@ func (r Replica) beats(other Replica) bool {
 	return r.Log != nil && other.Log != nil && r.Log.Beats(*other.Log)
 }
 
-// waitEndsAt returns the first stage in which an election goes ahead without the replica. A required one that is down or
-// starting cannot answer, so a timeout would say nothing about its log, and could cost acknowledged records. Neither can one
-// that is not being asked.
+// waitEndsAt returns the first stage in which an election goes ahead without the replica. A timeout says nothing about the
+// log of a required one, and could cost acknowledged records. The exception is a broker that runs and has never been read:
+// a permanent firewall would keep its partitions offline for ever.
 func (r Replica) waitEndsAt() WaitStage {
-	if r.Required && r.Withheld {
-		return LimitReached
-	}
-
+	owesAnswer := r.Withheld || (r.WasRead && (r.Log == nil || r.Unfinished))
 	// This includes a replica on a failed disk whose broker the controller cannot query.
 	isOnlySilent := r.Unfenced && r.Runs && r.Log == nil
-	if r.Required && !r.isAvailable() && !isOnlySilent {
+	isAway := !r.isAvailable() && !isOnlySilent
+	if r.Required && (owesAnswer || isAway) {
 		return LimitReached
 	}
 	return TimedOut

@@ -77,7 +77,7 @@ func TestComparisonIsCompleteOnlyIfNoBetterLogLost(t *testing.T) {
 }
 
 // Broker 1 is the default candidate, with three records, and broker 2 is required.
-func TestOnlyASilentRequiredReplicaIsTimedOut(t *testing.T) {
+func TestOnlyASilentRequiredReplicaThatWasNeverReadIsTimedOut(t *testing.T) {
 	better := replicaWith(2, 3, 3, 3, 3).Log
 	for name, c := range map[string]struct {
 		rival Replica
@@ -85,6 +85,8 @@ func TestOnlyASilentRequiredReplicaIsTimedOut(t *testing.T) {
 	}{
 		"silent":                       {Replica{Unfenced: true, Runs: true, CanLead: true}, false},
 		"silent, with a failed disk":   {Replica{Unfenced: true, Runs: true, Moved: true}, false},
+		"silent, but read before":      {Replica{Unfenced: true, Runs: true, CanLead: true, WasRead: true}, true},
+		"unfinished, and read before":  {Replica{Unfenced: true, Runs: true, CanLead: true, WasRead: true, Log: better, Unfinished: true}, true},
 		"starting":                     {Replica{Runs: true}, true},
 		"crashed, but not fenced yet":  {Replica{Unfenced: true, CanLead: true}, true},
 		"better, but its disk is gone": {Replica{Unfenced: true, Runs: true, Moved: true, Log: better}, true},

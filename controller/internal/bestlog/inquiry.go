@@ -66,6 +66,8 @@ type Answer struct {
 	Unfinished bool
 	// Refused says that the broker has kept refusing the request, so that no better answer is to be expected.
 	Refused bool
+	// Denied says that those refusals are for lack of a permission for the topic, and not about the controller's login.
+	Denied bool
 	// Withheld says that the broker is not being asked, because its earlier requests are unanswered.
 	Withheld bool
 	// NoLog says that the broker has no such log, or that its disk has failed.

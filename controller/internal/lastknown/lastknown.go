@@ -1,18 +1,19 @@
-// Package lastknown stores which brokers may be in the last known ELR of a partition.
+// Package lastknown stores the facts about brokers that decide for whom an unclean recovery waits (decision 38).
 //
 // In KIP-966, the last known ELR has the replicas that left the ISR or the ELR through an unclean restart, since the
 // partition last had min.insync.replicas in sync. The metadata no longer vouches for their logs, but after a crash of all
-// replicas one of them may have the only copy of acknowledged records. So unclean recovery waits for them (decision 38).
+// replicas one of them may have the only copy of acknowledged records.
 //
 // The field LastKnownElr of a partition cannot hold that set, because Apache's controller and older releases expect only the
-// last leader there. This package stores a superset instead, with one mark for each broker. Package plan sets and clears the
-// marks. They are configs beside the balancer's goals, which brokers and other controllers keep and ignore:
+// last leader there. This package stores a superset instead, with marks on brokers. They are configs beside the balancer's
+// goals, which brokers and other controllers keep and ignore:
 //
-//	key     yakt.balance.policy.recovery.restarted.BROKER
-//	value   true
+//	yakt.balance.policy.recovery.restarted.BROKER   true
+//	yakt.balance.policy.recovery.read.BROKER        true
 package lastknown
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,30 +23,67 @@ import (
 	"yakt/records"
 )
 
-// prefix begins the key of each mark.
-const prefix = ownstate.RecoveryPrefix + "restarted."
+// Kind is the fact that a mark stores.
+type Kind int32
 
-// Marked returns the brokers that have a mark in an image. They need not be registered.
-func Marked(img *image.Image) (brokers map[int32]bool) {
-	for key := range img.Configs(image.ConfigBroker, ownstate.Resource) {
-		suffix, isMark := strings.CutPrefix(key, prefix)
-		if !isMark {
-			continue
-		}
-		if id, err := strconv.ParseInt(suffix, 10, 32); err == nil {
-			collections.Put(&brokers, int32(id), true)
-		}
-	}
-	return brokers
+const (
+	// Restarted says that the broker may be in the last known ELR of a partition.
+	Restarted Kind = iota
+	// Read says that a controller has read a log of the broker, so no permanent firewall is in the way.
+	Read
+)
+
+// names has the part of a key that stands for each Kind.
+var names = []string{Restarted: "restarted", Read: "read"}
+
+// Set returns the record that marks a broker.
+func (k Kind) Set(broker int32) *records.Config { return ownstate.Record(k.key(broker), new("true")) }
+
+// Clear returns the record that deletes the mark of a broker.
+func (k Kind) Clear(broker int32) *records.Config { return ownstate.Record(k.key(broker), nil) }
+
+func (k Kind) key(broker int32) string {
+	return ownstate.RecoveryPrefix + names[k] + "." + strconv.Itoa(int(broker))
 }
 
-// Mark returns the record that marks a broker.
-func Mark(broker int32) *records.Config { return record(broker, new("true")) }
+type mark struct {
+	kind   Kind
+	broker int32
+}
 
-// Unmark returns the record that clears the mark of a broker.
-func Unmark(broker int32) *records.Config { return record(broker, nil) }
+// Marks has the marks of an image, with their values. Their brokers need not be registered.
+type Marks map[mark]string
 
-func record(broker int32, value *string) *records.Config {
-	key := prefix + strconv.Itoa(int(broker))
-	return ownstate.Record(key, value)
+// In returns the marks in an image.
+func In(img *image.Image) Marks {
+	var all map[mark]string
+	for key, value := range img.Configs(image.ConfigBroker, ownstate.Resource) {
+		rest, isOfRecovery := strings.CutPrefix(key, ownstate.RecoveryPrefix)
+		if !isOfRecovery {
+			continue
+		}
+		name, number, _ := strings.Cut(rest, ".")
+		kind := slices.Index(names, name)
+		if id, err := strconv.ParseInt(number, 10, 32); err == nil && kind >= 0 {
+			collections.Put(&all, mark{Kind(kind), int32(id)}, value)
+		}
+	}
+	return all
+}
+
+// Has reports whether a broker has a mark.
+func (all Marks) Has(kind Kind, broker int32) bool {
+	_, found := all[mark{kind, broker}]
+	return found
+}
+
+// Brokers returns the brokers that have a mark of some kind, in ascending order.
+func (all Marks) Brokers(kind Kind) (ids []int32) {
+	for m := range all {
+		if m.kind == kind {
+			ids = append(ids, m.broker)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }

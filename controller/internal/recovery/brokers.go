@@ -5,6 +5,8 @@ package recovery
 //   - The broker is a dummy, or the controller has no credentials for it.
 //   - The controller has never reached it, although it has served for a minute (access.go).
 //   - It keeps refusing the requests of this outage (logrequests.go).
+//
+// A required replica on a broker that has been read before (readbrokers.go) is awaited even then, unless an ACL hides its topic.
 
 import (
 	"maps"

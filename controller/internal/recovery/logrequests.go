@@ -285,6 +285,7 @@ func (s *subject) read(b *image.Broker, response *brokerinfo.LogAnswer, now time
 		return // A later process of the broker has been asked meanwhile.
 	}
 	keepsRefusing := w.logRequests[i].noteRefusal(response.Refused, now)
+	denied := keepsRefusing && !brokerinfo.IsRefusal(response.Err)
 	withheld := brokerinfo.IsWithheld(response.Err)
 	if response.Err == nil {
 		w.forgetRequest(b.ID)
@@ -299,12 +300,13 @@ func (s *subject) read(b *image.Broker, response *brokerinfo.LogAnswer, now time
 	case !response.NoLog:
 		// A failed attempt must not cost an unfinished answer, which an election at the end of the wait would use.
 		answer = *w.evidence.AnswerOf(b, s.partitionEpoch)
-		if answer.Refused == keepsRefusing && answer.Withheld == withheld {
+		if answer.Refused == keepsRefusing && answer.Denied == denied && answer.Withheld == withheld {
 			return
 		}
 	}
 
 	answer.Refused = keepsRefusing
+	answer.Denied = denied
 	answer.Withheld = withheld
 	answer.Unfinished = answer.Unfinished && !keepsRefusing
 	answer.Broker, answer.BrokerEpoch, answer.PartitionEpoch = b.ID, b.Epoch, s.partitionEpoch

@@ -278,7 +278,7 @@ func (f *fakeBrokers) run(rounds int) {
 }
 
 // Broker 1 was the last leader, and broker 2 has more records. Those are lost if the wait ends too soon, and the partition
-// stays offline if it never ends.
+// stays offline if it never ends. No controller has read broker 2 before.
 func TestWaitForABrokerLastsAsLongAsItMayStillAnswer(t *testing.T) {
 	neverFinishes := func(_ context.Context, timestamp int64) error {
 		if timestamp == brokerinfo.NewestRecord {
@@ -297,7 +297,7 @@ func TestWaitForABrokerLastsAsLongAsItMayStillAnswer(t *testing.T) {
 		"it is slower than the timeout":     {answersAfter(17500 * time.Millisecond), 61, 90, 2},
 		"it refuses":                        {failsWith(errRefused), 10, 12, 1},
 		"its port is closed":                {failsWith(errTimeout), 60, 61, 1},
-		"it never finishes an answer":       {neverFinishes, 63, 65, 1},
+		"it never finishes an answer":       {neverFinishes, 200, 200, records.NoLeader},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakeBrokers(t, 1, test.behavior)

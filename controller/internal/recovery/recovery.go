@@ -6,6 +6,7 @@
 //
 //	recovery.go      the rounds
 //	brokers.go       whether an election waits for a broker; access.go gathers the evidence
+//	readbrokers.go   stores which brokers have been read
 //	timeout.go       how long it waits
 //	logrequests.go   asks the brokers, and asks again
 //	electleaders.go  holds an unclean ElectLeaders request until the replicas have answered
@@ -131,7 +132,7 @@ func (r *Recovery) eachElection(v *plan.View, requested func(image.Place) bool, 
 }
 
 // Round reads the brokers' replies and sends the requests that are due. It returns the plan that elects the winners and
-// deletes what is no longer needed, or nil if there is nothing to write. The next round must see the outcome of that plan.
+// updates the stored marks, or nil if there is nothing to write. The next round must see the outcome of that plan.
 func (r *Recovery) Round(v *plan.View) func(*plan.View) plan.Result {
 	r.advanceClock(v.Now)
 	r.observeBrokers(v.Image, v.Now)
@@ -145,12 +146,14 @@ func (r *Recovery) Round(v *plan.View) func(*plan.View) plan.Result {
 
 	r.obsoleteGone = r.obsoleteGone || len(deleteObsolete(v.Image)) == 0
 	needsCleanUp := !r.obsoleteGone || len(plan.PruneLastKnownELR(v).Records) > 0
-	if len(winners) == 0 && !needsCleanUp {
+	readMarks := r.changesOfReadMarks(v.Image)
+	if len(winners) == 0 && !needsCleanUp && len(readMarks) == 0 {
 		return nil
 	}
 
 	elections := func(head *plan.View) plan.Result {
 		result := plan.ElectByLogs(head, winners)
+		result.Records = append(result.Records, readMarks...)
 		if needsCleanUp {
 			// A partition may have fallen below its minimum since this round, so only the head shows which marks can go.
 			result.Records = append(result.Records, cleanUp(head)...)

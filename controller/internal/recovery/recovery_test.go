@@ -162,7 +162,7 @@ func crashedTopic(edit *image.Edit, topic records.UUID, partitions int32) *plan.
 	recs := []records.Record{
 		&records.FeatureLevel{Name: "eligible.leader.replicas.version", Level: 1},
 		&records.Topic{Name: "orders", TopicID: topic},
-		registration(1, 1), registration(2, 2), lastknown.Mark(1), lastknown.Mark(2),
+		registration(1, 1), registration(2, 2), lastknown.Restarted.Set(1), lastknown.Restarted.Set(2),
 	}
 	for id := range partitions {
 		recs = append(recs, &records.Partition{

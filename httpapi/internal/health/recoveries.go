@@ -69,7 +69,8 @@ func (c *cluster) recoveryOf(p *partition) recovery {
 	}
 
 	var r recovery
-	r.Awaited = filter(p.Replicas, func(broker int32) bool { return c.recoveries.awaited[broker] && !runs(broker) })
+	mayBeSilent := func(broker int32) bool { return !runs(broker) || c.isUnaskable(broker) }
+	r.Awaited = filter(p.Replicas, func(broker int32) bool { return c.recoveries.awaited[broker] && mayBeSilent(broker) })
 	if p.replicasNeeded() > 1 {
 		r.Required = filter(r.Awaited, func(broker int32) bool { return c.active.Recoveries.Required[broker] > 0 })
 	}
@@ -105,6 +106,8 @@ func (c *cluster) explainRecovery(p *partition, r recovery) string {
 			state = "is starting"
 		} else if !c.brokerConditions[broker].Serves() {
 			state = c.describeReplica(p, broker)
+		} else if c.isUnaskable(broker) {
+			state = "runs, but the controller cannot query it (BROKER_LOGS_UNCHECKED)"
 		}
 		clauses = append(clauses, fmt.Sprintf("broker %d %s", broker, state))
 	}
@@ -245,9 +248,13 @@ func (c *cluster) addStepsToRecover(fix *remedy, p *partition, r recovery) {
 	for _, broker := range r.Awaited {
 		// A broker that gets no metadata never finishes its start, so waiting helps only if a timeout ends the election.
 		mayWaitForever := c.brokerConditions[broker] == query.Lagging && !r.isLimited()
-		if c.brokerConditions[broker].Serves() || (c.isStarting(broker) && !mayWaitForever) {
+		serves := c.brokerConditions[broker].Serves()
+		switch {
+		case serves && c.isUnaskable(broker):
+			fix.add(AllowSizes, noNode)
+		case serves || (c.isStarting(broker) && !mayWaitForever):
 			fix.add(Wait, kindBroker, broker)
-		} else {
+		default:
 			c.addBrokerStep(fix, c.actionForReplica(p, broker), broker)
 		}
 	}

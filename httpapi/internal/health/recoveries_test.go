@@ -31,6 +31,22 @@ func TestWhySaysWhatAnElectionAwaits(t *testing.T) {
 	}
 }
 
+func TestWhyAdvisesAccessToARunningBrokerThatAnElectionAwaits(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree)
+	w.fence(true, allThree...)
+	w.fence(false, 101)
+	topic, _ := w.img.TopicByName("t")
+
+	for reason, want := range map[string]Action{"": Wait, "no route to host": AllowSizes} {
+		wait := query.Recovery{TopicID: topic.ID, Awaited: []int32{101}, Required: []int32{101}}
+		w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Partitions: []query.Recovery{wait}, Unaskable: map[int32]string{101: reason}}
+		if steps := w.why().Steps; len(steps) != 1 || steps[0].Action != want {
+			t.Errorf("with the obstacle %q, the steps are %v, expected %s", reason, steps, want)
+		}
+	}
+}
+
 func TestUncleanElectionFromAnEmptyISRExplainsTheMissingReplicas(t *testing.T) {
 	for leader, counts := range map[int32]bool{101: false, 102: true} {
 		change := events.Partition{
