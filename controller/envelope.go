@@ -136,6 +136,7 @@ func unpackEnvelope(
 		Port:               broker.Port,
 		Forwarder:          broker.Host,
 		ForwarderPrincipal: broker.Principal,
+		Rights:             broker.Rights,
 	}
 	return client, inner, nil
 }

@@ -3,7 +3,8 @@ package controller
 // This file checks the permissions that a request needs as a whole, before it runs. Permissions for single items, such
 // as topics, are checked by the request's plan or query (docs/decisions/0020-where-rights-are-checked.md).
 //
-// ACLs are part of the metadata, so a node that lags behind the log may have old ones.
+// ACLs are part of the metadata, so a node that lags behind the log may have old ones
+// (docs/decisions/0026-logins-before-the-replay.md).
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,8 +23,8 @@ func (c *Controller) checkClusterPermission(row *api, from access.Caller) *plan.
 		return nil
 	}
 
-	// Until this node has replayed the log after its start, it has the ACLs of a snapshot, which may allow too
-	// much. DescribeQuorum is exempt, because it has to work without a leader.
+	// Until this node has replayed the log after its start, it lacks all that was revoked while it was
+	// down. DescribeQuorum is exempt, because it has to work without a leader.
 	if !c.log.Replayed() && kmsg.Key(row.key) != kmsg.DescribeQuorum {
 		return askTheLeaderRefusal(row)
 	}
@@ -32,10 +33,11 @@ func (c *Controller) checkClusterPermission(row *api, from access.Caller) *plan.
 		return nil
 	}
 
-	// A standby may not have the ACL yet that allows the request. It denies only queries, which it would
-	// answer itself.
+	// A standby may not have the ACL yet that allows the request, and neither may the rights from a moment before this node
+	// became active. They deny only queries, which this node would answer itself.
 	leader, _ := c.Leader()
-	if leader != c.nodeID && row.query == nil {
+	mayLackACL := leader != c.nodeID || from.Rights != nil
+	if mayLackACL && row.query == nil {
 		return askTheLeaderRefusal(row)
 	}
 

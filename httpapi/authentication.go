@@ -72,7 +72,8 @@ func (s *Server) requireAuthentication(next http.Handler) http.Handler {
 				return
 			}
 
-			ctx := context.WithValue(r.Context(), senderKey{}, Sender{Principal: principal, Cleartext: logins.Cleartext})
+			sender := Sender{Principal: principal, Cleartext: logins.Cleartext, Rights: senderOf(r).Rights}
+			ctx := context.WithValue(r.Context(), senderKey{}, sender)
 			ctx = context.WithValue(ctx, loginRecheckKey{}, s.newLoginRecheck(r, logins))
 			r = r.WithContext(ctx)
 		}

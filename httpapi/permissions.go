@@ -14,6 +14,7 @@ import (
 	"net/url"
 
 	"yakt/controller/access"
+	"yakt/controller/image"
 	"yakt/controller/plan"
 )
 
@@ -28,6 +29,13 @@ type Sender struct {
 	Logins *Logins
 	// Cleartext says that others could read the connection, so the body of a request must not contain a password.
 	Cleartext bool
+	// Rights is asked at each request. It is optional.
+	Rights RightsSource
+}
+
+// A RightsSource returns the value for access.Caller.Rights.
+type RightsSource interface {
+	ProvisionalRights() *image.Image
 }
 
 // senderKey is the key of a Sender in the context of its requests.
@@ -48,6 +56,10 @@ const maxClientIDBytes = 100
 // the other controller. Otherwise it is the sender.
 func (s *Server) callerOf(r *http.Request) access.Caller {
 	direct := senderAsCaller(r)
+	if rights := senderOf(r).Rights; rights != nil && s.config.Authorizer != nil {
+		direct.Rights = rights.ProvisionalRights()
+	}
+
 	clientAddr, err := netip.ParseAddr(r.Header.Get("X-Forwarded-For"))
 	claimsToForward := err == nil && wasForwarded(r)
 	if !claimsToForward {

@@ -79,6 +79,9 @@ type Config struct {
 	Dial link.Dialer
 	// Sender recognizes the other end of an accepted connection. Without it, any caller may do everything.
 	Sender func(net.Conn) Sender
+	// Opened is called once the snapshot is restored, and before raft takes its first request. Open may return much later. Only
+	// the methods that read the log work by then. It must not block. It is optional.
+	Opened func(*Log)
 	// Committed gets each batch that counts, with the authors that Append was given, just before the
 	// Machine does. It must not block, or change them. It is optional.
 	Committed func(b records.Batch, authors []byte)

@@ -62,6 +62,9 @@ func Open(config Config) (*Log, error) {
 		return nil, errors.Join(err, l.closeRaft(), l.closeDirectory())
 	}
 
+	if config.Opened != nil {
+		config.Opened(l)
+	}
 	l.start()
 	if err := l.enterQuorum(); err != nil {
 		return nil, errors.Join(err, l.Close())

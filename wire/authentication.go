@@ -315,8 +315,8 @@ func (c *conn) begin(req kmsg.Request) (finish func() (kmsg.Response, error), re
 	return c.server.config.Handler.Begin(c.ctx, c.caller, req)
 }
 
-// beginProvisional is begin for a client that has authenticated before this node had replayed its log. The
-// node then only knew the users of its last snapshot, so a deleted user could otherwise keep its session.
+// beginProvisional is begin for a client that has authenticated while this node had not caught up. The
+// node then only knew the users of its own log, so a deleted user could otherwise keep its session.
 // See docs/decisions/0026.
 //
 // The node may catch up while the request waits. So the credential is checked before the request begins,

@@ -4,6 +4,7 @@
 //	resources.go   operations and resources, with Kafka's numbers
 //	authorizer.go  Authorizer: super users and ACLs
 //	requests.go    Permits: the permissions that requests accept in place of others
+//	rights.go      what records revoke that are not known to be committed
 //	hosts.go       addresses of clients and hosts of ACLs
 //	filters.go     Filter: the ACLs for a request
 //
@@ -11,15 +12,21 @@
 // and the metadata image.
 package access
 
+import (
+	"cmp"
+
+	"yakt/controller/image"
+)
+
 // Anonymous is the principal of a client without authentication.
 const Anonymous = "User:ANONYMOUS"
 
 // Caller is the sender of a request. A client may send it directly, or through a broker that forwards it.
+//
+// The order of the fields keeps it within 128 bytes. Go would move a larger value to the heap wherever a closure uses it.
 type Caller struct {
 	// Principal is the authenticated identity, such as "User:alice".
 	Principal string
-	// TokenAuthenticated reports that the client authenticated with a delegation token.
-	TokenAuthenticated bool
 	// Host is the sender's IP address. In a request that a broker forwards, the principal, the host
 	// and the client id are those of the broker's client.
 	Host string
@@ -38,10 +45,18 @@ type Caller struct {
 	ClientID string
 	// Listener is the name of this node's listener that received the request.
 	Listener string
+	// TokenAuthenticated reports that the client authenticated with a delegation token.
+	TokenAuthenticated bool
 	// Internal marks requests of this node itself or of another controller. They need no
 	// permissions, because a controller could also write to the log.
 	Internal bool
+	// Rights has the ACLs that count for this request in place of those of the image, or is nil. A node without a leader sets
+	// it, because its log may revoke what its image still allows; see rights.go.
+	Rights *image.Image
 }
+
+// aclsIn returns the image whose ACLs count for the caller, given the one that the request is answered from.
+func (c Caller) aclsIn(i *image.Image) *image.Image { return cmp.Or(c.Rights, i) }
 
 // MayUseTokens reports whether the caller may send requests for delegation tokens (KIP-48).
 func (c Caller) MayUseTokens() bool {

@@ -110,7 +110,7 @@ func (a *Authorizer) Decide(i *image.Image, from Caller, op Operation, on Resour
 	host := NewHost(from.Host)
 	resourceHasACL := false
 	var allowing *records.AccessControlEntry
-	for acl := range i.MatchingACLs(int8(on.Type), on.Name) {
+	for acl := range from.aclsIn(i).MatchingACLs(int8(on.Type), on.Name) {
 		// Even an ACL for another caller ends the default for resources without ACLs.
 		resourceHasACL = true
 		if !concerns(acl, from.Principal, host) {
@@ -153,7 +153,7 @@ func (a *Authorizer) decideOnAny(i *image.Image, from Caller, op Operation, t Re
 	host := NewHost(from.Host)
 	var allowing []*records.AccessControlEntry
 	denied := deniedPatterns{}
-	for acl := range i.ACLs() {
+	for acl := range from.aclsIn(i).ACLs() {
 		relevant := ResourceType(acl.ResourceType) == t && Operation(acl.Operation).standsFor(op)
 		if !relevant || !concerns(acl, from.Principal, host) {
 			continue

@@ -183,6 +183,16 @@ func (s *Store) Scan(first, last uint64, f func(index, term uint64, kind raft.Lo
 	return nil
 }
 
+// ScanIfOpen is Scan for a caller that cannot keep the store open. It returns ErrClosed if it comes too late.
+func (s *Store) ScanIfOpen(first, last uint64, f func(index, term uint64, kind raft.LogType, data []byte) error) error {
+	release, err := s.keepOpen()
+	if err != nil {
+		return err
+	}
+	defer release()
+	return s.Scan(first, last, f)
+}
+
 // scan is Scan with an iterator over exactly that range, which the caller closes.
 func scan(
 	it *pebble.Iterator, first, last uint64, visit func(index, term uint64, kind raft.LogType, data []byte) error,

@@ -1,7 +1,7 @@
 package sasl
 
-// This file handles logins while the node's credentials may be outdated. A node that has restarted knows only the users
-// of its last snapshot, until it has replayed its log. Credentials then returns an error with each result.
+// This file handles logins while the node's credentials may be outdated. A node without a leader knows only the users
+// of its own log. Credentials then returns an error with each result.
 //
 //   - The node may lack new users. So a failed login is no refusal, after which the client would give up.
 //   - It may still have deleted users. So a successful login is provisional: the caller asks Identity.Revoked at each

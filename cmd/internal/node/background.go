@@ -41,7 +41,7 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 		n.background.Go(func() { caller.Announce(ctx, settings.Beside.Servers, n.controller, n.voters, n.logger) })
 	}
 
-	// These keep the certificates and the keys for OAUTHBEARER up to date, and notice ACLs without an authorizer.
+	// These keep the certificates, the keys for OAUTHBEARER and the stored rights up to date, and notice ACLs without an authorizer.
 	n.background.Go(func() { n.security.WatchCertificates(ctx, n.logger) })
 	n.background.Go(func() { n.watchBrokerCertificates(ctx) })
 	for _, listener := range n.security.All() {
@@ -50,6 +50,7 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 			n.background.Go(func() { sasl.KeepKeysAndReport(ctx, settings.DataDir, n.logger, n.taskReporterOf(listener)) })
 		}
 	}
+	n.background.Go(func() { n.security.Users.SyncRights(ctx, n.log.SyncCommitted) })
 	if settings.Authorizer == nil {
 		n.background.Go(func() { n.logUnenforcedACLs(ctx) })
 	}

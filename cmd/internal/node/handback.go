@@ -112,7 +112,7 @@ func (n *Node) serveHandedBack(ctx context.Context, stopped *handback.Stopped, n
 			return errors.Join(err, n.ports.close())
 		}
 		n.enter(handedBack{Receiver: courier, reason: stopped.Reason})
-	} else if n.security.SASL != nil {
+	} else if n.security.SASL != nil || n.settings.Authorizer != nil {
 		n.loadUsers(stopped)
 	}
 	n.security.Users.SetController(n.controller)
@@ -147,7 +147,7 @@ func (n *Node) reopenPorts(stopped *handback.Stopped) error {
 	return n.openPorts()
 }
 
-// loadUsers reads the users from the stopped log, so that they can still log in with SASL.
+// loadUsers reads the users and ACLs from the stopped log, so that they still count.
 func (n *Node) loadUsers(stopped *handback.Stopped) {
 	img, err := stopped.Image()
 	if err != nil {

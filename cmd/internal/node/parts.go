@@ -138,6 +138,7 @@ func (n *Node) logConfig(
 		OnTask:           n.tasks.Report,
 		Awaits:           onWait,
 		Sender:           n.identifySender,
+		Opened:           func(log *raftlog.Log) { n.security.Users.SetStoredLog(log) },
 		Questions:        handlers,
 		HandedBack:       n.handBack.Committed,
 		Mistaken:         onMistaken,
@@ -157,7 +158,7 @@ func (n *Node) relayTargets() []records.Voter {
 
 // identifySender recognizes the other end of a connection between controllers.
 func (n *Node) identifySender(conn net.Conn) raftlog.Sender {
-	return n.security.QuorumSender(conn, n.controller.Image())
+	return n.security.QuorumSender(conn, n.security.Users.Rights())
 }
 
 // isBrokerID reports whether a registered broker has this node id.

@@ -38,6 +38,9 @@ func (n *Node) currentPhase() phase { return *n.phase.Load() }
 func (n *Node) Begin(
 	ctx context.Context, from access.Caller, req kmsg.Request,
 ) (finish func() (kmsg.Response, error), ready bool) {
+	if !n.settings.Authorizer.Trusts(from) {
+		from.Rights = n.security.Users.ProvisionalRights()
+	}
 	return n.currentPhase().Begin(ctx, from, req)
 }
 

@@ -54,7 +54,7 @@ func Answerer(own func() (Metadata, error)) raftlog.Answerer {
 		}
 		send := func(line offer) { _ = json.NewEncoder(peers.ResponseWriter(conn)).Encode(line) }
 
-		// The metadata has password hashes, and this node's ACLs may allow what has long been revoked.
+		// The metadata has password hashes, and this node's ACLs may allow what was revoked while it was away.
 		if !from.Trusted {
 			send(offer{Refusal: "this requires a super user or the credentials of a controller"})
 			return

@@ -18,12 +18,16 @@ import (
 // accepted it.
 func (n *Node) HTTPSender(conn net.Conn) httpapi.Sender {
 	name := wire.PeerOf(conn).Listener
+	listener := n.Listener
 	for _, l := range n.Others {
 		if l.ListenerName == name {
-			return l.httpSender(conn)
+			listener = l
 		}
 	}
-	return n.Listener.httpSender(conn)
+
+	sender := listener.httpSender(conn)
+	sender.Rights = n.Users
+	return sender
 }
 
 // httpSender returns the principal of a connection if it has one, and otherwise the functions that check the

@@ -1,7 +1,7 @@
 package security
 
-// SCRAM users and delegation tokens are stored in the metadata log. This file looks them up for SASL. A node that is
-// starting or has no leader may lack new users, and still have deleted ones. Its answers are then provisional, and
+// SCRAM users and delegation tokens are stored in the metadata log. This file looks them up for SASL, in the rights of
+// rights.go. A node that is starting or has no leader may have missed changes. Its answers are then provisional, and
 // come with an error that says so (decision 26).
 
 import (
@@ -45,6 +45,8 @@ type Users struct {
 	// log is nil until the controller has started. Logins arrive earlier, because other controllers
 	// need the port while the log opens.
 	log atomic.Pointer[Log]
+	// stored is nil until the entries of the log can be read.
+	stored atomic.Pointer[storedRights]
 	// fallback has the users for the time before the controller has started, as during a migration. It may be nil.
 	fallback atomic.Pointer[image.Image]
 }
@@ -76,7 +78,7 @@ func (u *Users) startedLog() Log {
 // User returns the SCRAM credential of a user, and whether there is one. An error means that either answer may be
 // outdated. It implements sasl.Credentials.
 func (u *Users) User(_ context.Context, mechanism, name string) (sasl.Credential, bool, error) {
-	img, outdatedErr := u.image()
+	img, outdatedErr := u.rights()
 	stored, found := img.ScramCredential(name, config.ScramMechanism(mechanism))
 	if !found {
 		return sasl.Credential{}, false, outdatedErr
@@ -94,7 +96,7 @@ func (u *Users) User(_ context.Context, mechanism, name string) (sasl.Credential
 // Token returns the delegation token with an id, and whether there is one. An error means that either answer may be
 // outdated. It implements sasl.Credentials.
 func (u *Users) Token(_ context.Context, id string) (sasl.Token, bool, error) {
-	img, outdatedErr := u.image()
+	img, outdatedErr := u.rights()
 	stored, found := img.DelegationToken(id)
 	if !found || len(u.tokenKey) == 0 {
 		return sasl.Token{}, false, outdatedErr
@@ -127,21 +129,6 @@ func (u *Users) saltSecret() []byte {
 		return nil // Anybody could guess this one.
 	}
 	return first.DirectoryID[:]
-}
-
-// image returns the image with the users. If that may lack the newest records, it also returns errUsersUnknown.
-func (u *Users) image() (*image.Image, error) {
-	// The image is read after the check. The node may catch up at any moment, and an image from before that must not
-	// pass as current.
-	if u.isCurrent() {
-		return u.controller.Image(), nil
-	}
-
-	img := u.controller.Image()
-	if fallback := u.fallback.Load(); fallback != nil {
-		img = fallback
-	}
-	return img, errUsersUnknown
 }
 
 // Outdated reports whether this node has not replayed its log yet, or no longer receives it.
