@@ -170,6 +170,7 @@ func TestForwardedRequestHasNoCredentials(t *testing.T) {
 func TestHealthAddressServesNothingElse(t *testing.T) {
 	s := testServer(func(c *Config) {
 		c.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { writeOK(w) })
+		c.PublicMetrics = true
 		c.Authorizer = new(access.Authorizer) // allows nothing
 	})
 	for path, want := range map[string]int{

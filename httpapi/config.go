@@ -93,6 +93,8 @@ type Config struct {
 	History events.History
 	// Metrics answers GET /metrics. If it is nil, that route does not exist.
 	Metrics http.Handler
+	// PublicMetrics serves them at the address of ServeHealth too, where nobody is authenticated.
+	PublicMetrics bool
 	// Authorizer checks the permissions of callers. If it is nil, everything is allowed.
 	Authorizer *access.Authorizer
 	// KnownLogins says as whom the nodes log in, for the risks of changes. If it is nil, no login is known.

@@ -50,7 +50,7 @@ func (s *Server) probeRoutes() []route {
 	})
 }
 
-// ServeHealth serves the health checks and the metrics on an address of their own, until Shutdown.
+// ServeHealth serves the health checks on an address of their own until Shutdown, and with Config.PublicMetrics the metrics too.
 // Clients need neither a certificate nor credentials there, because many probes have none.
 func (s *Server) ServeHealth(l net.Listener) error { return serveUntilShutdown(&s.healthServer, l) }
 
@@ -69,9 +69,18 @@ func (s *Server) healthRouter() http.Handler {
 
 	// Nobody is authenticated at this address, so the handlers run without the check of needsDescribe.
 	for _, row := range s.probeRoutes() {
+		if row.needsDescribe && !s.config.PublicMetrics {
+			row.serve = refuseMetrics
+		}
 		router.Method(row.method, row.pattern, row.serve)
 	}
 	return router
+}
+
+// refuseMetrics answers a request for the metrics at an address that serves only the health checks.
+func refuseMetrics(w http.ResponseWriter, _ *http.Request) {
+	writeProblem(w, newProblem(http.StatusForbidden, "This port serves only /livez and /readyz. Read /metrics at the controller "+
+		"listener with credentials, or open them to all: with --health HOST:PORT, or with exposeMetrics in the Helm chart."))
 }
 
 // requireStarted passes on only the health checks, the metrics and the web page while the node is starting.

@@ -13,6 +13,9 @@ import (
 
 const chart = "../../docs/deploy/chart"
 
+// secured is the flag of Helm for the least values with which the chart renders a cluster that is not open.
+const secured = "--set=tls.secretName=tls"
+
 // firstRelease is the first commit with a chart.
 const firstRelease = "d1c5545"
 
@@ -22,17 +25,82 @@ func firstChart(t *testing.T) string {
 
 func TestChartPassesLintAndRefusesMistakes(t *testing.T) {
 	tier.Soak(t, "packages")
-	run(t, "", "helm", "lint", "--strict", chart)
+	run(t, "", "helm", "lint", "--strict", chart, secured)
 	for values, advice := range map[string]string{
-		"tls.secret=x":               "secret",
-		"tls.combinedKey=x":          "tls.secretName",
-		"resources.limit.memory=1Gi": "limit",
-		"replicas=5,shrinkFrom=5":    "shrinkFrom=0",
-		"port=8080":                  "healthPort",
-		"backup.keep=0":              "keep",
+		"tls.secret=x":                      "secret",
+		"tls.secretName=,tls.combinedKey=x": "name that with tls.secretName",
+		"resources.limit.memory=1Gi":        "limit",
+		"replicas=5,shrinkFrom=5":           "shrinkFrom=0",
+		"port=8080":                         "healthPort",
+		"backup.keep=0":                     "keep",
 	} {
-		_, stderr, _ := try(t, "", "helm", "template", chart, "--set", values)
+		_, stderr, _ := try(t, "", "helm", "template", chart, secured, "--set", values)
 		mustContain(t, stderr, advice)
+	}
+}
+
+// render runs `helm template` with the text of a file of values.
+func render(t *testing.T, values string, flags ...string) (stdout, stderr string) {
+	t.Helper()
+	file := filepath.Join(harness.TempDir(t), "values.yaml")
+	write(t, file, values)
+	stdout, stderr, _ = try(t, "", append([]string{"helm", "template", chart, "--values", file}, flags...)...)
+	return stdout, stderr
+}
+
+func TestChartRendersAnOpenClusterOnlyIfItIsToldTo(t *testing.T) {
+	tier.Soak(t, "packages")
+	const (
+		tls         = "tls: {secretName: tls}\n"
+		anyClient   = "tls: {secretName: tls, clientAuth: requested}\n"
+		protocolMap = "listener.security.protocol.map"
+		twoNames    = `controller.listener.names=CONTROLLER,ADMIN\n`
+	)
+	for _, test := range []struct{ values, opening string }{
+		{"", "CONTROLLER has no TLS"},
+		{anyClient, "CONTROLLER demands neither"},
+		{`properties: ` + protocolMap + `=CONTROLLER:SASL_PLAINTEXT`, "CONTROLLER has no TLS"},
+		{`properties: "#` + protocolMap + `=CONTROLLER:SASL_SSL"`, "CONTROLLER has no TLS"},
+		{tls + `properties: ` + protocolMap + `=CONTROLLER:PLAINTEXT`, "CONTROLLER has no TLS"},
+		{tls + `properties: " ssl.client.auth : none"`, "CONTROLLER demands neither"},
+		{tls + `properties: listener.name.controller.ssl.client.auth=none`, "CONTROLLER demands neither"},
+		{tls + `properties: yakt.accept.plaintext=TRUE`, "yakt.accept.plaintext"},
+		{tls + `properties: "` + twoNames + protocolMap + `=CONTROLLER:SSL,ADMIN:PLAINTEXT"`, "ADMIN has no TLS"},
+		{tls + `env: [{name: KAFKA_SSL_CLIENT_AUTH, value: none}]`, "CONTROLLER demands neither"},
+		{tls + `env: [{name: KAFKA_YAKT_ACCEPT_PLAINTEXT, valueFrom: {secretKeyRef: {name: a, key: b}}}]`, "yakt.accept.plaintext"},
+
+		{tls, ""},
+		{tls + `properties: yakt.accept.plaintext=false`, ""},
+		{tls + `properties: "` + twoNames + protocolMap + `=CONTROLLER:SSL, \\\n  ADMIN:SASL_SSL"`, ""},
+		{tls + `env: [{name: KAFKA_SSL_KEY_PASSWORD, valueFrom: {secretKeyRef: {name: a, key: b}}}]`, ""},
+		{anyClient + `properties: ` + protocolMap + `=CONTROLLER:SASL_SSL`, ""},
+		{anyClient + `env: [{name: KAFKA_SSL_CLIENT_AUTH, value: required}]`, ""},
+	} {
+		objects, refusal := render(t, test.values)
+		if test.opening != "" {
+			mustContain(t, refusal, test.opening, "tls.secretName", "insecure=true")
+			objects, refusal = render(t, test.values, "--set=insecure=true")
+		}
+		if !strings.Contains(objects, "kind: StatefulSet") {
+			t.Errorf("the chart does not render with\n%s\n%s", test.values, refusal)
+		}
+	}
+}
+
+func TestChartOpensTheMetricsOnlyOnRequest(t *testing.T) {
+	tier.Soak(t, "packages")
+	for values, wantsProbesOnly := range map[string]bool{
+		"tls: {secretName: tls}":                                  true,
+		"tls: {secretName: tls}\ninsecure: true":                  true,
+		"tls: {secretName: tls}\nexposeMetrics: true":             false,
+		"tls: {secretName: tls}\nserviceMonitor: {enabled: true}": false,
+		"insecure: true":                                          false,
+	} {
+		objects, _ := render(t, values)
+		mustContain(t, objects, "kind: StatefulSet")
+		if strings.Contains(objects, `{name: YAKT_HEALTH_PROBES_ONLY, value: "true"}`) != wantsProbesOnly {
+			t.Errorf("with\n%s\nthe health port should serve only the probes: %t", values, wantsProbesOnly)
+		}
 	}
 }
 
@@ -41,14 +109,14 @@ func TestRenderedChartStartsNoRolloutAndTakesANumericTag(t *testing.T) {
 	file := filepath.Join(harness.TempDir(t), "values.yaml")
 	write(t, file, "image: {tag: 20261226}")
 	for _, values := range []string{"--values=" + file, "--set=image.tag=20261226"} {
-		mustContain(t, run(t, "", "helm", "template", chart, values), `"yakt:20261226"`, "type: OnDelete")
+		mustContain(t, run(t, "", "helm", "template", chart, secured, values), `"yakt:20261226"`, "type: OnDelete")
 	}
 }
 
 func TestMoreReplicasRestartNoPod(t *testing.T) {
 	tier.Soak(t, "packages")
 	podTemplate := func(values string) string {
-		text := run(t, "", "helm", "template", chart, "--show-only", "templates/statefulset.yaml", "--set", values)
+		text := run(t, "", "helm", "template", chart, secured, "--show-only", "templates/statefulset.yaml", "--set", values)
 		_, template, _ := strings.Cut(text, "\n  template:\n")
 		return template
 	}
@@ -62,7 +130,7 @@ func TestMoreReplicasRestartNoPod(t *testing.T) {
 func TestEachContainerObeysThePullPolicy(t *testing.T) {
 	tier.Soak(t, "packages")
 	const values = "image.pullPolicy=Never,backup.schedule=@daily,backup.readerImage=busybox"
-	text := run(t, "", "helm", "template", chart, "--set", values)
+	text := run(t, "", "helm", "template", chart, secured, "--set", values)
 
 	images, policies := strings.Count(text, " image: "), strings.Count(text, " imagePullPolicy: Never\n")
 	if images == 0 || policies != images {
@@ -89,11 +157,11 @@ func TestKubernetesAcceptsTheChart(t *testing.T) {
 		"tls.secretName=tls,clusterId=abc,metadataVersion=4.0-IV3,storage.className=fast,priorityClassName=high," +
 			"podLabels.a=b,podAnnotations.a=b,nodeSelector.a=b,env[0].name=A,env[0].value=b,properties=a=b",
 	} {
-		o.sh("helm template yakt docs/deploy/chart --set '" + values + "' >objects.yaml")
+		o.sh("helm template yakt docs/deploy/chart --set 'insecure=true," + values + "' >objects.yaml")
 		o.sh("kubectl apply --dry-run=server --validate=strict --warnings-as-errors -f objects.yaml")
 	}
 
-	o.sh("helm install yakt docs/deploy/chart --set replicas=5")
+	o.sh("helm install yakt docs/deploy/chart --set insecure=true,replicas=5")
 	o.refused(upgrade+"replicas=3", "yakt quorum remove 5")
 	o.refused(upgrade+"replicas=3,shrinkFrom=4", "shrinkFrom=5")
 	o.refused(upgrade+"firstNodeId=7", "firstNodeId cannot change")
@@ -105,12 +173,12 @@ func TestEachToolTurnsOffTheRolloutsOfTheFirstChart(t *testing.T) {
 	tier.Soak(t, "containers")
 	o := startAPIServer(t)
 	const (
-		maintenance = "helm upgrade NAME docs/deploy/chart --reuse-values --set maintenance=true"
-		apply       = "helm template NAME docs/deploy/chart | kubectl apply -f -"
+		maintenance = "helm upgrade NAME docs/deploy/chart --reuse-values --set insecure=true,maintenance=true"
+		apply       = "helm template NAME docs/deploy/chart --set insecure=true | kubectl apply -f -"
 		applyFirst  = "helm template NAME FIRST | kubectl apply -f -"
 	)
 	for name, script := range map[string][]string{
-		"helm-later":   {"helm install NAME FIRST", "helm upgrade NAME docs/deploy/chart --reuse-values", maintenance},
+		"helm-later":   {"helm install NAME FIRST", "helm upgrade NAME docs/deploy/chart --reuse-values --set insecure=true", maintenance},
 		"helm-at-once": {"helm install NAME FIRST", maintenance + " --server-side=false"},
 		"helm-client":  {"helm install NAME FIRST --server-side=false", maintenance},
 		"client":       {applyFirst, apply},

@@ -82,9 +82,13 @@ func (c *cluster) follow(heading string, block int, places ...string) string {
 	return c.sh(c.commands(heading, block, places...))
 }
 
-// installChart installs the chart with further values, and returns Helm's notes when all pods are ready.
+// installChart installs the chart with further values, and returns Helm's notes when all pods are ready. Unless those
+// values turn on TLS, the cluster is open.
 func (c *cluster) installChart(values string, places ...string) string {
 	c.t.Helper()
+	if !strings.Contains(values, "tls.secretName=") {
+		places = append(places, "tls.secretName=SECRET", "insecure=true")
+	}
 	command := c.commands("Kubernetes", 0, append(places, "REGISTRY", "local", "TAG", "1", "=ID", "="+clusterID)...)
 	if values != "" {
 		command += " --set " + values

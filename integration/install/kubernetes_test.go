@@ -19,8 +19,8 @@ func TestChartFormsAQuorumThatSurvivesALostVolume(t *testing.T) {
 	tier.Soak(t, "kubernetes")
 	cases := []struct{ name, values string }{
 		{"PlainText", "logFormat=json,metadataVersion=4.0-IV3"},
-		{"TLS", "tls.secretName=tls"},
-		{"CombinedPEM", "tls.secretName=tls,tls.combinedKey=both.pem"},
+		{"TLS", "tls.secretName=tls,exposeMetrics=true"},
+		{"CombinedPEM", "tls.secretName=tls,tls.combinedKey=both.pem,exposeMetrics=true"},
 	}
 	for _, test := range cases {
 		t.Run(test.name, func(t *testing.T) {
@@ -62,7 +62,7 @@ func (c *cluster) checkScrape() {
 			Endpoints []struct{ Path, Port string }
 		}
 	}
-	text := c.sh("helm template yakt docs/deploy/chart --set serviceMonitor.enabled=true --show-only templates/servicemonitor.yaml")
+	text := c.sh("helm template yakt docs/deploy/chart --set insecure=true,serviceMonitor.enabled=true --show-only templates/servicemonitor.yaml")
 	err := yaml.Unmarshal([]byte(text), &monitor)
 	if err != nil || len(monitor.Spec.Selector.Labels) == 0 || len(monitor.Spec.Endpoints) != 1 {
 		c.t.Fatalf("the ServiceMonitor is\n%s\n%v", text, err)
@@ -98,16 +98,19 @@ func TestRolloutsKeepTheMajority(t *testing.T) {
 	// This image runs, but opens no port.
 	c.sh(`printf '%s\n' 'FROM busybox' 'ENTRYPOINT ["tini", "--", "sh", "-c", "exec sleep 1d"]' | docker build -t local/yakt:broken -`)
 	c.rig.Load(t, "local/yakt:first", "local/yakt:broken")
-	c.install("", "docs/deploy/chart", firstChart(t), "TAG", "first")
+	c.install("", "docs/deploy/chart", firstChart(t), "TAG", "first", ",tls.secretName=SECRET", "")
 	check := c.keepChanging()
+
+	c.refused(c.commands("Upgrade", 0, "TAG", "1"), "--set insecure=true")
+	upgradeOpenCluster := c.commands("Upgrade", 0, "TAG", "1,insecure=true")
 
 	c.cutOff("yakt-1")
 	c.waitFor(state, "Running Ready Ready")
-	c.refused(c.commands("Upgrade", 0, "TAG", "1"), "until these pods are ready: yakt-1")
+	c.refused(upgradeOpenCluster, "until these pods are ready: yakt-1")
 	c.commit()
 	c.reconnect("yakt-1")
 	c.waitFor(state, "Ready Ready Ready")
-	c.follow("Upgrade", 0, "TAG", "1")
+	c.sh(upgradeOpenCluster)
 	c.waitFor(image, "local/yakt:1 local/yakt:1 local/yakt:1")
 	c.checkQuorum(3)
 

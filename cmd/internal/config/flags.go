@@ -24,6 +24,8 @@ type Flags struct {
 	TakeOver   onOff `env:"YAKT_TAKE_OVER" help:"Migrate from the Apache controller or combined node with these settings."`
 	AcceptLoss onOff `env:"YAKT_ACCEPT_LOSS" help:"With --take-over, accept the loss of committed metadata."`
 
+	HealthProbesOnly onOff `env:"YAKT_HEALTH_PROBES_ONLY" help:"Serve no metrics at the address of --health."`
+
 	// BrokersToo accepts the properties of a broker, as --take-over does.
 	BrokersToo bool `kong:"-"`
 

@@ -183,6 +183,7 @@ func (s *Settings) useFlags(flags Flags) (problems []error) {
 		}
 	}
 
+	s.inputs.healthProbesOnly = bool(flags.HealthProbesOnly)
 	s.MetadataVersionSet = s.inputs.givenFlags["metadata-version"]
 	return problems
 }

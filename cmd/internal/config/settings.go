@@ -177,6 +177,8 @@ type inputs struct {
 	brokerID int32
 	// hostNames has the entries of yakt.http.host.names.
 	hostNames []string
+	// healthProbesOnly is the flag --health-probes-only.
+	healthProbesOnly bool
 	// autoLeaderRebalance is auto.leader.rebalance.enable.
 	autoLeaderRebalance bool
 	// quotaWindow is controller.quota.window.size.seconds.
@@ -194,6 +196,11 @@ const (
 
 // HealthOff is the value of Settings.Health with which the node opens no separate address for health checks.
 const HealthOff = "off"
+
+// PublicMetrics reports whether the operator has asked for an address at which the metrics need no login.
+func (s *Settings) PublicMetrics() bool {
+	return s.Health != "" && s.Health != HealthOff && !s.inputs.healthProbesOnly
+}
 
 // Default returns the settings of a node without flags and file.
 func Default() Settings {

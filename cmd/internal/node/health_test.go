@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"log/slog"
 	"net"
+	"net/http"
 	"strings"
 	"testing"
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 func TestHealthAddressIsForNodesWithClientCertificates(t *testing.T) {
@@ -40,6 +42,38 @@ func TestHealthAddressIsForNodesWithClientCertificates(t *testing.T) {
 	cmdtest.CheckRefused(t, err, "yakt.health.address", "not HOST:PORT")
 	_, err = cmdtest.ParseSettings(t, "yakt.helth.address=off")
 	cmdtest.CheckRefused(t, err, "yakt.helth.address: no such key")
+}
+
+func TestOnlyAnAddressThatWasAskedForHasTheMetrics(t *testing.T) {
+	tier.Gate(t)
+	t.Parallel()
+	file := cmdtest.SecureFile(t, harness.NewCA(t))
+	for _, test := range []struct {
+		args   []string
+		status int
+	}{
+		{nil, http.StatusForbidden},
+		{[]string{"--health", "127.0.0.1:0"}, http.StatusOK},
+		{[]string{"--health", "127.0.0.1:0", "--health-probes-only"}, http.StatusForbidden},
+	} {
+		// The default address follows from the node's port, and another process may have it.
+		var health string
+		for attempt := 0; health == "" && attempt < 5; attempt++ {
+			s := cmdtest.Settings(t, file, append(test.args, "-d", t.TempDir(), "-a", "127.0.0.1:0")...)
+			n, err := node.Start(t.Context(), s, node.Options{Logger: slog.New(slog.DiscardHandler)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = n.Close() })
+			health = n.HealthAddr()
+		}
+
+		for path, status := range map[string]int{"/livez": http.StatusOK, "/metrics": test.status} {
+			if err := answers("GET", "http://"+health+path, status, ""); err != nil {
+				t.Errorf("with %q: %v", test.args, err)
+			}
+		}
+	}
 }
 
 // TestOnlyTheDefaultHealthAddressIsOptional has another process on the port.

@@ -2,8 +2,8 @@ package node
 
 // This file opens the sockets of a node: one for each listener in the settings, and perhaps one for health checks.
 //
-// Probes and Prometheus often have no certificate. So if the port of a controller demands one, health checks and
-// metrics also have an address of their own. By default only this machine can reach it.
+// Probes often have no certificate. So if the port of a controller demands one, health checks also have an address of
+// their own. Unless the operator has chosen that address, only this machine can reach it, and it has no metrics.
 
 import (
 	"errors"

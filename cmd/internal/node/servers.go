@@ -127,8 +127,9 @@ func (n *Node) httpConfig() httpapi.Config {
 		Logger:     n.logger,
 		OnPanic:    n.panics.record,
 
-		BeforeLogin: n.catchUpForLogin,
-		KnownLogins: n.knownLogins,
+		PublicMetrics: settings.PublicMetrics(),
+		BeforeLogin:   n.catchUpForLogin,
+		KnownLogins:   n.knownLogins,
 	}
 }
 

@@ -43,8 +43,10 @@ backup:
   readerImage: ""
 
 port: 9093
-# For the probes and Prometheus, without TLS or authentication.
+# For the probes, without TLS or authentication.
 healthPort: 8080
+# Serve /metrics there too, to every pod. serviceMonitor.enabled implies that, and so does an open cluster.
+exposeMetrics: false
 clusterDomain: cluster.local
 # The names by which browsers reach the web page through an Ingress or another proxy.
 hostNames: []
@@ -61,6 +63,10 @@ properties: ""
 # Further variables of the container. KAFKA_* variables are settings too, and can come from a Secret.
 env: []
 
+# The chart does not render without TLS and authentication, unless this is true. Every pod that
+# reaches the port of such an open cluster controls it.
+insecure: false
+
 tls:
   # A Secret with tls.crt, tls.key and ca.crt. The certificate must be valid for
   # *.NAME.NAMESPACE.svc.cluster.local, as a server and as a client. Empty: no TLS.
@@ -68,7 +74,7 @@ tls:
   # The entry of the Secret that has both key and certificate, such as cert-manager's
   # tls-combined.pem. With it, a renewed certificate needs no restart.
   combinedKey: ""
-  # Whether clients need a certificate. Without `required`, any client controls the cluster.
+  # Whether clients need a certificate. Any other value than `required` needs SASL_SSL or `insecure`.
   clientAuth: required
 
 storage:

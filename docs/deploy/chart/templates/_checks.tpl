@@ -8,6 +8,11 @@
 {{- if eq (int .Values.port) (int .Values.healthPort) }}
 {{- fail "port and healthPort must differ" }}
 {{- end }}
+{{- $opening := include "yakt.opening" . }}
+{{- if and $opening (not .Values.insecure) }}
+{{- $advice := "Set tls.secretName and keep tls.clientAuth=required, or add --set insecure=true if the cluster is to be open" }}
+{{- fail (printf "Other pods could take control of this cluster: %s. %s" $opening $advice) }}
+{{- end }}
 {{- end }}
 
 {{/*

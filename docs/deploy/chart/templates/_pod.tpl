@@ -108,6 +108,10 @@ containers:
       {{- with .Values.clusterId }}
       - {name: CLUSTER_ID, value: {{ quote . }}}
       {{- end }}
+      {{- if not (or .Values.exposeMetrics .Values.serviceMonitor.enabled (include "yakt.opening" .)) }}
+      # Unlike a key or a flag, a variable does not stop an older image.
+      - {name: YAKT_HEALTH_PROBES_ONLY, value: "true"}
+      {{- end }}
       {{- if $apache }}
       - {name: KAFKA_PROCESS_ROLES, value: controller}
       - {name: KAFKA_HEAP_OPTS, value: "-XX:MaxRAMPercentage=50"}
