@@ -22,16 +22,16 @@ const testSession = 9 * time.Second
 
 func TestCrashedBrokerIsFencedWithoutATick(t *testing.T) {
 	inSite(t, nil, func(s *site) {
-		a, b := s.startFollower(11, ""), s.startFollower(12, "")
-		createOn(s.t, s.c, "orders", 11, 12)
-		s.run(time.Minute, a, b)
+		a, b, c := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
+		createOn(s.t, s.c, "orders", 11, 12, 13)
+		s.run(time.Minute, a, b, c)
 		if a.probed() != 1 {
 			s.t.Errorf("a healthy broker got %d probes, want 1", a.probed())
 		}
 		a.crash()
 		a.wantFenced(true)
 		s.wantLeader(12)
-		s.run(time.Minute, b)
+		s.run(time.Minute, b, c)
 		if m := s.c.Metrics(); m.Crashed != 1 || m.Expired != 0 || a.probed() != 2 {
 			s.t.Errorf("%d crashes, %d expired sessions, %d probes; want 1, 0 and 2", m.Crashed, m.Expired, a.probed())
 		}
@@ -202,13 +202,14 @@ func TestChangeBeforeThePlanNeedsItsOwnProofOfLife(t *testing.T) {
 	inSite(t, nil, func(s *site) {
 		a := s.startBroker(11, "")
 		b := s.startBroker(12, "") // it gives no further sign at first
-		both := []int32{11, 12}
+		c := s.startFollower(13, "")
+		all := []int32{11, 12, 13}
 		release := s.stopPlanning()
 		onLoop(s.c, func() {
 			s.c.writer.Schedule(&writer.Operation{Name: "CreateTopics", Plan: func(*plan.View) plan.Result {
 				return plan.Result{Records: []records.Record{
 					&records.Topic{Name: "orders", TopicID: records.UUID{7}},
-					&records.Partition{TopicID: records.UUID{7}, Replicas: both, ISR: both, Leader: 11},
+					&records.Partition{TopicID: records.UUID{7}, Replicas: all, ISR: all, Leader: 11},
 				}}
 			}})
 		})
@@ -219,7 +220,7 @@ func TestChangeBeforeThePlanNeedsItsOwnProofOfLife(t *testing.T) {
 		a.wantFenced(false)
 
 		// The proof comes late, but before the session of the crashed broker ends.
-		s.run(testSession/2, b)
+		s.run(testSession/2, b, c)
 		s.wantLeader(12)
 		a.wantFenced(true)
 		if m := s.c.Metrics(); m.Crashed != 1 || m.Expired != 0 {
@@ -387,9 +388,9 @@ func TestLeadersMoveBeforeFollowersLeave(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, func(cfg *Config) { cfg.Settings.StepRecords = 5 }, func(s *site) {
-				a, _ := s.startFollower(11, ""), s.startFollower(12, "")
-				createOn(s.t, s.c, "followed", 12, 11)
-				createOn(s.t, s.c, "orders", 11, 12)
+				a, _, _ := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
+				createOn(s.t, s.c, "followed", 12, 11, 13)
+				createOn(s.t, s.c, "orders", 11, 12, 13)
 				var elections, shrinks int
 				s.l.hook(nil, func(b records.Batch) {
 					for _, r := range decoded(s.t, b) {

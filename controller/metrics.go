@@ -28,6 +28,8 @@ type Metrics struct {
 	Expired uint64
 	// Crashed counts the brokers that were fenced within their session, because their process had ended.
 	Crashed uint64
+	// PartlyFenced counts the crashes after which a broker has left only some of its ISRs at first.
+	PartlyFenced uint64
 	// Observers is the number of brokers and other nodes that fetch the log.
 	Observers int
 	// Restored counts the checkpoints that were loaded.
@@ -40,17 +42,18 @@ type Metrics struct {
 func (c *Controller) Metrics() Metrics {
 	counters := &c.writer.Counters
 	m := Metrics{
-		Active:     c.Active(),
-		Waiting:    c.writer.Waiting(),
-		Overloaded: counters.Overloaded.Load(),
-		Queued:     counters.Queued.Values(),
-		Processed:  counters.Processed.Values(),
-		Busy:       time.Duration(c.busyNanos.Load()),
-		Expired:    c.brokers.Expired.Load(),
-		Crashed:    c.brokers.FencedEarly.Load(),
-		Observers:  c.observers.Count(),
-		Restored:   counters.Restored.Load(),
-		Elections:  image.Elections{Unclean: counters.Unclean.Load(), FromELR: counters.FromELR.Load()},
+		Active:       c.Active(),
+		Waiting:      c.writer.Waiting(),
+		Overloaded:   counters.Overloaded.Load(),
+		Queued:       counters.Queued.Values(),
+		Processed:    counters.Processed.Values(),
+		Busy:         time.Duration(c.busyNanos.Load()),
+		Expired:      c.brokers.Expired.Load(),
+		Crashed:      c.brokers.FencedEarly.Load(),
+		PartlyFenced: c.brokers.PartlyFenced.Load(),
+		Observers:    c.observers.Count(),
+		Restored:     counters.Restored.Load(),
+		Elections:    image.Elections{Unclean: counters.Unclean.Load(), FromELR: counters.FromELR.Load()},
 	}
 	if m.Active {
 		m.Heartbeats = c.brokers.Silences(c.clock())

@@ -197,16 +197,16 @@ func TestFencedBrokersGetManyChangesInFewResponses(t *testing.T) {
 	})
 }
 
-// The successor gives its proof only after all have been checked once in vain.
+// The successors give their proofs only after all have been checked once in vain.
 func TestWholeRackIsFencedBeforeItsSessionsEnd(t *testing.T) {
 	inSite(t, nil, func(s *site) {
-		successor := s.startBroker(100, "other")
+		successors := []*brokerProcess{s.startBroker(100, "second"), s.startBroker(101, "third")}
 		var rack []*brokerProcess
 		topic := kmsg.CreateTopicsRequestTopic{Topic: "orders", NumPartitions: -1, ReplicationFactor: -1}
 		for i := range int32(50) {
 			rack = append(rack, s.startBroker(11+i, "failing"))
 			topic.ReplicaAssignment = append(topic.ReplicaAssignment,
-				kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: i, Replicas: []int32{11 + i, successor.id}})
+				kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: i, Replicas: []int32{11 + i, 100, 101}})
 		}
 		req := &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
 		handle[*kmsg.CreateTopicsResponse](s.t, s.c, req)
@@ -216,8 +216,10 @@ func TestWholeRackIsFencedBeforeItsSessionsEnd(t *testing.T) {
 		}
 		rack[len(rack)-1].wantFenced(false)
 
-		successor.beat(nil)
-		successor.beat(nil)
+		for _, successor := range successors {
+			successor.beat(nil)
+			successor.beat(nil)
+		}
 		s.pass(time.Second / 2)
 		for _, b := range rack {
 			b.wantFenced(true)

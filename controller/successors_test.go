@@ -84,23 +84,48 @@ func TestEligibleReplicaOnAFailedDiskDelaysNoFencing(t *testing.T) {
 	})
 }
 
-func TestOnePartitionWithoutASuccessorDelaysTheWholeFencing(t *testing.T) {
-	inSite(t, func(cfg *Config) { cfg.Settings.StepRecords = 2 }, func(s *site) {
-		a, _, c := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
-		s.pass(time.Second) // The first search for unassigned replicas of the term must not find these.
+// TestSingleSuccessorTakesOverOnlyAfterTheSession prevents records that one replica acknowledges alone, and loses with its
+// page cache, in the seconds in which Apache's controller would let nobody acknowledge any.
+func TestSingleSuccessorTakesOverOnlyAfterTheSession(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		a, b, c := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
 		createOn(s.t, s.c, "orders", 11, 12)
-		createOn(s.t, s.c, "payments", 11, 13)
-		c.freeze()
-		end := s.l.EndOffset()
+		createOn(s.t, s.c, "payments", 11, 13, 12)
 		a.crash()
-		s.pass(time.Second)
-		if s.l.EndOffset() != end {
-			s.t.Fatalf("%d records were written", s.l.EndOffset()-end)
+		if led := s.c.Image().NumLed(13); led != outagePartitions {
+			s.t.Errorf("%d partitions with three replicas have a new leader, want all", led)
 		}
-		c.fetch(end) // it has only paused
+
+		s.run(testSession-tickInterval, b, c)
+		if err := s.newBroker(11, "").register(); !errors.Is(err, kerr.DuplicateBrokerRegistration) {
+			s.t.Errorf("the registration: %v; the partition is %+v", err, s.partition())
+		}
+		s.wantLeader(11)
+		s.pass(2 * tickInterval)
+		s.wantLeader(12)
+		if m := s.c.Metrics(); m.PartlyFenced != 1 || m.Crashed != 0 || m.Expired != 1 {
+			s.t.Errorf("%d partial fencings, %d early ones and %d expired sessions; want 1, 0 and 1", m.PartlyFenced, m.Crashed, m.Expired)
+		}
+	})
+}
+
+func TestSilentSuccessorDelaysOnlyItsOwnPartitions(t *testing.T) {
+	inSite(t, func(cfg *Config) { cfg.Settings.StepRecords = 2 }, func(s *site) {
+		a, _, _, silent := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, ""), s.startFollower(14, "")
+		createOn(s.t, s.c, "orders", 11, 12, 13)
+		createOn(s.t, s.c, "payments", 11, 13, 14)
+		silent.freeze()
+		a.crash()
+		s.wantLeader(11) // A proof normally follows within a round trip.
+		s.pass(time.Second)
+		s.wantLeader(12)
+		if led := s.c.Image().NumLed(11); led != outagePartitions {
+			s.t.Fatalf("the crashed broker leads %d partitions, want those with the silent successor", led)
+		}
+
+		silent.fetch(s.l.EndOffset()) // it has only paused
 		synctest.Wait()
 		a.wantFenced(true)
-		s.wantLeader(12)
 	})
 }
 
@@ -123,12 +148,12 @@ func TestOneSurvivorIsNotEnough(t *testing.T) {
 
 func TestCrashedBrokerIsFencedRightAfterASilentOne(t *testing.T) {
 	inSite(t, nil, func(s *site) {
-		a, b, c := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
-		createOn(s.t, s.c, "orders", 11, 12, 13)
+		a, b, c, d := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, ""), s.startFollower(14, "")
+		createOn(s.t, s.c, "orders", 11, 12, 13, 14)
 		b.losePower()
-		s.run(testSession-time.Second, a, c)
+		s.run(testSession-time.Second, a, c, d)
 		a.crash()
-		s.run(2*time.Second, c)
+		s.run(2*time.Second, c, d)
 		s.wantLeader(13)
 	})
 }
@@ -144,14 +169,17 @@ func TestSurvivorInTheELRLeadsBeforeABrokerThatJustDied(t *testing.T) {
 		synctest.Wait()
 		b.losePower()
 		a.crash()
+		s.run(testSession-tickInterval, c)
+		s.wantLeader(11)
+		s.pass(2 * tickInterval)
 		s.wantLeader(13)
 	})
 }
 
 func TestCrashedBrokerRegistersOnlyWithASuccessor(t *testing.T) {
 	inSite(t, nil, func(s *site) {
-		a, b := s.startFollower(11, ""), s.startFollower(12, "")
-		createOn(s.t, s.c, "orders", 11, 12)
+		a, b, _ := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
+		createOn(s.t, s.c, "orders", 11, 12, 13)
 		b.freeze()
 		a.crash()
 		next := s.newBroker(11, "")
@@ -162,7 +190,7 @@ func TestCrashedBrokerRegistersOnlyWithASuccessor(t *testing.T) {
 		}
 		b.fetch(s.l.EndOffset())
 		next.start()
-		if p := s.partition(); p.Leader != 12 || !slices.Equal(p.ISR, []int32{12}) {
+		if p := s.partition(); p.Leader != 12 || !slices.Equal(p.ISR, []int32{12, 13}) {
 			s.t.Errorf("the partition is %+v", p)
 		}
 	})
@@ -171,7 +199,8 @@ func TestCrashedBrokerRegistersOnlyWithASuccessor(t *testing.T) {
 func TestProofOfASuccessorThatHasSinceDiedIsVoid(t *testing.T) {
 	inSite(t, nil, func(s *site) {
 		first, a, b := s.startFollower(10, ""), s.startFollower(11, ""), s.startFollower(12, "")
-		createOn(s.t, s.c, "orders", 11, 12)
+		s.startFollower(13, "")
+		createOn(s.t, s.c, "orders", 11, 12, 13)
 		first.crash()
 		a.crash() // it is of another rack, so it waits
 		b.losePower()
@@ -228,8 +257,8 @@ func TestWhatProvesThatASuccessorIsAlive(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, nil, func(s *site) {
-				a, b := s.startFollower(11, ""), s.startFollower(12, "")
-				createOn(s.t, s.c, "orders", 11, 12)
+				a, b, _ := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
+				createOn(s.t, s.c, "orders", 11, 12, 13)
 				b.freeze()
 				s.pass(time.Second)
 				other, end := context.WithCancel(s.t.Context())

@@ -65,14 +65,14 @@ func TestStopRisksCountNoUnassignedReplicaAfterADiskFailure(t *testing.T) {
 func TestUnassignedReplicaAfterADiskFailureAllowsNoEarlyFencing(t *testing.T) {
 	for _, diskFails := range []bool{false, true} {
 		inSite(t, nil, func(s *site) {
-			a, b := s.startFollower(11, ""), s.startFollower(12, "")
-			createOn(s.t, s.c, "orders", 11, 12)
-			s.run(time.Second, a, b)
+			a, b, c := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
+			createOn(s.t, s.c, "orders", 11, 12, 13)
+			s.run(time.Second, a, b, c)
 			if diskFails {
 				b.failDisk()
 			}
 			a.crash()
-			s.run(testSession/2, b)
+			s.run(testSession/2, b, c)
 			a.wantFenced(!diskFails)
 		})
 	}

@@ -3,8 +3,8 @@ package plan
 // Apache's controller fences a dead broker when its session ends. YAKt can fence it early, as soon as its process seems
 // to have ended (decision 28), and it can be wrong. The rules in this file keep such a mistake from costing records, or
 // the broker its id:
-//   - A crashed broker leaves its partitions early only if its successors are survivors. The successors are the replicas
-//     that would then be trusted with its records. A survivor has proved that it was alive after the crash.
+//   - A crashed broker leaves a partition early only if enough survivors take it over (earlyfencing.go). A survivor has
+//     proved that it was alive after the crash.
 //   - An unclean election, which may lose records, waits until the crashed broker's session would have ended.
 //   - Until then, another process gets the broker's id only if it has the same log directories.
 //
@@ -12,8 +12,6 @@ package plan
 // ISR, but still have every acknowledged record.
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -30,8 +28,13 @@ func (v *View) afterCrash(b *image.Broker) *View {
 	if v.Survivors == nil || !v.crashed(b) {
 		return v
 	}
+	return v.withSurvivors(v.Survivors(b.ID, b.Epoch))
+}
+
+// withSurvivors returns a copy of the view that knows the survivors of a crash.
+func (v *View) withSurvivors(survivors map[int32]int64) *View {
 	after := *v
-	after.survivors = v.Survivors(b.ID, b.Epoch)
+	after.survivors = survivors
 	return &after
 }
 
@@ -41,75 +44,6 @@ func (v *View) survived(broker int32) bool {
 	provenEpoch, hasProof := v.survivors[broker]
 	b, registered := v.Image.Broker(broker)
 	return hasProof && registered && b.Epoch == provenEpoch
-}
-
-// AwaitedSuccessors returns brokers that have yet to prove that they are alive, before a crashed broker may leave its
-// partitions ahead of its session. They are those of the first partition that lacks a proof, or nil if none does.
-//
-// The last member of an ISR is trusted to have all records. Sessions end in about the order in which
-// brokers have died, so the one that died last stays. An early fencing must keep that order: a
-// replica that died unnoticed before may have lost its page cache.
-func AwaitedSuccessors(v *View, crashed int32) (awaited []int32) {
-	awaited, _ = AwaitedSuccessorsFrom(v, crashed, image.Place{})
-	return awaited
-}
-
-// AwaitedSuccessorsFrom is AwaitedSuccessors for a search that begins at a place, and wraps around. It also returns the
-// partition that lacks a proof, where the next search can begin.
-func AwaitedSuccessorsFrom(v *View, crashed int32, from image.Place) (awaited []int32, at image.Place) {
-	b, registered := v.Image.Broker(crashed)
-	if !registered {
-		return nil, at
-	}
-
-	v = v.afterCrash(b)
-	partitions := v.partitionsFrom(from, crashed, inSyncOrEligible(crashed))
-	v.eachChange(brokerLeaving(crashed), partitions, func(t *image.Topic, c *partitionChange) bool {
-		awaited = c.awaitedSuccessors()
-		at = image.Place{Topic: t.Name, Partition: c.partition}
-		return awaited == nil
-	})
-	return awaited, at
-}
-
-// awaitedSuccessors is AwaitedSuccessors for one partition, whose wanted ISR already lacks the crashed broker.
-func (c *partitionChange) awaitedSuccessors() []int32 {
-	var awaited []int32
-
-	// Any member that stays in the ISR could become its last one, so each needs a proof.
-	if len(c.isr) > 0 {
-		for _, id := range c.isr {
-			if !c.isProvenSuccessor(id) {
-				awaited = append(awaited, id)
-			}
-		}
-		return awaited
-	}
-
-	// If none stays, one member of the ELR is elected. A survivor comes first in that election, so one is enough.
-	if slices.ContainsFunc(c.elr, c.isProvenSuccessor) {
-		return nil
-	}
-
-	// Otherwise any member that can lead might win. If there is none, nobody takes over, and no proof is needed.
-	for _, id := range c.elr {
-		if c.canLead(id) {
-			awaited = append(awaited, id)
-		}
-	}
-	return awaited
-}
-
-// isProvenSuccessor reports whether a broker has outlived the crash, and its replica of the partition works.
-func (c *partitionChange) isProvenSuccessor(broker int32) bool {
-	v := c.view
-	if !v.survived(broker) || !c.canLead(broker) || v.mayBeOnFailedDisk(c.old, broker) {
-		return false
-	}
-
-	// The image may not show a failed directory yet: the heartbeat that reports it may still be in the writer's queue.
-	dir, _ := c.old.Directory(broker)
-	return !v.reportedFailedDirectory(broker, v.survivors[broker], dir)
 }
 
 // hasDirectoriesOf reports whether a new process has all log directories of the registered one. A

@@ -239,7 +239,7 @@ func (a *dirAssignment) partitionRecords() []records.Record {
 	after := a.view.afterRecords(recs)
 	failed := after.distinctPartitions(a.failed)
 	// All of them fit into the operation, because of maxAssignments.
-	recs, _ = after.appendTransition(recs, math.MaxInt, brokerLeaving(a.broker.ID), failed)
+	recs, _ = after.appendTransition(recs, math.MaxInt, replicasLeaving(a.broker.ID), failed)
 	return recs
 }
 

@@ -83,43 +83,6 @@ func electionError(r Result) error {
 	return kerr.ErrorForCode(r.Response.(*kmsg.ElectLeadersResponse).Topics[0].Partitions[0].ErrorCode)
 }
 
-// Broker 1 leads and has crashed.
-func TestCrashedBrokerWaitsForAProofOfEachWhoCouldSucceedIt(t *testing.T) {
-	inSync := records.Partition{Replicas: idList(1, 2, 3), ISR: idList(1, 2), Leader: 1}
-	eligible := records.Partition{Replicas: idList(1, 2, 3), ISR: idList(1), EligibleLeaderReplicas: idList(2, 3), Leader: 1}
-	onLostDisk := inSync
-	onLostDisk.Directories = []records.UUID{dirID("d1"), records.DirectoryLost}
-
-	for name, test := range map[string]struct {
-		partition       records.Partition
-		proven, awaited []int32
-		epochsBehind    int64
-	}{
-		"the follower has survived":         {inSync, idList(2), nil, 0},
-		"an earlier process has survived":   {inSync, idList(2), idList(2), 1},
-		"the survivor has lost its replica": {onLostDisk, idList(2), idList(2), 0},
-		"no eligible replica has survived":  {eligible, nil, idList(2, 3), 0},
-		"one eligible replica has survived": {eligible, idList(3), nil, 0},
-	} {
-		s := withOrders(t, test.partition)
-		v := s.view()
-		v.Crashed = func(id int32, _ int64) bool { return id == 1 }
-		v.Survivors = func(int32, int64) map[int32]int64 {
-			epochs := map[int32]int64{}
-			for _, id := range test.proven {
-				epochs[id] = s.epoch(id) - test.epochsBehind
-			}
-			return epochs
-		}
-		if got := AwaitedSuccessors(v, 1); !slices.Equal(got, test.awaited) {
-			t.Errorf("%s: %v are awaited, expected %v", name, got, test.awaited)
-		}
-		if got := AwaitedSuccessors(v, 9); got != nil {
-			t.Errorf("%s: an unregistered broker awaits %v", name, got)
-		}
-	}
-}
-
 func TestUncleanElectionWaitsForABrokerThatMayStillRun(t *testing.T) {
 	for _, awaited := range []bool{false, true} {
 		s := withOrders(t, records.Partition{Replicas: idList(9, 1, 2), ISR: idList(1), Leader: 1})
@@ -467,17 +430,6 @@ func TestDeferredAssignmentCountsOnlyWhileItIsTrue(t *testing.T) {
 		if p := s.orders(0); p.Leader != test.leader || p.Directories[0] != test.dir {
 			t.Errorf("%s: the partition is %s in %s", name, partitionText(p), dirs(p.Directories))
 		}
-	}
-}
-
-func TestProofOfASurvivorEndsWithItsRegistration(t *testing.T) {
-	s := withOrders(t, records.Partition{Replicas: idList(1, 2, 9), ISR: idList(1, 2, 9), Leader: 1})
-	v := s.view()
-	v.DirectoryFailed = nil // A view need not know of failed directories.
-	v.Crashed = func(id int32, _ int64) bool { return id == 1 }
-	v.Survivors = func(int32, int64) map[int32]int64 { return map[int32]int64{2: s.epoch(2), 9: 0} }
-	if got := AwaitedSuccessors(v, 1); !slices.Equal(got, idList(9)) {
-		t.Errorf("%v are awaited, expected only broker 9", got)
 	}
 }
 

@@ -238,7 +238,7 @@ func (v *View) lowestActiveOffset() int64 {
 	return lowest
 }
 
-// FenceBroker fences a broker whose session or process has ended.
+// FenceBroker fences a broker whose session has ended.
 //
 // The partitions change first. If one operation cannot change all of them, Rest continues and the
 // last step fences the broker and ends the session. An unknown broker changes nothing. A fenced
@@ -265,27 +265,32 @@ func fenceBroker(v *View, id int32, from image.Place) Result {
 // If there are too many partitions, the records change only some of them, and the broker is not fenced yet. The last
 // step looks at all partitions again, because other operations may have returned the broker to an ISR meanwhile.
 func (v *View) fence(b *image.Broker, from image.Place) (recs []records.Record, next *image.Place) {
-	recs, next = v.leavePartitions(nil, b.ID, from)
+	recs, next = v.leavePartitions(nil, brokerLeaving(b.ID), inSync(b.ID), from)
 	if next != nil {
 		return recs, next
 	}
+	return v.appendFenceRecord(recs, b, from)
+}
+
+// appendFenceRecord ends the step in which a broker has left its last partitions.
+func (v *View) appendFenceRecord(recs []records.Record, b *image.Broker, from image.Place) (_ []records.Record, next *image.Place) {
 	if len(recs) == v.stepRecords() {
 		return recs, &from // There is no room for the record that fences, so it takes one more step.
 	}
 	return append(recs, fenceRecord(b)), nil
 }
 
-// leavePartitions appends one step of the changes that take a broker out of its partitions.
+// leavePartitions appends one step of the changes that take a broker out of the partitions that the filter accepts.
 //
 // If that takes several steps, the partitions that the broker leads come first: they serve nobody, while the others
 // still serve consumers.
 func (v *View) leavePartitions(
-	recs []records.Record, broker int32, from image.Place,
+	recs []records.Record, leaving transition, filter func(*image.Partition) bool, from image.Place,
 ) (_ []records.Record, next *image.Place) {
 	limit := v.stepRecords()
-	leaving := brokerLeaving(broker)
+	broker := leaving.leaving
 
-	all := v.partitionsFrom(from, broker, inSync(broker))
+	all := v.partitionsFrom(from, broker, filter)
 	room := limit - len(recs)
 	replicas, _ := v.Image.NumReplicas(broker) // This count spares most brokers a scan.
 	leadersFirst := v.Image.NumLed(broker) > 0 && replicas > room && all.moreThan(room)
@@ -293,13 +298,13 @@ func (v *View) leavePartitions(
 		return v.appendTransition(recs, limit, leaving, all)
 	}
 
-	leads := func(p *image.Partition) bool { return p.Leader == broker }
+	leads := func(p *image.Partition) bool { return p.Leader == broker && filter(p) }
 	recs, next = v.appendTransition(recs, limit, leaving, v.partitionsFrom(from, broker, leads))
 	if next != nil {
 		return recs, next
 	}
 
-	follows := func(p *image.Partition) bool { return p.Leader != broker && p.InISR(broker) }
+	follows := func(p *image.Partition) bool { return p.Leader != broker && filter(p) }
 	return v.appendTransition(recs, limit, leaving, v.partitionsFrom(from, broker, follows))
 }
 
@@ -320,7 +325,7 @@ func (v *View) controlledShutdownStep(b *image.Broker, from image.Place) (recs [
 	if !b.InControlledShutdown {
 		recs = append(recs, controlledShutdownRecord(b))
 	}
-	return v.leavePartitions(recs, b.ID, from)
+	return v.leavePartitions(recs, brokerLeaving(b.ID), inSync(b.ID), from)
 }
 
 // A BrokerRegistrationChange record turns a flag of a broker on or off with these values. With 0, the flag stays.
@@ -384,7 +389,7 @@ func (v *View) takeOffline(
 	affected := after.partitionsFrom(from, b.ID, inFailedDir)
 
 	limit := min(len(recs)+v.stepRecords(), maxRecords)
-	recs, next = after.appendTransition(recs, limit, brokerLeaving(b.ID), affected)
+	recs, next = after.appendTransition(recs, limit, replicasLeaving(b.ID), affected)
 	if next != nil {
 		return recs, next
 	}

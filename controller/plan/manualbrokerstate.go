@@ -158,7 +158,7 @@ func (c *RegistrationChange) changeDirectories(v *View, b *image.Broker) (recs [
 	}
 	affected := v.partitionsFrom(c.from, b.ID, losesDirectory)
 
-	recs, next = v.appendTransition(nil, maxRecords, brokerLeaving(b.ID), affected)
+	recs, next = v.appendTransition(nil, maxRecords, replicasLeaving(b.ID), affected)
 	if next != nil {
 		return recs, next
 	}

@@ -41,6 +41,8 @@ type partitionChange struct {
 	operatorDecides bool
 	// chosenLeader wins the election if its kind admits that broker. It is NoLeader if nobody has chosen one.
 	chosenLeader int32
+	// isrProposed says that the partition's leader has asked for the wanted ISR.
+	isrProposed bool
 
 	// The next fields are the wanted state. Replace these lists instead of writing to them, because the image may share
 	// them.
@@ -270,9 +272,9 @@ func (c *partitionChange) recordISRAndELR(r *records.PartitionChange) {
 	}
 }
 
-// raiseLeaderEpoch repeats the leader in the record, which raises the leader epoch, if followers must restart. That is
-// so when a replica is removed. Brokers before 3.6 need it also when the ISR shrinks (KAFKA-15021). The record must
-// have its ISR already.
+// raiseLeaderEpoch repeats the leader in the record, which raises the leader epoch, if the brokers must reset what they know
+// about the partition. That is so when a replica is removed, and when the leader would wait for a follower that has left
+// the ISR. Brokers before 3.6 need it whenever the ISR shrinks (KAFKA-15021). The record must have its ISR already.
 func (c *partitionChange) raiseLeaderEpoch(r *records.PartitionChange) {
 	if r.Leader != records.LeaderUnchanged {
 		return // A change of the leader raises the epoch anyway.
@@ -281,9 +283,25 @@ func (c *partitionChange) raiseLeaderEpoch(r *records.PartitionChange) {
 	removesReplica := !containsAll(c.replicas, c.old.Replicas)
 	shrinksISR := r.ISR != nil && !containsAll(r.ISR, c.old.ISR)
 	shrinkNeedsEpoch := c.level < levelShrinkKeepsLeaderEpoch
-	if removesReplica || (shrinksISR && shrinkNeedsEpoch) {
+	if removesReplica || (shrinksISR && (shrinkNeedsEpoch || c.dropsActiveFollower())) {
 		r.Leader = c.old.Leader
 	}
+}
+
+// dropsActiveFollower reports whether the controller takes a follower out of the ISR whose broker is afterwards neither
+// fenced nor shutting down. Within a leader epoch, the leader expects such a follower to rejoin, and acknowledges nothing
+// without it for replica.lag.time.max.ms. A leader that shrinks the ISR itself has waited that long already.
+func (c *partitionChange) dropsActiveFollower() bool {
+	if c.isrProposed || !c.old.HasLeader() {
+		return false
+	}
+	return slices.ContainsFunc(c.old.ISR, func(id int32) bool {
+		if slices.Contains(c.isr, id) || c.transition.deactivates(id) {
+			return false
+		}
+		b, registered := c.view.Image.Broker(id)
+		return registered && b.Active()
+	})
 }
 
 // recordLastKnownLeader makes the record remember the leader of a partition that goes offline, and forget it once the

@@ -150,6 +150,7 @@ func (a *alteration) alterPartition(
 
 	c := &a.change
 	c.reset(t, proposal.Partition, &a.present, rules)
+	c.isrProposed = true
 	c.isr = make([]int32, len(isr))
 	for i, member := range isr {
 		c.isr[i] = member.BrokerID

@@ -109,9 +109,9 @@ func (v *View) blocksRegistration(old *image.Broker, req *kmsg.BrokerRegistratio
 		return true
 	}
 
-	// The registration takes the old process out of the ISRs, as an early fencing does. So it must wait for the same
-	// proof that the replicas which remain there are alive.
-	return !old.Fenced && AwaitedSuccessors(v, old.ID) != nil
+	// The registration takes the old process out of the ISRs, as an early fencing does. So it must wait while
+	// any partition retains that process.
+	return !old.Fenced && v.afterCrash(old).anyRetains(old.ID)
 }
 
 // checkLogDirs refuses missing or ambiguous log directories (KIP-858).

@@ -18,7 +18,7 @@ import (
 )
 
 // A transition is a change of one broker that the image does not show yet, because its record belongs to the same
-// plan. Each field is a broker id, or NoLeader if it is unused.
+// plan. A broker id is NoLeader if it is unused.
 type transition struct {
 	// leaving is a broker that leads nothing any more and leaves the ISRs.
 	leaving int32
@@ -27,6 +27,13 @@ type transition struct {
 	// lost is a broker that is leaving and may lack acknowledged records. So it also leaves the eligible leader
 	// replicas (ELR, KIP-966).
 	lost int32
+	// staysActive says that the leaving broker gives up only some partitions, and is neither being fenced nor shutting down.
+	staysActive bool
+}
+
+// deactivates reports whether the transition takes a broker out of service as a whole.
+func (t transition) deactivates(broker int32) bool {
+	return !t.staysActive && (broker == t.leaving || broker == t.lost)
 }
 
 // noTransition says that all brokers are as the image shows them.
@@ -36,6 +43,13 @@ var noTransition = transition{leaving: records.NoLeader, returning: records.NoLe
 func brokerLeaving(broker int32) transition {
 	t := noTransition
 	t.leaving = broker
+	return t
+}
+
+// replicasLeaving returns the transition of a broker that gives up some partitions, and otherwise stays as it is.
+func replicasLeaving(broker int32) transition {
+	t := brokerLeaving(broker)
+	t.staysActive = true
 	return t
 }
 

@@ -24,7 +24,7 @@ var scope = []part{
 	{ // elections and ISR changes
 		dir: "controller/plan",
 		files: []string{
-			"brokers.go", "clearelr.go", "crashes.go", "demotions.go", "directories.go", "elections.go", "electleaders.go",
+			"brokers.go", "clearelr.go", "crashes.go", "demotions.go", "directories.go", "earlyfencing.go", "elections.go", "electleaders.go",
 			"heartbeats.go", "lastknownelr.go", "lastleaders.go", "lostdirectories.go", "newdirectories.go", "partitionchange.go",
 			"partitions.go", "reassignments.go", "shutdowndelays.go", "transitions.go", "unassigned.go", "uncleanrecovery.go",
 		},

@@ -75,8 +75,8 @@ func (c *changeCheck) checkOrderOfExpiries(now *image.Image) {
 	}
 }
 
-// checkOrderOfDeaths checks a change that takes a broker out of an ISR within its session. One of
-// the brokers that stay must have outlived it, or it could have lost acknowledged records. One that
+// checkOrderOfDeaths checks a change that takes a broker out of an ISR within its session. Two brokers must stay. One of
+// them must have outlived it, or it could have lost acknowledged records. One that
 // died before the partition was created has lost none, because none was acknowledged without it.
 func (c *changeCheck) checkOrderOfDeaths(now *image.Image) {
 	w := c.o.w
@@ -91,6 +91,12 @@ func (c *changeCheck) checkOrderOfDeaths(now *image.Image) {
 		l := w.life(b.IncarnationID)
 		if c.api == "BrokerRegistration" && (l.heartbeat == 0 || w.now-l.heartbeat >= w.pace.session) {
 			continue
+		}
+		if l.ended == 0 {
+			w.count("ISRs that a running broker left early")
+		}
+		if len(c.isr) < 2 {
+			c.fail("early-fencing-leaves-two-copies", fmt.Sprintf("broker %d stays, because only %v would remain", id, c.isr))
 		}
 		isHarmless := func(stays int32) bool {
 			successor, ok := now.Broker(stays)

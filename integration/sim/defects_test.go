@@ -121,10 +121,22 @@ var defects = []struct {
 	}, "timestamps-return-to-the-clock"},
 	{harness.Defect{
 		Name: "trust-any-successor", // early fencing hands a partition to a broker that may be dead
-		File: "controller/plan/crashes.go",
-		Old:  "!v.survived(broker) || !c.canLead(broker)",
-		New:  "!c.canLead(broker)",
+		File: "controller/plan/earlyfencing.go",
+		Old:  "!v.survived(broker) || !v.hasOnlineReplica(p, broker)",
+		New:  "!v.hasOnlineReplica(p, broker)",
 	}, "deaths-keep-their-order"},
+	{harness.Defect{
+		Name: "trust-one-successor", // early fencing leaves a partition to a single replica
+		File: "controller/plan/earlyfencing.go",
+		Old:  "const minSuccessors = 2",
+		New:  "const minSuccessors = 1",
+	}, "early-fencing-leaves-two-copies"},
+	{harness.Defect{
+		Name: "keep-leader-epoch", // a leader goes on waiting for a crashed follower that has left its ISR
+		File: "controller/plan/partitionchange.go",
+		Old:  "|| c.dropsActiveFollower()",
+		New:  "",
+	}, "three-replicas-fail-over-early"},
 	{harness.Defect{
 		Name: "hide-last-leader", // the election of the last known leader has no event
 		File: "controller/events/risk.go",
@@ -387,6 +399,7 @@ var testOf = map[string]string{
 	"due-elections-happen": tests[Slowness], "handovers-are-independent": tests[Slowness],
 	"late-answers-lose-no-records": tests[Slowness], "restarted-brokers-lead-early": tests[Slowness],
 	"hung-disks-block-few-handlers": tests[Slowness], "verdicts-match-the-conditions": tests[Outages],
+	"early-fencing-leaves-two-copies": tests[KillAndPowerLoss], "three-replicas-fail-over-early": tests[KillAndPowerLoss],
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be

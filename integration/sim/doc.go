@@ -107,6 +107,8 @@
 //
 //   - deaths-keep-their-order: If a broker leaves an ISR before its session ends, one that stays has outlived it, or died
 //     before the partition was created.
+//   - early-fencing-leaves-two-copies: A broker leaves no ISR to a single replica before its session ends.
+//   - three-replicas-fail-over-early: Two seconds after a kill, each partition with three replicas has acknowledged a record.
 //   - steps-keep-the-order-of-deaths: Between the steps of a fencing, no broker that died later leaves an ISR to the broker
 //     that is being fenced.
 //   - lost-records-have-an-event: A partitions.unclean event follows each acknowledged record that is lost.
@@ -125,9 +127,10 @@
 //   - sufficient-rates-are-not-blamed: The balancer never asks for more than a rate that is three times what producers
 //     write.
 //
-// TestEarlyFencingAgainstSessions runs each seed of TestOutages with and without early fencing, and checks all invariants in both
-// runs. The runs diverge, so either may lose a record that the other keeps. With early fencing, that needs faults of two of the
-// partition's brokers, and must not happen in significantly more seeds than the reverse.
+// TestKillAndPowerLoss and TestEarlyFencingAgainstSessions run each seed with and without early fencing, and check all invariants
+// in both runs. They count each record that a run has acknowledged and lost. After a kill and a power loss, no partition may lose
+// more with early fencing. After the many faults of TestOutages the runs diverge, so either may lose more. With early fencing, that
+// needs faults of two of the partition's brokers, and must not happen in significantly more seeds than the reverse.
 //
 // The operator asks for the status only when every fault could have been noticed: half a second after a process was killed,
 // five seconds after a silent death, and fifteen seconds after a broker stopped getting metadata.

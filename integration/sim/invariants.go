@@ -80,12 +80,6 @@ func (o *oracle) countChange(r *records.PartitionChange, offset int64, by author
 	}
 	e.partitionEpoch++
 	if r.Leader != records.LeaderUnchanged {
-		if r.Leader == e.leader && r.Replicas == nil {
-			violate("leader-epoch-rule",
-				"the change at %d names the present leader %d of partition %d of %v, expected no leader, "+
-					"because it keeps all replicas",
-				offset, r.Leader, r.PartitionID, r.TopicID)
-		}
 		e.leader = r.Leader
 		e.leaderEpoch++
 	}

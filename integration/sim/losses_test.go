@@ -11,44 +11,69 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-// comparison has the two runs of a seed of the scenario Outages: with early fencing, and without it.
+// comparison has the two runs of a seed: with early fencing, and without it.
 type comparison struct{ early, late Report }
 
-func compareFencing(seed uint64) comparison {
+func compareFencing(scenario Scenario, seed uint64) comparison {
 	return comparison{
-		early: Run(Options{Seed: seed, Scenario: Outages}),
-		late:  Run(Options{Seed: seed, Scenario: Outages, LateFencing: true}),
+		early: Run(Options{Seed: seed, Scenario: scenario}),
+		late:  Run(Options{Seed: seed, Scenario: scenario, LateFencing: true}),
 	}
 }
 
-// check checks the invariants of both runs, and the promise of decision 28: early fencing costs a record only if a second
-// broker fails.
-func (c comparison) check(t *testing.T) {
+// check checks the invariants of both runs. A partition may lose more records with early fencing only if at least minFailures
+// of its brokers have failed. Each acknowledged record counts, even if the other run has never acknowledged it.
+func (c comparison) check(t *testing.T, minFailures int) {
 	t.Helper()
 	checkReport(t, c.early)
 	checkReport(t, c.late)
 	for name, early := range c.early.Records {
-		if lost := lostOnlyIn(early, c.late.Records[name]); lost > 0 && early.FailedReplicas < 2 {
+		if more := len(early.Lost) - len(c.late.Records[name].Lost); more > 0 && early.FailedReplicas < minFailures {
 			t.Errorf("seed %d: with %d failed replicas, early fencing costs %s %d records:\n%s\nto repeat it: %s",
-				c.early.Seed, early.FailedReplicas, name, lost, story(c.early, c.late), c.late.command())
+				c.early.Seed, early.FailedReplicas, name, more, story(c.early, c.late), c.late.command())
 		}
 	}
 }
 
-// lostOnlyIn counts the records that a partition loses in one run, although the other run acknowledges and keeps them.
-func lostOnlyIn(run, other Records) int {
-	kept := without(other.Acknowledged, other.Lost)
-	return len(run.Lost) - len(without(run.Lost, kept))
-}
+// compareSeeds compares and checks the runs of the seeds that the flags select, and logs the totals. It returns the numbers of
+// seeds that lose more and fewer records with early fencing.
+func compareSeeds(t *testing.T, scenario Scenario, minFailures int) (worse, better int) {
+	first, count := seeds()
+	totals := map[string]int{}
+	for c := range reports(first, count, func(seed uint64) comparison { return compareFencing(scenario, seed) }) {
+		c.check(t, minFailures)
+		for name, r := range map[string]Report{"with early fencing": c.early, "without": c.late} {
+			totals[name+": records lost"] += r.Stats["records lost"]
+			totals[name+": seeds with lost records"] += min(r.Stats["records lost"], 1)
+		}
 
-// losesWhatOtherKeeps reports whether any partition has such records.
-func losesWhatOtherKeeps(run, other Report) bool {
-	for name, records := range run.Records {
-		if lostOnlyIn(records, other.Records[name]) > 0 {
-			return true
+		more := c.early.Stats["records lost"] - c.late.Stats["records lost"]
+		if more > 0 || *seedFlag != 0 {
+			t.Logf("seed %d loses %+d records with early fencing:\n%s\nwithout:\n%s",
+				c.early.Seed, more, story(c.early, c.late), story(c.late, c.early))
+		}
+		if more > 0 {
+			worse++
+		} else if more < 0 {
+			better++
 		}
 	}
-	return false
+
+	totals["with early fencing: seeds that lose more"] = worse
+	totals["without: seeds that lose more"] = better
+	for _, name := range slices.Sorted(maps.Keys(totals)) {
+		t.Logf("%7d %s", totals[name], name)
+	}
+	if count >= defaultSeeds && totals["without: records lost"] == 0 {
+		t.Errorf("%d seeds lose no record at all, so the comparison shows nothing", count)
+	}
+	return worse, better
+}
+
+// TestKillAndPowerLoss checks the promise of decision 28: after these two faults, early fencing has cost no partition a record.
+func TestKillAndPowerLoss(t *testing.T) {
+	tier.Gate(t)
+	compareSeeds(t, KillAndPowerLoss, 3)
 }
 
 // TestPinnedSeedsWithAndWithoutEarlyFencing runs seeds that have failed before. In 1058367967, the active controller crashes
@@ -56,46 +81,20 @@ func losesWhatOtherKeeps(run, other Report) bool {
 func TestPinnedSeedsWithAndWithoutEarlyFencing(t *testing.T) {
 	tier.Gate(t)
 	for _, seed := range []uint64{1058367728, 1058367967} {
-		compareFencing(seed).check(t)
+		compareFencing(Outages, seed).check(t, 2)
 	}
 }
 
 // TestEarlyFencingAgainstSessions runs the outages of each seed twice. The runs diverge at the first early fencing, so after
-// several faults either can lose records that the other keeps. Early fencing must not be the worse one more often than chance
+// several faults either can lose more records. Early fencing must not be the worse one more often than chance
 // explains.
 func TestEarlyFencingAgainstSessions(t *testing.T) {
 	tier.Soak(t, "simulations")
-	first, count := seeds()
-	totals := map[string]int{}
-	var worse, better int
-	for c := range reports(first, count, compareFencing) {
-		c.check(t)
-		if *seedFlag != 0 {
-			t.Logf("with early fencing:\n%s\nwithout:\n%s", story(c.early, c.late), story(c.late, c.early))
-		}
-		for name, r := range map[string]Report{"with early fencing": c.early, "without": c.late} {
-			totals[name+": records lost"] += r.Stats["records lost"]
-			totals[name+": seeds with lost records"] += min(r.Stats["records lost"], 1)
-		}
-		totals["early fencings"] += c.early.Stats["brokers fenced early"]
-		if losesWhatOtherKeeps(c.early, c.late) {
-			t.Logf("seed %d loses records only with early fencing", c.early.Seed)
-			worse++
-		}
-		if losesWhatOtherKeeps(c.late, c.early) {
-			better++
-		}
-	}
-
-	totals["with early fencing: seeds that lose what the other run keeps"] = worse
-	totals["without: seeds that lose what the other run keeps"] = better
-	for _, name := range slices.Sorted(maps.Keys(totals)) {
-		t.Logf("%7d %s", totals[name], name)
-	}
+	worse, better := compareSeeds(t, Outages, 2)
 
 	// This is a sign test. If both are equally safe, chance exceeds four standard deviations in fewer than one of 10,000 runs.
 	if float64(worse-better) > 4*math.Sqrt(float64(worse+better)) {
-		t.Errorf("%d seeds lose records only with early fencing, and %d only without it; expected about as many", worse, better)
+		t.Errorf("%d seeds lose more records with early fencing, and %d without it; expected about as many", worse, better)
 	}
 }
 

@@ -168,7 +168,7 @@ func (w *world) startWithRecords(brokers int) {
 	w.settings.MinISR = int32(min(1+w.plot.IntN(3), 2))
 	w.settings.LeaderImbalanceInterval *= intervalFactor
 	w.startSteadily(cmp.Or(brokers, 3+w.plot.IntN(2)))
-	for replicas := 2; replicas <= 3; replicas++ {
+	for replicas := w.fewestReplicas(); replicas <= 3; replicas++ {
 		w.createTopic(newTopic(topicName(replicas, len(w.brokers), replicas)))
 	}
 	w.runFor(2*w.pace.session + w.upToOneOf(w.pace.heartbeat) - w.now)

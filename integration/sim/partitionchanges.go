@@ -87,6 +87,7 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 	}
 	clean := c.checkLeader(now)
 	c.checkPreferredLeader(clean)
+	c.checkLeaderEpoch(now)
 	c.checkISR()
 	c.checkCandidateRemains()
 	c.checkOrderOfDeaths(now)
@@ -207,6 +208,26 @@ func (c *changeCheck) cleanElection() bool {
 func (c *changeCheck) cancelsToAdded() bool {
 	onlyAdded := c.before.Reassigning() && len(without(c.before.ISR, c.before.Adding)) == 0
 	return c.api == "AlterPartitionAssignments" && c.rules.unclean && onlyAdded && slices.Equal(c.isr, c.replicas[:1])
+}
+
+// checkLeaderEpoch checks a change that keeps the leader and the replicas. It raises the leader epoch, by naming the leader,
+// only for a follower that the controller takes out of the ISR while its broker stays active.
+func (c *changeCheck) checkLeaderEpoch(now *image.Image) {
+	raises := c.record.Leader == c.before.Leader
+	if c.record.Replicas != nil || !raises && c.record.Leader != records.LeaderUnchanged {
+		return
+	}
+
+	isActive := func(id int32) bool { b, ok := now.Broker(id); return ok && b.Active() }
+	dropsActive := c.before.HasLeader() && slices.ContainsFunc(without(c.before.ISR, c.isr), isActive)
+	mustRaise := dropsActive && (c.api == "AssignReplicasToDirs" || c.api == "Demotion")
+	mayRaise := dropsActive && (c.api == "BrokerCrash" || c.api == "BrokerHeartbeat") // A later record may fence the broker.
+	switch {
+	case mustRaise && !raises:
+		c.fail("leader-epoch-rule", "a new leader epoch, or the leader would wait for the follower that has left")
+	case raises && !mustRaise && !mayRaise:
+		c.fail("leader-epoch-rule", "no leader, because the change keeps the present one and all replicas")
+	}
 }
 
 // checkISR checks that only the leader adds replicas to the ISR. An election may add the new

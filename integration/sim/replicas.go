@@ -298,7 +298,7 @@ func (b *broker) lead(r *replica, number int) {
 	if len(r.state.ISR) >= r.minISR {
 		end := len(r.log)
 		for _, id := range r.state.Replicas {
-			if id != b.id && (r.state.InISR(id) || slices.Contains(r.proposed, id)) {
+			if id != b.id && (r.state.InISR(id) || slices.Contains(r.proposed, id) || b.expectsToJoin(r, id)) {
 				end = min(end, r.followers[id].end)
 			}
 		}
@@ -317,6 +317,15 @@ func (b *broker) lead(r *replica, number int) {
 	if isr := b.inSync(r); len(isr) != len(r.state.ISR) || len(without(isr, r.state.ISR)) > 0 {
 		b.proposeISR(r, isr)
 	}
+}
+
+// expectsToJoin reports whether a leader waits for a follower outside its ISR. It does so if the follower has recently been
+// caught up in this leader epoch, and its broker is neither fenced nor shutting down.
+func (b *broker) expectsToJoin(r *replica, follower int32) bool {
+	f := r.followers[follower]
+	registered, ok := b.follower.image.Broker(follower)
+	wasCaughtUp := f.caughtUp > 0 && b.w.now-f.caughtUp <= lagTime
+	return wasCaughtUp && ok && registered.Active() && registered.Epoch == f.brokerEpoch
 }
 
 // inSync returns the ISR that a leader wants.

@@ -37,16 +37,17 @@ type Scenario int8
 
 // The scenarios. In all but Chaos, brokers store records, and their requests are truthful.
 const (
-	Chaos      Scenario = iota // all kinds of faults, all the time
-	Outages                    // see outages.go
-	Judgements                 // see judgements.go
-	Moves                      // goals of the balancer, two faults, and the records that elections lose
-	Policies                   // see policies.go
-	Disks                      // see disks.go
-	Elections                  // see elections.go
-	Restarts                   // see restarts.go
-	Sickness                   // see sickbrokers.go
-	Slowness                   // see slowness.go
+	Chaos            Scenario = iota // all kinds of faults, all the time
+	Outages                          // see outages.go
+	Judgements                       // see judgements.go
+	Moves                            // goals of the balancer, two faults, and the records that elections lose
+	Policies                         // see policies.go
+	Disks                            // see disks.go
+	Elections                        // see elections.go
+	Restarts                         // see restarts.go
+	Sickness                         // see sickbrokers.go
+	Slowness                         // see slowness.go
+	KillAndPowerLoss                 // see killandpowerloss.go
 )
 
 // Report is the result of a run.
@@ -196,6 +197,8 @@ func run(o Options) (report Report) {
 		w.runSickness()
 	case Slowness:
 		w.runSlowness()
+	case KillAndPowerLoss:
+		w.runKillAndPowerLoss()
 	}
 	w.histories.finish()
 	return

@@ -126,7 +126,7 @@ func TestSlowness(t *testing.T) {
 var tests = map[Scenario]string{
 	Chaos: "TestSeeds", Outages: "TestOutages", Judgements: "TestJudgements", Moves: "TestMoves",
 	Policies: "TestPolicies", Disks: "TestDisks", Elections: "TestElections", Restarts: "TestRestarts",
-	Sickness: "TestSickness", Slowness: "TestSlowness",
+	Sickness: "TestSickness", Slowness: "TestSlowness", KillAndPowerLoss: "TestKillAndPowerLoss",
 }
 
 // seeds returns the seeds that the flags select.
@@ -228,7 +228,7 @@ func (o Options) command() string {
 		o.StepRecords = 0
 		return fmt.Sprintf("%s -step-records %d", o.command(), step)
 	}
-	if o.LateFencing {
+	if o.LateFencing && o.Scenario == Outages {
 		return fmt.Sprintf("%s=soak go test -v ./integration/sim -run TestEarlyFencingAgainstSessions -seed %d", tier.Variable, o.Seed)
 	}
 	if o.Scenario != Chaos {
@@ -304,7 +304,7 @@ var mustHappen = map[Scenario][]string{
 	Chaos: mustHappenInChaos,
 	Outages: {
 		"records acknowledged", "records lost", "replicas truncated", "unclean events", "brokers fenced early",
-		"running brokers fenced early", "registrations within the session of a crashed broker",
+		"ISRs that a running broker left early", "registrations within the session of a crashed broker",
 	},
 	Moves: {"goals reached", "leaders handed over", "logs shortened", "logs compacted", "leaders throttled", "moves ended"},
 	Policies: {

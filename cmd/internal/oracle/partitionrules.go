@@ -28,6 +28,7 @@ const (
 	ruleNobodyElected  = "ElectLeaders that elects nobody"
 	ruleOnlyRemoved    = "an ELR with only removed replicas"
 	ruleELROff         = "turning ELR off"
+	ruleActiveFollower = "the leader epoch after a follower's disk fails"
 )
 
 // RuleTwoEffects also explains differences that only show across two decisions.
@@ -59,6 +60,7 @@ var partitionRules = []partitionRule{
 	{"the last known leader", (*partitionCase).keepLastKnownLeader},
 	{"the last member of the ISR and the ELR", (*partitionCase).rememberLastCandidate},
 	{ruleElectionEndsMove, (*partitionCase).completeAfterElection},
+	{ruleActiveFollower, (*partitionCase).raiseEpochForActiveFollower},
 }
 
 // explain returns the rules that lead from Apache's result to YAKt's, or nil if they do not. The rules change a copy of
@@ -340,6 +342,23 @@ func (p *partitionCase) rememberLastCandidate() {
 			p.want.LastKnownELR = []int32{id}
 			return
 		}
+	}
+}
+
+// raiseEpochForActiveFollower: the controller has taken a follower out of the ISR whose broker is neither fenced nor shutting
+// down. The leader would go on waiting for it within the same leader epoch.
+func (p *partitionCase) raiseEpochForActiveFollower() {
+	follower := p.departingBroker()
+	b, registered := p.apache.Broker(follower)
+	leavesISR := p.old.InISR(follower) && !p.want.InISR(follower)
+	keepsEpoch := p.want.HasLeader() && p.want.LeaderEpoch == p.old.LeaderEpoch
+	if !registered || !b.Active() || !leavesISR || !keepsEpoch {
+		return
+	}
+
+	p.want.LeaderEpoch++
+	if p.Before.ELREnabled() {
+		p.want.LastKnownELR = nil // Each record that names a leader clears it.
 	}
 }
 

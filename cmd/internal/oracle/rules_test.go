@@ -208,6 +208,17 @@ var examples = []example{
 	{"the last member of the ISR and the ELR",
 		scene{request: register(4, -1), old: offline + "replicas=45 elr=4", apache: "elr=", yakt: "elr= last=4"},
 		[]scene{{old: "last=5"}, {old: "elr=45", apache: "elr=5", yakt: "elr=5"}, {yakt: "last=5"}}},
+	{ruleActiveFollower,
+		scene{request: failDisk(2), old: "replicas=1235 isr=1235", apache: "isr=135", yakt: "isr=135 epoch=1"},
+		[]scene{
+			{request: changeISR}, {request: failDisk(3)}, {old: "isr=135"},
+			{request: failDisk(5), apache: "isr=123", yakt: "isr=123"}, {old: "leader=-"},
+		}},
+}
+
+// failDisk returns the heartbeat that reports a broker's directory as failed.
+func failDisk(broker int32) kmsg.Request {
+	return &kmsg.BrokerHeartbeatRequest{BrokerID: broker, OfflineLogDirs: [][16]byte{directoryOf(broker)}}
 }
 
 // with returns the scene with some changes.

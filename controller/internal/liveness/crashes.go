@@ -36,6 +36,11 @@ type crashEvidence struct {
 	acceptedAt time.Time
 	// disconnectedAt is when the broker's last connection to this controller was found closed.
 	disconnectedAt time.Time
+	// foundAt is when both signs first held.
+	foundAt time.Time
+	// partlyFenced says that the latest early fencing on this evidence was partial, so that another may follow. Only the run
+	// loop uses it.
+	partlyFenced bool
 }
 
 // process has the signs of life and of a crash for a broker in one broker epoch.

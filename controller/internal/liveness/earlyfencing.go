@@ -3,8 +3,9 @@ package liveness
 // This file fences a broker as soon as its process has ended (crashes.go), instead of at the end of its session.
 // See docs/decisions/0028-a-crashed-broker-is-fenced-at-once.md. Two things can go wrong:
 //
-//   - The partitions could go to a broker that died unnoticed before, and has lost records with its page cache. So
-//     the successors, the replicas that would take over, must prove that they were alive after the crash (proofs.go).
+//   - A partition could pass to a single replica, or to a broker that died unnoticed before. So it retains the crashed broker
+//     unless two successors remain (plan.FenceEarly), and all have proved that they were alive after the crash (proofs.go).
+//     The fencing is then partial: the broker leaves its other partitions, and is examined again at each tick.
 //   - The broker may still run. Limits keep the harm of such a wrong guess small, and the broker's session goes on:
 //     it keeps other processes from the id, and unclean elections wait for its end.
 //
@@ -104,8 +105,8 @@ func (t *Tracker) examineSoon(id int32) {
 	})
 }
 
-// examine fences a broker if its process has ended, and both the limits and its partitions allow it. Only the run
-// loop calls it.
+// examine fences a broker if its process has ended, as far as the limits and its partitions allow. Only the run loop
+// calls it.
 func (t *Tracker) examine(b *image.Broker, now time.Time) {
 	// While this process stood still, brokers gave up their connections to it. That is no evidence. The first
 	// condition covers a stall that no tick has noticed yet.
@@ -129,7 +130,7 @@ func (t *Tracker) examine(b *image.Broker, now time.Time) {
 	// Behind other early fencings, a search of the partitions now would be outdated at this one's turn. So each broker of a
 	// rack is searched only then. The first examination ends at its first partition, and finds the reason for the log.
 	searchesNow := isNew || t.limit.pending == 0
-	reason := t.whyNoEarlyFencing(b, searchesNow, now)
+	reason := t.whyNoEarlyFencing(b, evidence, searchesNow, now)
 	if reason != "" {
 		t.postponeCheck(b.ID, now)
 		if isNew {
@@ -192,9 +193,9 @@ func (t *Tracker) markIfCrashed(b *image.Broker, now time.Time) (_ *crashEvidenc
 
 // whyNoEarlyFencing returns the reason why a crashed broker may not be fenced early now, or "" if its fencing may be
 // queued. Without search, it looks only for the proof that was missing the last time.
-func (t *Tracker) whyNoEarlyFencing(b *image.Broker, search bool, now time.Time) string {
+func (t *Tracker) whyNoEarlyFencing(b *image.Broker, evidence *crashEvidence, search bool, now time.Time) string {
 	// The same process has returned after an early fencing, so the signs of a crash have misled once already.
-	if t.wasFencedEarly(b) {
+	if t.wasFencedEarly(b) && !evidence.partlyFenced {
 		return "the same process was wrongly fenced as crashed once before, so the controller waits until its session expires"
 	}
 
@@ -202,19 +203,42 @@ func (t *Tracker) whyNoEarlyFencing(b *image.Broker, search bool, now time.Time)
 		return "only one rack or broker is fenced before its session expires, and another may have been within the last session timeout"
 	}
 
-	// Kafka trusts the last member of an ISR to have all records. That must not be one that died before this broker.
 	view := t.writer.View(now)
-	findUnproven := t.stillAwaited
 	if search {
-		findUnproven = t.awaitedSuccessors
+		return t.whyPartitionsWait(&view, b.ID, b.Epoch, evidence)
 	}
-	unproven := findUnproven(&view, b.ID, b.Epoch)
-	if unproven != nil {
-		return fmt.Sprintf("the brokers %v would take over its partitions, but the controller has not heard from them since the crash",
-			unproven)
+	if evidence.awaitsProofs(now) {
+		return describeUnproven(t.stillAwaited(&view, b.ID, b.Epoch))
 	}
 	return ""
 }
+
+// whyPartitionsWait returns the reason why a crashed broker leaves no partition now, or "".
+func (t *Tracker) whyPartitionsWait(v *plan.View, id int32, epoch int64, evidence *crashEvidence) string {
+	if evidence.awaitsProofs(v.Now) {
+		if unproven := t.awaitedSuccessors(v, id, epoch); unproven != nil {
+			return describeUnproven(unproven)
+		}
+	}
+	if !plan.CanFenceEarly(v, id) {
+		return retainedReason
+	}
+	return ""
+}
+
+// retainedReason says why partitions retain a crashed broker.
+const retainedReason = "a partition waits until the session expires, unless at least two other replicas are in sync and all of them are alive"
+
+// describeUnproven says which successors a fencing waits for. It returns "" if there are none.
+func describeUnproven(unproven []int32) string {
+	if unproven == nil {
+		return ""
+	}
+	return fmt.Sprintf("the brokers %v would take over its partitions, but the controller has not heard from them since the crash", unproven)
+}
+
+// awaitsProofs reports whether a missing proof still delays all partitions of the crashed broker.
+func (e *crashEvidence) awaitsProofs(now time.Time) bool { return now.Sub(e.foundAt) < proofTimeout }
 
 // wasFencedEarly reports whether this node has fenced a broker early in its present broker epoch.
 func (t *Tracker) wasFencedEarly(b *image.Broker) bool {
@@ -244,24 +268,35 @@ func (t *Tracker) fenceCrashed(b *image.Broker, f *fencing, evidence *crashEvide
 	settled := func(result fencingResult) {
 		t.limit.pending--
 		t.limit.until = t.cfg.Clock().Add(t.cfg.SessionTimeout)
-		if result != notBegun {
-			t.cfg.Logger.Warn("broker has crashed: connections ended and listener refuses; fencing the broker", logFields...)
-		}
-		if result == committed {
-			t.FencedEarly.Add(1)
-		}
 
 		// If nothing was written and the broker has not returned, the signs of the crash have not misled. So it is examined
 		// again, or its partitions would wait for the whole session.
-		if result == notBegun && t.evidenceStillHolds(b.ID, epoch, evidence) {
-			t.setFencedEarly(b.ID, nil)
+		if result == notBegun {
+			if !evidence.partlyFenced && t.evidenceStillHolds(b.ID, epoch, evidence) {
+				t.setFencedEarly(b.ID, nil)
+			}
+			return
 		}
+
+		isPartial := result == committed && f.partial
+		switch {
+		case !isPartial:
+			t.cfg.Logger.Warn("broker has crashed: connections ended and listener refuses; fencing the broker", logFields...)
+		case !evidence.partlyFenced:
+			t.cfg.Logger.Warn("broker has crashed: connections ended and listener refuses; removing it from some ISRs",
+				append(logFields, "reason", retainedReason)...)
+			t.PartlyFenced.Add(1)
+		}
+		if result == committed && !isPartial {
+			t.FencedEarly.Add(1)
+		}
+		evidence.partlyFenced = isPartial
 	}
 	t.queueFencing("BrokerCrash", f, settled)
 }
 
 // crashFencing returns the fencing of a crashed broker. Any request of the broker calls it off. checked says that
-// its successors have just been checked on the head.
+// its partitions have just been checked on the head.
 func (t *Tracker) crashFencing(id int32, epoch int64, evidence *crashEvidence, checked bool) *fencing {
 	checkedEnd := t.writer.Head().EndOffset()
 
@@ -270,12 +305,12 @@ func (t *Tracker) crashFencing(id int32, epoch int64, evidence *crashEvidence, c
 			return false
 		}
 		if begun {
-			return true // A missing proof must not leave the broker fenced in part.
+			return true // The plan asks each partition itself.
 		}
 
 		// Other operations may have changed the partitions since the check.
 		checkStands := checked && v.NextOffset == checkedEnd
-		return checkStands || t.awaitedSuccessors(v, id, epoch) == nil
+		return checkStands || t.whyPartitionsWait(v, id, epoch, evidence) == ""
 	}
-	return t.newFencing(id, epoch, stillDue)
+	return t.newFencing(id, epoch, plan.FenceEarly, stillDue)
 }

@@ -10,7 +10,6 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/writer"
-	"yakt/controller/plan"
 	"yakt/records"
 )
 
@@ -293,12 +292,12 @@ func TestBrokerThatIsLeavingAnywayIsNotTakenForCrashed(t *testing.T) {
 	}
 }
 
-// TestSuccessorsAreCheckedAgainAtTheTurnOfAFencing has a partition that appears while an early fencing is queued. Its other
-// in-sync replica may have died before, and must not become the last one.
+// TestSuccessorsAreCheckedAgainAtTheTurnOfAFencing has a partition that appears while an early fencing is queued. One of its
+// in-sync replicas may have died before, and must not become the last one.
 func TestSuccessorsAreCheckedAgainAtTheTurnOfAFencing(t *testing.T) {
 	c, crashed, successor, third := serving(t)
 	c.fillWriter()
-	c.createTopic("orders", 1, 1, 2)
+	c.createTopic("orders", 1, 1, 2, 3)
 	crashed.crash()
 	c.pass(atOnce, third)
 	c.unblock()
@@ -313,13 +312,12 @@ func TestSuccessorsAreCheckedAgainAtTheTurnOfAFencing(t *testing.T) {
 }
 
 // TestSuccessorsAreSearchedBehindAnotherEarlyFencing has two crashes in one rack. While the first fencing is in the writer,
-// only the proof that was missing is checked for the second. Another partition must not go to a silent broker for that.
+// the partitions of the second are not searched. They must not go to a silent broker for that.
 func TestSuccessorsAreSearchedBehindAnotherEarlyFencing(t *testing.T) {
 	c := newCluster(t, 3)
 	crashed, neighbour := c.register(1, inRack("a")), c.register(4, inRack("a"))
 	alive, silent := c.processes[2], c.processes[3]
-	c.createTopic("a", 1, 1, alive.id)
-	c.createTopic("b", 1, 1, silent.id)
+	c.createTopic("orders", 1, 1, alive.id, silent.id)
 	c.pass(time.Second, crashed, neighbour, alive, silent)
 
 	c.blocked = true
@@ -328,8 +326,65 @@ func TestSuccessorsAreSearchedBehindAnotherEarlyFencing(t *testing.T) {
 	c.pass(atOnce)
 	c.pass(time.Second, alive)
 	c.unblock()
-	if !slices.Equal(c.fenced, []int32{neighbour.id}) {
-		t.Errorf("the brokers %v are fenced, expected only the one without partitions", c.fenced)
+	if !slices.Equal(c.fenced, []int32{neighbour.id}) || c.writer.Image().NumLed(crashed.id) != 1 || c.PartlyFenced.Load() != 0 {
+		t.Errorf("the brokers %v are fenced, expected no change but for the one without partitions: %s", c.fenced, &c.log)
+	}
+}
+
+// partlyFenced returns a cluster in which broker 1 has crashed, and has left the topic "three", but not the topic "two".
+func partlyFenced(t *testing.T) (c *cluster, crashed, second, third *broker) {
+	c, crashed, second, third = serving(t)
+	c.createTopic("two", 1, 1, 2)
+	c.createTopic("three", 1, 1, 2, 3)
+	crashed.crash()
+	c.pass(2*atOnce, second, third)
+	if crashed.registered().Fenced || c.writer.Image().NumLed(1) != 1 || c.writer.Image().NumLed(2) != 1 {
+		t.Fatalf("the fencing is not partial: %s", &c.log)
+	}
+	return c, crashed, second, third
+}
+
+// growISR lets broker 3 join the ISR of the topic "two".
+func (c *cluster) growISR() {
+	two, _ := c.writer.Image().TopicByName("two")
+	change := records.NewPartitionChange(two.ID, 0)
+	change.ISR = []int32{1, 2, 3}
+	c.write(change)
+}
+
+func TestPartialFencingIsReportedOnceAndEndsWithTheSession(t *testing.T) {
+	c, crashed, second, third := partlyFenced(t)
+	if got := crashed.fencedAfter(second, third); got != testSession-2*atOnce || c.writer.Image().NumLed(2) != 2 {
+		t.Errorf("the broker is fenced after %v more, and its successor leads %d partitions", got, c.writer.Image().NumLed(2))
+	}
+	if c.PartlyFenced.Load() != 1 || c.FencedEarly.Load() != 0 || c.Expired.Load() != 1 || c.logged("removing it from some ISRs") != 1 {
+		t.Errorf("%d partial fencings, %d early ones and %d expiries: %s", c.PartlyFenced.Load(), c.FencedEarly.Load(), c.Expired.Load(), &c.log)
+	}
+}
+
+func TestPartialFencingIsCompletedOnceEachPartitionHasTwoSuccessors(t *testing.T) {
+	c, crashed, second, third := partlyFenced(t)
+	c.growISR()
+	if got := crashed.fencedAfter(second, third); got != tick || c.FencedEarly.Load() != 1 {
+		t.Errorf("the broker is fenced %v after the ISR has grown: %s", got, &c.log)
+	}
+}
+
+func TestPartialFencingCountsAgainstTheLimits(t *testing.T) {
+	c, crashed, second, third := partlyFenced(t)
+	third.crash()
+	c.pass(time.Second, second)
+	if third.registered().Fenced || c.logged("only one rack") != 1 {
+		t.Errorf("a second broker is fenced early: %s", &c.log)
+	}
+
+	c, crashed, second, third = partlyFenced(t)
+	crashed.connect()
+	crashed.beat(nil)
+	c.growISR()
+	crashed.crash()
+	if got := crashed.fencedAfter(second, third); got != testSession {
+		t.Errorf("the process has returned from a partial fencing, and its next crash is fenced after %v", got)
 	}
 }
 
@@ -542,21 +597,22 @@ func TestWhatCountsAsAProofOfLife(t *testing.T) {
 		}, false},
 	} {
 		c, crashed, successor, third := serving(t)
-		c.createTopic("orders", 1, 1, 2)
+		c.createTopic("orders", 1, 1, 2, 3)
 		epoch := crashed.registered().Epoch
 		if got := c.survivors(1, epoch); got != nil {
 			t.Errorf("%v have survived a broker that runs", got)
 		}
 		crashed.crash()
 		c.pass(atOnce)
-		third.beat(nil)
 		test.after(successor)
+		third.beat(nil)
+		third.beat(nil)
 
 		view := c.writer.View(c.now)
 		if awaited := c.awaitedSuccessors(&view, 1, epoch); (awaited == nil) != test.survived {
 			t.Errorf("%s: %v are awaited", name, awaited)
 		}
-		if awaited := c.awaitedSuccessors(&view, 1, epoch+1); !slices.Equal(awaited, plan.AwaitedSuccessors(&view, 1)) {
+		if awaited := c.awaitedSuccessors(&view, 1, epoch+1); (awaited == nil) != test.survived {
 			t.Errorf("%s: %v are awaited for an unknown process", name, awaited)
 		}
 	}

@@ -229,6 +229,8 @@ type planStep = func(*plan.View) plan.Result
 type fencing struct {
 	id    int32
 	epoch int64
+	// decide plans the first step.
+	decide func(v *plan.View, id int32) plan.Result
 	// stillDue reports whether the reason for the fencing still holds. It is asked before each step, and begun says
 	// that an earlier one has run. It must remember nothing, because the writer may discard a plan and repeat it.
 	stillDue func(v *plan.View, begun bool) bool
@@ -240,6 +242,8 @@ type fencing struct {
 	holdsBroker bool
 	// result is set anew by each plan, so one that the writer discards leaves no trace.
 	result fencingResult
+	// partial says that the last step has left the broker unfenced, because some partitions retain it.
+	partial bool
 }
 
 // fencingResult says how far a fencing has come.
@@ -247,22 +251,24 @@ type fencingResult int
 
 const (
 	notBegun   fencingResult = iota // It has no records.
-	unfinished                      // It has records, but not the one that fences the broker.
+	unfinished                      // It has records, but not those of its last step.
 	planned                         // It has all its records, but the log may not.
-	committed                       // The broker is fenced.
+	committed                       // The log has all its records.
 )
 
 // newFencing returns a fencing that was decided on the present head.
-func (t *Tracker) newFencing(id int32, epoch int64, stillDue func(v *plan.View, begun bool) bool) *fencing {
+func (t *Tracker) newFencing(
+	id int32, epoch int64, decide func(*plan.View, int32) plan.Result, stillDue func(v *plan.View, begun bool) bool,
+) *fencing {
 	resets := t.writer.HeadResets()
 	recordsLost := func() bool { return t.writer.HeadResets() != resets }
-	return &fencing{id: id, epoch: epoch, stillDue: stillDue, recordsLost: recordsLost}
+	return &fencing{id: id, epoch: epoch, decide: decide, stillDue: stillDue, recordsLost: recordsLost}
 }
 
 // expiryFencing returns the fencing of a broker whose session has ended. A heartbeat calls it off.
 func (t *Tracker) expiryFencing(id int32, epoch int64) *fencing {
 	stillSilent := func(v *plan.View, _ bool) bool { return !v.Sessions.Alive(id, epoch, v.Now) }
-	return t.newFencing(id, epoch, stillSilent)
+	return t.newFencing(id, epoch, plan.FenceBroker, stillSilent)
 }
 
 // queueFencing hands a fencing to the writer under a name, and calls settled when it has ended in any way.
@@ -278,7 +284,7 @@ func (t *Tracker) queueFencing(name string, f *fencing, settled func(fencingResu
 	// Responses to changes must no longer wait until this broker has fetched them.
 	t.cfg.Observers.ForgetBroker(f.id)
 
-	fence := func(v *plan.View) plan.Result { return plan.FenceBroker(v, f.id) }
+	fence := func(v *plan.View) plan.Result { return f.decide(v, f.id) }
 	firstStep := func(v *plan.View) plan.Result {
 		// The hold comes before the check of the reason, so each heartbeat either calls the fencing off or finds the hold.
 		t.setHold(f, true)
@@ -338,6 +344,7 @@ func (f *fencing) guardedPlan(step planStep, begun bool) planStep {
 
 		result := step(v)
 		f.result = planned
+		f.partial = result.Session == nil
 		if result.Rest != nil {
 			f.result = unfinished
 			result.Rest = f.guardedPlan(result.Rest, true)

@@ -220,7 +220,7 @@ func TestHeartbeatWaitsForAFencingExactlyWhileThatMayWrite(t *testing.T) {
 		}
 
 		c.blocked = true
-		c.queueFencing("test", c.newFencing(b.id, epoch, stillDue), func(fencingResult) {})
+		c.queueFencing("test", c.newFencing(b.id, epoch, plan.FenceBroker, stillDue), func(fencingResult) {})
 		c.settle()
 		if heldInFlight := b.beat(nil); !heldDuringCheck || heldInFlight != due {
 			t.Errorf("due: %v; heartbeats wait during the check: %v, and for the log: %v", due, heldDuringCheck, heldInFlight)

@@ -179,7 +179,7 @@ func (t *Tracker) probeForRefusal(p *process, now time.Time) *crashEvidence {
 	if !allRefuse && now.Sub(p.disconnectedAt) < timeToReconnect {
 		return nil
 	}
-	return &crashEvidence{listener: refusing.addr, acceptedAt: refusing.acceptedAt, disconnectedAt: p.disconnectedAt}
+	return &crashEvidence{listener: refusing.addr, acceptedAt: refusing.acceptedAt, disconnectedAt: p.disconnectedAt, foundAt: now}
 }
 
 // startRefusalProbe begins to find out whether a listener refuses. The caller holds mu.

@@ -73,6 +73,8 @@ type Tracker struct {
 	Expired atomic.Uint64
 	// FencedEarly counts the fencings after a crash, since this process started.
 	FencedEarly atomic.Uint64
+	// PartlyFenced counts the crashes after which a broker has left only some of its ISRs at first, since this process started.
+	PartlyFenced atomic.Uint64
 
 	cfg    Config
 	writer *writer.Writer

@@ -1,7 +1,7 @@
 package liveness
 
 // This file finds the survivors of a crash: the brokers that have proved that they were alive after it. A crashed
-// broker is fenced early only if survivors take over its partitions. Otherwise these could go to a broker that died
+// broker leaves a partition early only if survivors take it over. Otherwise it could go to a broker that died
 // unnoticed before, and has lost records with its page cache.
 //
 // A request that arrives after a crash may have been sent before it. But a broker has one request on a connection at
@@ -28,6 +28,10 @@ const (
 	// maxProofAge is how long a proof counts without a further request. A fencing or a registration can come
 	// seconds after the crash, and a running broker fetches twice in this time.
 	maxProofAge = time.Second
+
+	// proofTimeout is how long an early fencing waits for all proofs, which normally take one round trip. After that, the
+	// partitions that have theirs go first, so that a silent successor delays only its own.
+	proofTimeout = 200 * time.Millisecond
 )
 
 // askForProofs notes a crash, and answers all waiting Fetches. Their brokers then send the next ones, so the proofs
@@ -137,10 +141,11 @@ func (t *Tracker) awaitedSuccessors(v *plan.View, id int32, epoch int64) []int32
 	dead := t.processOf(id, epoch)
 	t.mu.Unlock()
 	if dead == nil {
-		return plan.AwaitedSuccessors(v, id)
+		awaited, _ := plan.AwaitedSuccessors(v, id, image.Place{})
+		return awaited
 	}
 
-	awaited, at := plan.AwaitedSuccessorsFrom(v, id, dead.missingProof.at)
+	awaited, at := plan.AwaitedSuccessors(v, id, dead.missingProof.at)
 	if awaited != nil {
 		dead.missingProof = missingProof{at: at, successor: awaited[0]}
 	}
@@ -165,12 +170,12 @@ func (t *Tracker) stillAwaited(v *plan.View, id int32, epoch int64) []int32 {
 	return []int32{successor}
 }
 
-// sharesISR reports whether the partition's ISR has both the successor and the crashed broker.
+// sharesISR reports whether the partition's ISR has both the successor and the crashed broker, and is large enough to release that.
 func (m missingProof) sharesISR(img *image.Image, crashed int32) bool {
 	topic, exists := img.TopicByName(m.at.Topic)
 	if !exists {
 		return false
 	}
 	p, exists := topic.Partition(m.at.Partition)
-	return exists && p.InISR(crashed) && p.InISR(m.successor)
+	return exists && p.InISR(crashed) && p.InISR(m.successor) && plan.HasEnoughSuccessors(&p, crashed)
 }

@@ -90,7 +90,8 @@ func TestRepeatedChecksOfSuccessorsAgreeWithAFullSearch(t *testing.T) {
 			s.setPartition(random.IntN(siteTopics), random.IntN(sitePartitions), ids[:inSync], ids[inSync:3])
 		}
 
-		got, want := s.awaitedSuccessors(s.view(), 0, 1), plan.AwaitedSuccessors(s.view(), 0)
+		got := s.awaitedSuccessors(s.view(), 0, 1)
+		want, _ := plan.AwaitedSuccessors(s.view(), 0, image.Place{})
 		if (got == nil) != (want == nil) {
 			t.Fatalf("at step %d the check awaits %v, but a full search %v", step, got, want)
 		}
