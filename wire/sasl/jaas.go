@@ -39,6 +39,12 @@ type loginModule struct {
 	options map[string]string
 }
 
+// BearerOptions returns the options in a sasl.jaas.config for OAUTHBEARER. An empty or malformed one has none.
+func BearerOptions(jaas string) map[string]string {
+	module, _ := parseModule(OAuthBearer, jaas)
+	return module.options
+}
+
 // Users returns the users of PLAIN and their passwords, from the user_NAME options of a
 // sasl.jaas.config.
 func Users(jaas string) (map[string]string, error) {

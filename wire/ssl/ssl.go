@@ -4,6 +4,7 @@
 //	ssl.go         TLS: one set of properties, for both ends of a connection
 //	handshake.go   the handshakes of servers and clients, and the connections that they give
 //	properties.go  the properties, and the refusal of unknown ones
+//	offer.go       the protocols and cipher suites that they allow
 //	stores.go      opens key and trust stores; internal/keystore has their formats
 //	keys.go        the keys of a key store, and the choice between them
 //	verify.go      checks a peer's certificate as Java does

@@ -8,6 +8,7 @@ package client
 
 import (
 	"cmp"
+	"errors"
 	"io"
 	"strings"
 
@@ -36,6 +37,9 @@ func (c *Client) loadCommandConfig(file string, environ []string, warnings io.Wr
 		settings, err := config.LoadRunning(config.Flags{Config: file, Sources: sources, BrokersToo: true})
 		if err == nil {
 			return c.actAsController(settings)
+		}
+		if errors.Is(err, source.ErrJavaOption) {
+			return err
 		}
 		// A file that is not valid for a controller is read as that of a client.
 	}

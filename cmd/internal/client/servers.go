@@ -16,9 +16,10 @@ import (
 	"strings"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/config/source"
+	"yakt/cmd/internal/dialer"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
-	"yakt/wire/ssl"
 )
 
 const (
@@ -126,12 +127,17 @@ func parseServer(server string) (addr string, isHTTPS bool, _ error) {
 }
 
 // requireTLS makes sure that a client with an https:// URL sends nothing in plain text. Without TLS in its
-// --command-config, it trusts the CAs of the system.
-func (c *Client) requireTLS() (err error) {
-	if c.TLS == nil {
-		c.TLS, err = security.NewTLS(map[string]string{}, map[string]string{}, ssl.Client)
-		c.tlsFromURL = true
+// --command-config, it trusts the store that Java's options name, or else the CAs of the system.
+func (c *Client) requireTLS() error {
+	if c.TLS != nil {
+		return nil
 	}
+	list, err := source.Read(source.Input{Overrides: []string{dialer.ProtocolKey + "=SSL"}, Environ: os.Environ(), Client: true})
+	if err != nil {
+		return err
+	}
+	d, err := dialer.FromProperties(list, os.Stderr)
+	c.TLS, c.tlsFromURL = d.TLS, true
 	return err
 }
 

@@ -93,7 +93,7 @@ func droppedOptionWarnings(options []string) (warnings []string) {
 		case strings.HasPrefix(name, "-javaagent:"), strings.HasPrefix(name, "-agent"):
 			warnings = append(warnings, name+" has no effect, because YAKt runs no Java agent; "+useMetrics)
 		case strings.HasPrefix(name, "@"):
-			warnings = append(warnings, "YAKt does not read the options in "+name+"; put system properties into KAFKA_OPTS")
+			warnings = append(warnings, "cannot read the options in "+name+"; put system properties into KAFKA_OPTS")
 		}
 	}
 	slices.Sort(warnings)

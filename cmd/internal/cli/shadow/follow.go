@@ -16,6 +16,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/config/source"
+	"yakt/cmd/internal/dialer"
 	"yakt/cmd/internal/security"
 	"yakt/cmd/internal/shadow"
 	"yakt/wire/ssl"
@@ -92,7 +93,8 @@ func (c *Follow) loadTLS() (*ssl.TLS, error) {
 	if c.TLSConfig == "" {
 		return nil, nil
 	}
-	list, err := source.Read(source.Input{File: c.TLSConfig, Environ: os.Environ(), Client: true})
+	useTLS := []string{dialer.ProtocolKey + "=SSL"} // Java's options for TLS only count with it.
+	list, err := source.Read(source.Input{File: c.TLSConfig, Overrides: useTLS, Environ: os.Environ(), Client: true})
 	if err != nil {
 		return nil, err
 	}

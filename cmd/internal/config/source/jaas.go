@@ -69,7 +69,7 @@ func fitsServer(mechanism, module string) bool {
 
 // readLoginModule returns the module for one mechanism in the JAAS file at a location, as a value without a key.
 func (l *List) readLoginModule(use mechanismUse, location string) (Value, error) {
-	path, err := l.jaasFilePath(location)
+	path, err := l.localPath(location)
 	if err != nil {
 		return Value{}, fmt.Errorf("%s: %s: %w", optsVariable, jaasFileProperty, err)
 	}
@@ -99,9 +99,9 @@ func (l *List) readLoginModule(use mechanismUse, location string) (Value, error)
 	return Value{Text: text, UTF8: text, Origin: origin, Secret: true}, nil
 }
 
-// jaasFilePath turns the value of jaasFileProperty, which may be a file: URL and may have placeholders, into a path.
-func (l *List) jaasFilePath(location string) (string, error) {
-	// In -Dname==path, the second equals sign tells Java to read no other JAAS files. YAKt reads none anyway.
+// localPath turns the value of a system property for a file, which may be a file: URL and may have placeholders, into a path.
+func (l *List) localPath(location string) (string, error) {
+	// In -Dname==path, the second equals sign tells Java to read no other file of that kind. YAKt reads none anyway.
 	location = strings.TrimPrefix(location, "=")
 	path, err := l.expandPlaceholders(location)
 	if err != nil {

@@ -91,16 +91,6 @@ func ProtocolOf(listener, protocolMap string) (protocol string, mapped bool) {
 	return protocol, mapped
 }
 
-// usesTLS reports whether any controller listener uses TLS, or whether the client does.
-func (l *List) usesTLS(in Input) bool {
-	for _, p := range l.protocols(in) {
-		if strings.Contains(p.protocol, "SSL") {
-			return true
-		}
-	}
-	return false
-}
-
 // mechanismsInUse returns the uses of SASL that may need a login module. For a server, those are PLAIN and OAUTHBEARER.
 // SCRAM needs none there, because its users are in the metadata.
 func (l *List) mechanismsInUse(in Input) []mechanismUse {

@@ -7,6 +7,7 @@
 //	providers.go   Kafka's config providers
 //	kubernetes.go  Strimzi's provider for Secrets
 //	system.go      system properties in KAFKA_OPTS
+//	java*.go       Java's options, and those for TLS among them
 //	mechanisms.go  finds the SASL mechanisms in use
 //	jaas.go        login modules from a JAAS file
 //	mask.go        keeps resolved secrets out of errors
@@ -64,7 +65,7 @@ const (
 // Origin is the place where a value was written.
 type Origin struct {
 	Kind Kind
-	// Name is the path of the file, or the name of the variable.
+	// Name is the path of the file, or the name of the variable or the system property.
 	Name string
 	// Line is the number of the line, if the place is a file.
 	Line int
@@ -78,7 +79,7 @@ func (o Origin) String() string {
 	case Override:
 		return "--override"
 	case SystemProperty:
-		return optsVariable
+		return "-D" + o.Name
 	}
 	return fmt.Sprintf("%s:%d", o.Name, o.Line)
 }

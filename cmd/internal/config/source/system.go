@@ -32,8 +32,6 @@ const (
 	disallowedModulesProperty = "org.apache.kafka.disallowed.login.modules"
 	// allowedURLsProperty lists the URLs that OAUTHBEARER may use. In YAKt it is also a key of the properties.
 	allowedURLsProperty = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
-	// trustStoreProperty names Java's default trust store. YAKt does not use it.
-	trustStoreProperty = "javax.net.ssl.trustStore"
 )
 
 // systemProperties returns the options of the form -Dname=value, by name. The last one with a name counts.
@@ -76,22 +74,8 @@ func (l *List) applySystemProperties(in Input) error {
 	}
 
 	reportViolation(l.addAllowedURLs(in))
-	l.warnOfJavaTrustStore(in)
+	problems = append(problems, l.applyJavaTLS(in)...)
 	return joinDistinct(problems)
-}
-
-// warnOfJavaTrustStore warns if Kafka would take its trust store from KAFKA_OPTS, since YAKt does not.
-func (l *List) warnOfJavaTrustStore(in Input) {
-	if l.system[trustStoreProperty] == "" || !l.usesTLS(in) {
-		return
-	}
-
-	hasOwnTrustStore := slices.ContainsFunc(l.Values(), func(v Value) bool {
-		return strings.Contains(v.Key, "ssl.truststore.")
-	})
-	if !hasOwnTrustStore {
-		l.warn("%s: %s has no effect; set ssl.truststore.location instead", optsVariable, trustStoreProperty)
-	}
 }
 
 // joinDistinct joins errors, and drops those with the text of an earlier one. Several listeners would otherwise repeat
@@ -167,24 +151,27 @@ func (l *List) addAllowedURLs(in Input) error {
 			Key:    allowedURLsProperty,
 			Text:   text,
 			UTF8:   text,
-			Origin: Origin{Kind: SystemProperty},
+			Origin: Origin{Kind: SystemProperty, Name: allowedURLsProperty},
 			Secret: len(unlisted) > 0,
 		}
 	}
 	return joinDistinct(problems)
 }
 
-// bearerURLsWithoutAllowlist returns the URL that each use of OAUTHBEARER calls: a server fetches the issuer's keys,
-// and a client its token. It skips the uses for which the properties have their own list of allowed URLs.
-func (l *List) bearerURLsWithoutAllowlist(in Input) []Value {
-	urlKey := "sasl.oauthbearer.jwks.endpoint.url"
+// issuerURLKey returns the key of the URL that OAUTHBEARER calls: a server fetches the issuer's keys, and a client its token.
+func issuerURLKey(in Input) string {
 	if in.Client {
-		urlKey = "sasl.oauthbearer.token.endpoint.url"
+		return "sasl.oauthbearer.token.endpoint.url"
 	}
+	return "sasl.oauthbearer.jwks.endpoint.url"
+}
 
+// bearerURLsWithoutAllowlist returns the URL that each use of OAUTHBEARER calls. It skips the uses for which the
+// properties have their own list of allowed URLs.
+func (l *List) bearerURLsWithoutAllowlist(in Input) []Value {
 	var urls []Value
 	for _, use := range l.mechanismsInUse(in) {
-		url, hasURL := use.lookUp(l, urlKey)
+		url, hasURL := use.lookUp(l, issuerURLKey(in))
 		_, hasAllowlist := use.lookUp(l, allowedURLsProperty)
 		if use.mechanism == sasl.OAuthBearer && hasURL && !hasAllowlist {
 			urls = append(urls, url)
