@@ -145,7 +145,7 @@ type Cause string
 const (
 	// SessionExpired says that the broker sent no heartbeats, and was fenced.
 	SessionExpired Cause = "session-expired"
-	// Crashed says that the broker's connections ended and its listener refused new ones, so it was fenced.
+	// Crashed says that the broker's connections ended and its listener refused new ones, so it has left its partitions early.
 	Crashed Cause = "crashed"
 	// Fenced says that the broker was fenced at its own request, or at that of an operator.
 	Fenced Cause = "fenced"

@@ -20,6 +20,8 @@ import (
 const (
 	crashTopic      = "crash"
 	crashPartitions = 6
+	// neighbourTopic has two replicas, and no producer.
+	neighbourTopic = "two-replicas"
 	// defaultSession is broker.session.timeout.ms. Without racks, one broker is fenced early in it.
 	defaultSession = 9 * time.Second
 )
@@ -28,25 +30,42 @@ const (
 // again. A producer sends 100 records a second meanwhile, with acks=all. It reports the longest wait
 // for an acknowledgement, and fails if an acknowledged record is lost. The brokers have the
 // default settings, and then the recommended ones. Each producer has a cluster of its own, because
-// the load of three would take the brokers' cores. Use -benchtime 10x.
+// the load of three would take the brokers' cores. Use -benchtime 9x.
+//
+// In the runs "two-replicas", the brokers also have a topic with two replicas. It makes each early fencing partial, so
+// the partitions that the killed broker has followed get a new leader epoch.
 //
 // The brokers run without the JVM's optimizing compiler. With YAKt, most of the wait is the exit of the killed JVM and the
 // work of the new leaders.
 func BenchmarkBrokerCrash(b *testing.B) {
 	var table timeTable
 	defer table.print("stall of a producer")
-	compare := func(client, settings string, properties []string) {
+	compare := func(client string, setup crashSetup) {
 		for _, system := range comparedSystems {
-			b.Run(client+"/"+settings+"/"+system.name, func(b *testing.B) {
-				waits := crashBrokers(b, system.start(b), client, properties)
-				table.add(b, client+", brokers with "+settings+" settings", system.name, waits)
+			b.Run(client+"/"+setup.name+"/"+system.name, func(b *testing.B) {
+				waits := crashBrokers(b, system.start(b), client, setup)
+				table.add(b, client+", "+setup.description, system.name, waits)
 			})
 		}
 	}
 	for _, client := range slices.Sorted(maps.Keys(producers)) {
-		compare(client, "default", nil)
-		compare(client, "recommended", recommended)
+		for _, setup := range crashSetups {
+			compare(client, setup)
+		}
 	}
+}
+
+// crashSetup is a cluster in which BenchmarkBrokerCrash runs.
+type crashSetup struct {
+	name, description string
+	properties        []string
+	hasNeighbourTopic bool
+}
+
+var crashSetups = []crashSetup{
+	{name: "default", description: "brokers with default settings"},
+	{name: "two-replicas", description: "the same beside a topic with two replicas", hasNeighbourTopic: true},
+	{name: "recommended", description: "brokers with recommended settings", properties: recommended},
 }
 
 // producers start a client that writes to crashTopic.
@@ -115,15 +134,21 @@ func startThreeBrokers(b *testing.B, c *Controllers, properties []string) (broke
 }
 
 // crashBrokers returns the client's longest wait in each iteration.
-func crashBrokers(b *testing.B, c *Controllers, client string, properties []string) (waits []time.Duration) {
+func crashBrokers(b *testing.B, c *Controllers, client string, setup crashSetup) (waits []time.Duration) {
 	c.jvm = []string{shortLivedFlags} // the compilers of restarted brokers would take both cores
-	brokers, admin := startThreeBrokers(b, c, properties)
-	if _, err := admin.CreateTopic(b.Context(), crashPartitions, 3, nil, crashTopic); err != nil {
-		b.Fatal(err)
+	brokers, admin := startThreeBrokers(b, c, setup.properties)
+	replicas := map[string]int16{crashTopic: 3}
+	if setup.hasNeighbourTopic {
+		replicas[neighbourTopic] = 2
+	}
+	for topic, factor := range replicas {
+		if _, err := admin.CreateTopic(b.Context(), crashPartitions, factor, nil, topic); err != nil {
+			b.Fatal(err)
+		}
 	}
 	producer := producers[client](b, []string{brokers[0].Addr, brokers[1].Addr, brokers[2].Addr})
 	for n := 0; b.Loop(); n++ {
-		restoreLeaders(b, admin)
+		restoreLeaders(b, admin, slices.Collect(maps.Keys(replicas))...)
 		producer.awaitMore(b, 600) // franz-go looks for new leaders at most every five seconds
 		victim, session := brokers[n%len(brokers)], time.After(defaultSession)
 		victim.Kill()
@@ -139,11 +164,11 @@ func crashBrokers(b *testing.B, c *Controllers, client string, properties []stri
 }
 
 // restoreLeaders waits until all replicas are in sync, and the preferred ones lead.
-func restoreLeaders(b *testing.B, admin *kadm.Client) {
+func restoreLeaders(b *testing.B, admin *kadm.Client, topics ...string) {
 	harness.Eventually(b, runningTimeout, "preferred leaders", func() error {
-		all, err := admin.ListTopics(b.Context(), crashTopic)
+		all, err := admin.ListTopics(b.Context(), topics...)
 		all.EachPartition(func(p kadm.PartitionDetail) {
-			if err == nil && (len(p.ISR) < 3 || p.Leader != p.Replicas[0]) {
+			if err == nil && (len(p.ISR) < len(p.Replicas) || p.Leader != p.Replicas[0]) {
 				err = fmt.Errorf("%+v", p)
 			}
 		})

@@ -15,9 +15,9 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-// TestOnlyBothSignsOfACrashFenceABroker runs two brokers whose sessions outlast the test, so each
-// fencing is an early one. Both reach the controller through a proxy. The listener of one is behind
-// a second proxy, and the other one also has a listener that refuses from the start.
+// TestOnlyBothSignsOfACrashFenceABroker runs three brokers whose sessions outlast the test, so each
+// fencing is an early one. All reach the controller through a proxy. The listener of one is behind
+// a second proxy, and another one also has a listener that refuses from the start.
 func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 	tier.Soak(t, "crashes")
 	needJava(t)
@@ -35,11 +35,15 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 	proxied := start(101, "PLAINTEXT://"+brokerAddr, "PLAINTEXT://"+toBroker.addr)
 	direct := start(102, "PLAINTEXT://"+otherAddr+",OUTSIDE://"+harness.FreeAddr(t),
 		"PLAINTEXT://"+otherAddr+",OUTSIDE://"+harness.FreeAddr(t))
-	proxied.Addr, direct.Addr = brokerAddr, otherAddr
-	proxied.WaitRunning(t)
-	direct.WaitRunning(t)
+	thirdAddr := harness.FreeAddr(t)
+	third := start(103, "PLAINTEXT://"+thirdAddr, "PLAINTEXT://"+thirdAddr)
+	proxied.Addr, direct.Addr, third.Addr = brokerAddr, otherAddr, thirdAddr
+	brokers := []*Broker{proxied, direct, third}
+	for _, b := range brokers {
+		b.WaitRunning(t)
+	}
 	// A client forgets a broker while it is fenced, so it needs both addresses.
-	steady := startSteadyProducer(t, direct, 4, 2, kgo.SeedBrokers(otherAddr, toBroker.addr))
+	steady := startSteadyProducer(t, direct, 4, 3, kgo.SeedBrokers(otherAddr, toBroker.addr))
 
 	fencings := func() int { return strings.Count(y.Process().Output().String(), "fencing the broker") }
 	await := func(event string, happened func() bool) {
@@ -51,12 +55,12 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 			return nil
 		})
 	}
-	// settle returns when both brokers show a new topic, so they are connected again.
+	// settle returns when all brokers show a new topic, so they are connected again.
 	topics := 0
 	settle := func(after string, wantFencings int) {
 		t.Helper()
 		topics++
-		for _, b := range []*Broker{proxied, direct} {
+		for _, b := range brokers {
 			await("a new topic after "+after, func() bool { return showsNewTopic(t, b, fmt.Sprint("new-", topics)) })
 			b.WaitUnfenced(t)
 		}
@@ -89,12 +93,12 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 		settle("a long pause", 0)
 	}
 
-	// Both signs hold for one broker. But the other is cut off too, so it cannot be the successor.
+	// Both signs hold for one broker. But the others are cut off too, so they cannot be its successors.
 	toBroker.refuse()
 	toController.refuse()
 	toController.drop()
 	await("the wait for a successor", func() bool {
-		return strings.Contains(y.Process().Output().String(), "the brokers [102] would take over its partitions")
+		return strings.Contains(y.Process().Output().String(), "would take over its partitions")
 	})
 	toBroker.accept(t)
 	toController.accept(t)
@@ -104,7 +108,7 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 	await("a heartbeat of the successor", func() bool {
 		return strings.Contains(y.Process().Output().String(), `between it and this node" broker=101 `)
 	})
-	waitInSync(t, y, steady.topic, 2)
+	waitInSync(t, y, steady.topic, 3)
 
 	direct.Kill()
 	await("the fencing of the killed broker", func() bool { return !y.MustMetadata(t).Unfenced(direct.ID) })

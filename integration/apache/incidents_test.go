@@ -73,8 +73,8 @@ func TestReportPredictsWhatYAKtDoes(t *testing.T) {
 	s.awaitLeaders(crash.Topics.First, crash.YAKtLeaders.First)
 	harness.Eventually(t, time.Minute, "YAKt has not waited for the session", func() error {
 		metrics, err := y.Get("/metrics")
-		if err != nil || !strings.Contains(string(metrics), `yakt_brokers_fenced_total{reason="crash"} 1`) {
-			return fmt.Errorf("no early fencing is counted: %v", err)
+		if err != nil || !strings.Contains(string(metrics), "yakt_partial_fencings_total 1") {
+			return fmt.Errorf("no partial fencing is counted: %v", err)
 		}
 		return nil
 	})
@@ -133,7 +133,7 @@ func stageUnderApache(t *testing.T) []reportedIncident {
 	s.awaitRecords("wiped", 0)
 
 	s.crashLeader()
-	expectLatest(4, []string{"unclean"}, s.first.ID)
+	expectLatest(4, []string{"three"}, s.first.ID)
 
 	if total := shadowReportOf(t, shadow).Total; total.Differs+total.NotJudged > 0 {
 		t.Errorf("got %+v", total)
@@ -152,10 +152,11 @@ type stage struct {
 	metadata      *harness.Yakt
 	clusterID     string
 	first, second *Broker
+	newBroker     func(id int32) *Broker
 }
 
 func newStage(t *testing.T, metadata *harness.Yakt, clusterID string, start func(id int32) *Broker) *stage {
-	s := &stage{t: t, metadata: metadata, clusterID: clusterID, first: start(101), second: start(102)}
+	s := &stage{t: t, metadata: metadata, clusterID: clusterID, first: start(101), second: start(102), newBroker: start}
 	s.awaitStarted(s.first, s.second)
 	client := s.first.Client(t)
 	defer client.Close()
@@ -167,9 +168,15 @@ func newStage(t *testing.T, metadata *harness.Yakt, clusterID string, start func
 	return s
 }
 
-// crashLeader kills the second broker, which has won the unclean election, once the first has caught up with it.
+// crashLeader kills the second broker, which has won the unclean election, once the first has caught up with it. It also leads
+// a new topic with a third replica, which alone fails over sooner under YAKt.
 func (s *stage) crashLeader() {
-	s.awaitInSync("unclean")
+	third := s.newBroker(103)
+	s.awaitStarted(third)
+	client := s.first.Client(s.t)
+	defer client.Close()
+	createAssigned(s.t, client, "three", []int32{s.second.ID, s.first.ID, third.ID})
+	s.awaitInSync("unclean", "three")
 	s.second.Kill()
 }
 
@@ -252,7 +259,7 @@ func (s *stage) awaitPartitions(topics []string, what string, ok func(harness.Pa
 
 func (s *stage) awaitInSync(topics ...string) {
 	s.t.Helper()
-	s.awaitPartitions(topics, "both replicas in sync", func(p harness.Partition) bool { return len(p.ISR) == 2 })
+	s.awaitPartitions(topics, "all replicas in sync", func(p harness.Partition) bool { return len(p.ISR) == len(p.Replicas) })
 }
 
 // awaitLeaders waits until one of these brokers leads each topic. Without brokers, it waits until the topics are offline.

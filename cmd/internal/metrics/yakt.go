@@ -72,6 +72,9 @@ func (s *scrape) addFencings() {
 	const help = "Brokers fenced by this node. The reason is crash for early fencing, or timeout for an expired session."
 	s.counter("yakt_brokers_fenced_total", help, float64(s.controller.Crashed), "reason", "crash")
 	s.counter("yakt_brokers_fenced_total", help, float64(s.controller.Expired), "reason", "timeout")
+	s.counter("yakt_partial_fencings_total",
+		"Crashed brokers that this node has removed from only some ISRs, because their other partitions had to wait for the session.",
+		float64(s.controller.PartlyFenced))
 }
 
 // addGoals adds the progress of the balancer, which only the active controller knows.

@@ -67,7 +67,8 @@ var unfencedBrokerChecks = []struct {
 		conditions: []query.Condition{query.Crashed},
 		singular:   "has crashed",
 		plural:     "have crashed",
-		hint:       "A crashed broker is fenced when its session expires, at the latest.",
+		hint: "A crashed broker is fenced when its session expires, at the latest. Until then, its partitions that lack two other " +
+			"live in-sync replicas acknowledge no write with acks=all, so that none rests on a single copy.",
 	},
 	{
 		code:       "BROKER_SILENT",
