@@ -44,7 +44,7 @@ func fetchSnapshot(
 func describeQuorum(
 	c *Controller, _ context.Context, _ access.Caller, req *kmsg.DescribeQuorumRequest,
 ) (answer, error) {
-	wantsRisks := asksForStopRisks(req)
+	wantsRisks := hasTag(req, query.StopRisksTag)
 	resp, notLeader := c.observers.DescribeQuorum(req)
 	a := answer{response: resp, notController: notLeader}
 	if !wantsRisks || notLeader {
@@ -63,11 +63,11 @@ func describeQuorum(
 	return a, err
 }
 
-// asksForStopRisks reports whether a request has the tagged field query.StopRisksTag.
-func asksForStopRisks(req *kmsg.DescribeQuorumRequest) bool {
+// hasTag reports whether a request has a tagged field.
+func hasTag(req *kmsg.DescribeQuorumRequest, wanted uint32) bool {
 	found := false
 	req.UnknownTags.Each(func(tag uint32, _ []byte) {
-		if tag == query.StopRisksTag {
+		if tag == wanted {
 			found = true
 		}
 	})

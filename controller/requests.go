@@ -108,6 +108,9 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 	if finish := c.beginFetchFromDummy(ctx, from, req); finish != nil {
 		return finish, false
 	}
+	if resp := describeBrokerClient(from, req); resp != nil {
+		return func() (answer, error) { return answer{response: resp}, nil }, true
+	}
 
 	refusal := c.checkClusterPermission(row, from)
 	if refusal != nil {

@@ -5,6 +5,7 @@ package httpapi
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -142,6 +143,11 @@ func (s *Server) brokerGuaranteeRisks(ctx context.Context, v viewer, resource st
 
 // departuresOfAll compares the verdicts on all topics with those in a changed image.
 func (v viewer) departuresOfAll(changed *image.Image, facts guarantee.Facts) []risks.Risk {
+	return v.departuresOf(v.image.Topics(), changed, facts)
+}
+
+// departuresOf is departuresOfAll for some topics.
+func (v viewer) departuresOf(topics iter.Seq[*image.Topic], changed *image.Image, facts guarantee.Facts) []risks.Risk {
 	before, after := guarantee.NewJudge(v.image, facts), guarantee.NewJudge(changed, facts)
 	departures := guarantee.Departures{SeesCluster: v.seesClusterConditions()}
 	seesAll := v.seesAllGuarantees()
@@ -149,7 +155,7 @@ func (v viewer) departuresOfAll(changed *image.Image, facts guarantee.Facts) []r
 	// Without Describe on the cluster, a caller must not even learn whether there are other topics.
 	mayMissTopics := !seesAll && !v.may(access.Describe, access.Cluster)
 	runInTurn(func() {
-		for topic := range v.image.Topics() {
+		for topic := range topics {
 			if seesAll || v.seesGuarantee(topic.Name) {
 				departures.Compare(topic.Name, before.Topic(topic).Verdict, after.Topic(topic).Verdict)
 			} else {
@@ -162,6 +168,48 @@ func (v viewer) departuresOfAll(changed *image.Image, facts guarantee.Facts) []r
 		return append(departures.Risks(), hiddenGuarantee)
 	}
 	return departures.Risks()
+}
+
+// aclGuaranteeRisks judges a validated change of ACLs, which can keep the controllers from reading the logs of some topics.
+func (s *Server) aclGuaranteeRisks(ctx context.Context, v viewer, change risks.ACLChange) []risks.Risk {
+	var topics []*image.Topic
+	runInTurn(func() { topics = topicsMatching(v.image, slices.Concat(change.Created, change.Deleted)) })
+	if len(topics) == 0 {
+		return nil
+	}
+
+	// A super user's first ACL always leaves a doubt, until the next check has seen that the brokers exempt it.
+	isDoubt := func(risk risks.Risk) bool { return risk.Code != risks.GuaranteeLost && risk != hiddenGuarantee }
+	return slices.DeleteFunc(v.departuresOf(slices.Values(topics), change.After, s.guaranteeFacts(ctx)), isDoubt)
+}
+
+// topicsMatching returns the topics to which any of some ACLs applies, sorted by name.
+func topicsMatching(img *image.Image, acls []*records.AccessControlEntry) []*image.Topic {
+	matching := map[*image.Topic]bool{}
+	prefixes := map[string]bool{}
+	for _, acl := range acls {
+		switch {
+		case access.ResourceType(acl.ResourceType) != access.TopicType:
+		case acl.PatternType == image.ACLPrefixed:
+			prefixes[acl.ResourceName] = true
+		case acl.ResourceName == "*":
+			return slices.Collect(img.Topics())
+		default:
+			if topic, exists := img.TopicByName(acl.ResourceName); exists {
+				matching[topic] = true
+			}
+		}
+	}
+
+	for prefix := range prefixes {
+		for topic := range img.TopicsFrom(prefix) {
+			if !strings.HasPrefix(topic.Name, prefix) {
+				break
+			}
+			matching[topic] = true
+		}
+	}
+	return slices.SortedFunc(maps.Keys(matching), func(a, b *image.Topic) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // featurePlanner is the part of the controller that the preview of features needs. It is not in Controller, because other

@@ -44,11 +44,13 @@ func newPlannedCluster() *plannedCluster {
 	}
 	c.settings.ControllerIDs = func(id int32) bool { return id == 1 || id == 2 }
 	c.node.BrokerMinISRs = map[int32]query.BrokerMinISR{}
+	c.node.LogAccess = map[int32]query.LogAccess{}
 	c.replay(&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(records.LatestMetadataVersion)},
 		&records.FeatureLevel{Name: records.FeatureELRVersion, Level: 1}, nodeConfig("", configs.MinISR, "2"))
 	for id := int32(101); id <= 105; id++ {
 		c.replay(&records.RegisterBroker{BrokerID: id, IncarnationID: records.UUID{1}, Features: records.SupportedFeatures()})
 		c.node.BrokerMinISRs[id] = query.BrokerMinISR{Static: 2, Applied: 2}
+		c.node.LogAccess[id] = query.LogAccess{Open: query.Allowed}
 	}
 	return c
 }
@@ -59,7 +61,7 @@ func nodeConfig(resource, name, value string) *records.Config {
 
 func (c *plannedCluster) server(authorizer *access.Authorizer) *Server {
 	facts := func(context.Context) (Facts, error) {
-		f := Facts{Members: []MemberFacts{{Node: &c.node}, {Node: &NodeFacts{ID: 2, Elections: new(ElectionFacts)}}}}
+		f := Facts{Members: []MemberFacts{{Node: &c.node}, {Node: &NodeFacts{ID: 2, Elections: new(ElectionFacts), LogAccess: c.node.LogAccess}}}}
 		f.LeaderID = 1
 		for i := range f.Members {
 			f.Members[i].ID, f.Members[i].Reachable, f.Members[i].CaughtUp = int32(i+1), true, true

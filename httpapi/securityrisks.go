@@ -85,7 +85,7 @@ func (s *Server) aclRisks(ctx context.Context, planned securityPlan, requested [
 		change.After = planned.after()
 		found = change.Risks()
 	})
-	return found
+	return append(found, s.aclGuaranteeRisks(ctx, planned.before, change)...)
 }
 
 // validateUserChange answers a change of a user without making it.

@@ -134,7 +134,7 @@ func (s *Server) gatherHealthInput(r *http.Request, collectFacts func(context.Co
 		Configs: func(topic string) bool { return v.may(access.DescribeConfigs, access.Topic(topic)) },
 
 		ClusterConfigs: v.may(access.DescribeConfigs, access.Cluster),
-		Guarantee:      health.OncePerACLPattern(v.image, v.seesGuarantee),
+		Guarantee:      guarantee.OncePerACLPattern(v.image, v.seesGuarantee),
 		AllTopics:      v.seesAllGuarantees(),
 	}
 	return healthInput{image: v.image, facts: facts, sight: sight}, nil

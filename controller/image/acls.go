@@ -47,6 +47,12 @@ func (i *Image) HasACLs() bool {
 	return false
 }
 
+// ACLState identifies a set of ACLs. Two images with equal states have the same ACLs.
+type ACLState struct{ lastWriter *cow.Owner }
+
+// ACLState returns the state of the image's ACLs.
+func (i *Image) ACLState() ACLState { return ACLState{cow.LastWriter(&i.acls.byID)} }
+
 // ACLsOf iterates over the access control entries with exactly this pattern.
 func (i *Image) ACLsOf(resourceType, patternType int8, resourceName string) iter.Seq[*records.AccessControlEntry] {
 	return func(yield func(*records.AccessControlEntry) bool) {

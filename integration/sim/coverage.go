@@ -47,7 +47,7 @@ func (w *world) notePromise(key partitionKey, r record) {
 	c.promised[key.topic][promise{key, r}] = true
 }
 
-// guaranteeFacts returns what the active controller would report. The simulated brokers describe no configs, and always apply
+// guaranteeFacts returns what the active controller would report. The simulated brokers have no authorizer, describe no configs, and always apply
 // the stored min.insync.replicas.
 func (w *world) guaranteeFacts() (facts httpapi.Facts) {
 	facts.LeaderID = -1
@@ -60,7 +60,9 @@ func (w *world) guaranteeFacts() (facts httpapi.Facts) {
 	node.Elections = &httpapi.ElectionFacts{
 		UncleanElection: w.settings.UncleanElection, RecoveryOff: w.recoveryTimeout == 0, WaitLimited: w.startupTimeout > 0,
 	}
+	node.LogAccess = map[int32]query.LogAccess{}
 	for _, b := range w.brokers {
+		node.LogAccess[b.id] = query.LogAccess{Open: query.Allowed, Restricted: query.Allowed}
 		node.BrokerMinISRs[b.id] = query.BrokerMinISR{Applied: w.oracle.rulesOf(w.oracle.head, "").minISR}
 	}
 	facts.LeaderID = active.id

@@ -4,7 +4,9 @@
 //
 //	brokers.go       its settings, and the requests for sizes and offsets
 //	configs.go       the request for a broker's configs
-//	connection.go    chooses a listener, and connects to it
+//	session.go       the requests with which each controller tests its access
+//	listeners.go     which listeners get requests, and with which credentials
+//	connection.go    connects to one of them
 //	pool.go          keeps a connection for the next request
 //	identity.go      checks that the expected broker answers there
 //	ping.go          finds out whether a broker runs
@@ -20,6 +22,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,6 +32,7 @@ import (
 	"yakt/cmd/internal/dialer"
 	"yakt/controller"
 	"yakt/controller/image"
+	"yakt/wire/ssl"
 )
 
 const (
@@ -58,13 +62,18 @@ type Client struct {
 	// Cluster must be set before the first request.
 	Cluster Cluster
 
-	// dialer has the TLS and the credentials, and opens the connections.
-	dialer dialer.Dialer
-	// listener is the name of the brokers' listener that gets the requests. If it is empty, any PLAINTEXT listener
-	// does, and the client has no credentials.
+	// hasConfigFile says that dialer has the TLS and the credentials of a client properties file. Otherwise it has none.
+	hasConfigFile bool
+	dialer        dialer.Dialer
+	// listener is the name of the brokers' listener that gets the requests. If it is empty, the name does not matter.
 	listener string
-	// protocol is the security protocol that the listener must have, such as SASL_SSL.
+	// protocol is the security protocol of the listeners for which dialer is meant, such as SASL_SSL.
 	protocol string
+	// ownTLS has the node's own stores, for SSL listeners. It is nil with a properties file, without stores, or after ownTLSErr.
+	ownTLS    *ssl.TLS
+	ownTLSErr error
+	// preferred has the Route that has worked best, by broker id.
+	preferred sync.Map
 	// denials remembers the brokers that have lately refused to list this user's permissions.
 	denials denials
 	// pool has the idle connections.
@@ -79,6 +88,7 @@ func New(s config.Settings) (*Client, error) {
 		return bc, nil
 	}
 
+	bc.hasConfigFile = true
 	if bc.listener == "" {
 		return nil, fmt.Errorf("%s needs %s; set it to the broker listener that the controller should log in to",
 			config.BrokerClientConfigKey, config.BrokerClientListenerKey)
@@ -189,7 +199,7 @@ func (bc *Client) describeLogDirs(
 	dirs := resp.(*kmsg.DescribeLogDirsResponse)
 	if dirs.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
 		return nil, fmt.Errorf("its listener %s refuses DescribeLogDirs; allow Describe on the cluster for the principal in %s "+
-			"(User:ANONYMOUS if that is unset)", listener, config.BrokerClientConfigKey)
+			"(if that is unset, User:ANONYMOUS, or that of the controller's certificate at an SSL listener)", listener, config.BrokerClientConfigKey)
 	}
 	return dirs, kerr.ErrorForCode(dirs.ErrorCode)
 }

@@ -141,10 +141,10 @@ func (bc *Client) certificateExpiry(ctx context.Context, listener records.Endpoi
 	addr := peers.Addr(listener.Host, listener.Port)
 
 	// Where the settings allow the controller's own certificate, the broker has no failed login to log.
-	if bc.dialer.TLS != nil && bc.allowsListener(listener) {
-		if conn, err := security.Connect(ctx, addr, bc.dialer.TLS); err == nil {
+	if tls := bc.dialerFor(listener).TLS; tls != nil {
+		if conn, err := security.Connect(ctx, addr, tls); err == nil {
 			defer conn.Close()
-			return bc.dialer.TLS.PeerExpiry(conn.(*ssl.Conn).ConnectionState().PeerCertificates)
+			return tls.PeerExpiry(conn.(*ssl.Conn).ConnectionState().PeerCertificates)
 		}
 	}
 

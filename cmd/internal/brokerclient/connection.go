@@ -18,9 +18,7 @@ import (
 	"yakt/cmd/internal/dialer"
 	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
-	"yakt/controller/plan"
 	"yakt/raftlog/link"
-	"yakt/records"
 	"yakt/wire"
 )
 
@@ -112,22 +110,6 @@ func exchange(ctx context.Context, conn net.Conn, req kmsg.Request) (kmsg.Respon
 	return wire.Ask(ctx, conn, peers.ClientID, req)
 }
 
-// allowsListener reports whether the settings allow requests at a listener, and with them the credentials. The
-// listener must have the configured name, if there is one, and the configured security protocol.
-func (bc *Client) allowsListener(e records.Endpoint) bool {
-	nameMatches := bc.listener == "" || e.Name == bc.listener
-	protocolID := slices.Index(plan.SecurityProtocols[:], bc.protocol)
-	return nameMatches && int(e.SecurityProtocol) == protocolID
-}
-
-// CanAsk returns an error if a broker has no listener that the settings allow. It implements controller.Config.CanAsk.
-func (bc *Client) CanAsk(b *image.Broker) error {
-	if !slices.ContainsFunc(b.EndPoints, bc.allowsListener) {
-		return bc.noListenerError()
-	}
-	return nil
-}
-
 // connect returns a connection at which the broker itself has just answered.
 func (bc *Client) connect(ctx context.Context, b *image.Broker) (*connection, error) {
 	// Whoever may use the HTTP API has chosen the addresses of such a broker, and must not get the credentials.
@@ -136,11 +118,10 @@ func (bc *Client) connect(ctx context.Context, b *image.Broker) (*connection, er
 			"so the controller does not connect to it or send it credentials")}
 	}
 
-	addresses := addressesOf(bc.Cluster.Image(), b, bc.allowsListener)
-	if len(addresses) == 0 {
-		return nil, refusalError{bc.noListenerError()}
+	if err := bc.CanAsk(b); err != nil {
+		return nil, refusalError{err}
 	}
-	return bc.reuseOrConnect(ctx, b, addresses)
+	return bc.reuseOrConnect(ctx, b, bc.addressesOn(b, bc.Routes(b)[0]))
 }
 
 // reuseOrConnect returns the idle connection to a broker, or a new one if that is quicker.
@@ -246,7 +227,7 @@ func (bc *Client) connectToAny(ctx context.Context, broker int32, addresses []ad
 // connectAndIdentify connects to one listener. It fails if the answers there would not count as the broker's.
 func (bc *Client) connectAndIdentify(ctx context.Context, broker int32, at address) (*connection, error) {
 	accepted := false
-	d := bc.dialer
+	d := bc.dialerFor(at.Endpoint)
 	d.OnAccepted = func() { accepted = true }
 	explain := func(err error) error {
 		if accepted && ctx.Err() != nil {
@@ -270,15 +251,6 @@ func (bc *Client) connectAndIdentify(ctx context.Context, broker int32, at addre
 		return nil, err
 	}
 	return c, nil
-}
-
-// noListenerError returns the error for a broker that has no listener which the settings allow.
-func (bc *Client) noListenerError() error {
-	if bc.listener == "" {
-		return fmt.Errorf("it has no %s listener; set %s and %s", bc.protocol, config.BrokerClientListenerKey, config.BrokerClientConfigKey)
-	}
-	return fmt.Errorf("it has no listener %s with the protocol %s; correct %s, or %s in the file named by %s",
-		bc.listener, bc.protocol, config.BrokerClientListenerKey, dialer.ProtocolKey, config.BrokerClientConfigKey)
 }
 
 // listenerError adds the name of a listener, and the settings to check, to the failure of a connection. It marks

@@ -102,8 +102,8 @@ func hasUndisputedAnswer(pongs []pong) bool {
 
 // pingAt pings one listener. It sends the credentials only to the listener that gets them for sizes too.
 func (bc *Client) pingAt(ctx context.Context, broker int32, at address) pong {
-	if bc.protocol != config.Plaintext && bc.allowsListener(at.Endpoint) {
-		c, err := dialListener(ctx, bc.dialer.Dial, at)
+	if d := bc.dialerFor(at.Endpoint); d.TLS != nil || d.Login != nil {
+		c, err := dialListener(ctx, d.Dial, at)
 		if err == nil {
 			defer c.Close()
 			return bc.pongOf(ctx, c, broker, at)

@@ -35,6 +35,7 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 	n.background.Go(func() { n.oldControllers.Run(ctx, settings.DataDir, n.security.TLS, n.logger) })
 	n.background.Go(func() { n.watchOtherClusters(ctx) })
 	n.background.Go(func() { n.monitorHealth(ctx) })
+	n.background.Go(func() { n.checkLogAccess(ctx) })
 	n.background.Go(func() { n.rememberAddress(ctx) })
 	if settings.Beside != nil { // The node runs beside combined nodes, which must learn where the controllers are.
 		caller := combined.Caller{Cluster: n.log.ClusterID(), Security: n.security}

@@ -105,6 +105,7 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 		Panics:         n.panics.recent(),
 		FailingTasks:   n.tasks.Failing(),
 		Snapshots:      n.describeSnapshots(),
+		LogAccess:      n.logAccess.Results(),
 	}
 	n.addImpairments(&facts)
 	n.addRefusals(&facts)

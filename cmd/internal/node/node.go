@@ -21,6 +21,7 @@ import (
 	"yakt/cmd/internal/brokerclient"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/history"
+	"yakt/cmd/internal/logaccess"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/oldcontrollers"
 	"yakt/cmd/internal/migration/takeover"
@@ -74,6 +75,8 @@ type Node struct {
 	security *security.Node
 	// brokerClient is the client with which the controller pings brokers, and asks them for sizes and offsets.
 	brokerClient *brokerclient.Client
+	// logAccess tests whether that client could read the brokers' logs.
+	logAccess *logaccess.Checker
 	// standbyClient is the client with which a standby calls the active controller for dummy brokers.
 	standbyClient *peers.StandbyClient
 	// brokerCertificates has the times at which the brokers' certificates expire. Only the active controller updates it.

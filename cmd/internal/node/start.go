@@ -19,6 +19,7 @@ import (
 	"yakt/cmd/internal/brokerclient"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/logaccess"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
@@ -122,6 +123,8 @@ func (n *Node) prepare() error {
 	if err != nil {
 		return err
 	}
+	n.brokerClient.UseOwnTLS(n.security)
+	n.logAccess = &logaccess.Checker{Client: n.brokerClient, Authorizer: settings.Authorizer, Periodic: settings.BrokerMonitoring}
 
 	// A take-over decides first what the data directory holds, and checks it afterwards.
 	if !settings.TakeOver {

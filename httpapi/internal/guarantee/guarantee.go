@@ -5,6 +5,7 @@
 //
 //	guarantee.go   the conditions, and the verdict on a topic
 //	judge.go       the rule for each condition
+//	logaccess.go   the rule for the controllers' access to a topic's logs; aclpatterns.go makes it quick
 //	scan.go        applies them to all topics during a pass over the partitions
 //	changes.go     the topics that a change takes out of the guarantee
 //	elr.go         what enabling eligible leader replicas (ELR) does to min.insync.replicas
@@ -26,13 +27,14 @@ const (
 	Replicas
 	MinISRApplied
 	BrokerQueries
+	ReadPermission
 	UncleanRecovery
 	UnlimitedWait
 	// Cluster stands in for those of ofCluster if the caller may not see them.
 	Cluster
 
 	// ofCluster has the conditions that a topic's configs and replicas do not show.
-	ofCluster = MinISRApplied | BrokerQueries | UncleanRecovery | UnlimitedWait
+	ofCluster = MinISRApplied | BrokerQueries | ReadPermission | UncleanRecovery | UnlimitedWait
 )
 
 // A description has the words for one condition.
@@ -51,7 +53,10 @@ var descriptions = []description{
 	{Replicas, "replicas", "a partition has only one replica, or fewer than min.insync.replicas", "each partition has enough replicas"},
 	{MinISRApplied, "min-isr-applied", "a broker does not apply the stored min.insync.replicas",
 		"the brokers apply the stored min.insync.replicas"},
-	{BrokerQueries, "broker-queries", "the controller cannot query the logs of a broker", "the controller can query the brokers' logs"},
+	{BrokerQueries, "broker-queries", "a controller cannot query the logs of a broker", "each controller can query the brokers' logs"},
+	// To scripts this is the same condition, but its remedy is another.
+	{ReadPermission, "broker-queries", "a controller lacks the permission to read the topic's logs",
+		"each controller has the permission to read the topic's logs"},
 	{UncleanRecovery, "unclean-recovery", "unclean recovery is off", "unclean recovery is on"},
 	{UnlimitedWait, "unlimited-wait", "yakt.unclean.recovery.startup.timeout.ms limits the wait for a replica",
 		"elections wait for a required replica without a limit"},

@@ -38,6 +38,8 @@ type Facts struct {
 	ActiveID int32
 	// Settings has the controllers that have reported theirs, by id.
 	Settings map[int32]Settings
+	// LogAccess has each running voter by id, with its checks by broker id. A voter that reports nothing has no checks.
+	LogAccess map[int32]map[int32]query.LogAccess
 
 	// The following are parts of the active controller's report. A nil one is missing.
 
@@ -62,6 +64,7 @@ type Judge struct {
 	ofBrokers map[int32]Verdict
 	// recent is a cache of ofBrokers, indexed by the lowest byte of the id. A scan asks it for each replica.
 	recent [256]brokerVerdict
+	access topicAccess
 }
 
 type brokerVerdict struct {
@@ -92,6 +95,7 @@ func NewJudge(img *image.Image, facts Facts) *Judge {
 	if facts.MinISRs == nil {
 		j.ofAll.Doubts |= MinISRApplied
 	}
+	j.access = newTopicAccess(img, facts)
 	for b := range img.Brokers() {
 		if verdict := facts.judgeQueries(b).plus(facts.judgeAppliedMinISR(b)); verdict != (Verdict{}) {
 			j.ofBrokers[b.ID] = verdict
@@ -171,13 +175,19 @@ func (f Facts) controllers(img *image.Image) (ids []int32) {
 
 // judgeQueries says whether an election could compare the log of a broker. Otherwise it could skip the only complete one.
 func (f Facts) judgeQueries(b *image.Broker) Verdict {
-	switch {
-	case b.Manual(), f.Recoveries != nil && f.Recoveries.Unaskable[b.ID] != "":
+	if b.Manual() {
 		return Verdict{Lacks: BrokerQueries}
-	case f.Recoveries != nil && slices.Contains(f.Recoveries.Unconfirmed, b.ID):
-		return Verdict{Doubts: BrokerQueries}
 	}
-	return Verdict{}
+
+	v := f.judgeConnections(b)
+	switch {
+	case f.Recoveries == nil:
+	case f.Recoveries.Unaskable[b.ID] != "":
+		v.Lacks |= BrokerQueries
+	case slices.Contains(f.Recoveries.Unconfirmed, b.ID):
+		v.Doubts |= BrokerQueries
+	}
+	return v
 }
 
 // judgeAppliedMinISR says whether a broker could acknowledge a message that fewer replicas have than the elections assume.
@@ -221,12 +231,19 @@ type Placement struct {
 	FewestReplicas, MostReplicas int32
 	// FewestInSync is the size of the smallest ISR.
 	FewestInSync int32
-	// ofBrokers has the findings against their brokers.
+	// ofBrokers has the findings against their brokers, and against the permission to read their logs there.
 	ofBrokers Verdict
 }
 
 // nowhere is the Placement of no partitions.
 var nowhere = Placement{FewestReplicas: math.MaxInt32, FewestInSync: math.MaxInt32}
+
+// emptyPlacement returns the Placement to which the partitions of a topic are added.
+func (j *Judge) emptyPlacement(t *image.Topic) Placement {
+	placement := nowhere
+	placement.ofBrokers = j.access.judge(t)
+	return placement
+}
 
 // add adds further partitions.
 func (p *Placement) add(other Placement) {
@@ -269,7 +286,7 @@ type Answer struct {
 
 // Topic says whether a topic is within the guarantee.
 func (j *Judge) Topic(t *image.Topic) Answer {
-	placement := nowhere
+	placement := j.emptyPlacement(t)
 	for _, p := range t.Partitions() {
 		placement.add(j.PlacementOf(&p))
 	}

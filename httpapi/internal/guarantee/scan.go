@@ -32,7 +32,7 @@ func (s *Scan) moveTo(topic *image.Topic) {
 	s.End()
 	s.topic = topic
 	s.configs = ConfigsOf(s.img, topic.Name)
-	s.placement = nowhere
+	s.placement = s.emptyPlacement(topic)
 }
 
 // Add adds a partition of the current topic.

@@ -5,6 +5,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/httpapi/internal/guarantee"
 	"yakt/integration/harness/testenv"
 	"yakt/records"
 )
@@ -38,7 +39,7 @@ func TestCheckingOncePerPatternGivesTheAuthorizersAnswers(t *testing.T) {
 		isAllowed := func(topic string) bool {
 			return authorizer.Allowed(w.img, caller, access.Describe, access.Topic(topic))
 		}
-		quick := OncePerACLPattern(w.img, isAllowed)
+		quick := guarantee.OncePerACLPattern(w.img, isAllowed)
 		for range 30 {
 			if topic := randomName(); quick(topic) != isAllowed(topic) {
 				t.Fatalf("run %d: the answers for %s differ", run, topic)

@@ -107,7 +107,7 @@ type Report struct {
 	MetadataVersion string           `json:"metadataVersion" doc:"The name of the metadata.version level. Empty if the node has no metadata."`
 	Features        map[string]int16 `json:"features" doc:"The levels of the features that are on, by name."`
 
-	Guarantee GuaranteeCounts `json:"guarantee" doc:"The topics that are not known to be covered, among those whose configs the caller may describe."`
+	Guarantee GuaranteeCounts `json:"guarantee" doc:"The topics that are not known to be covered."`
 
 	Overview Overview `json:"overview,omitzero" doc:"The report arranged for display. Missing in older releases."`
 }

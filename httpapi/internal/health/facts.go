@@ -174,6 +174,8 @@ type Node struct {
 	FailedLogins []FailedLogin `json:"failedLogins"`
 	// BrokerLogins has the latest login of each broker whose heartbeats the node has accepted, in whichever term.
 	BrokerLogins map[int32]BrokerLogin `json:"brokerLogins"`
+	// LogAccess has the node's checks of its own access to the brokers' logs, by broker id.
+	LogAccess map[int32]query.LogAccess `json:"logAccess,omitempty"`
 
 	// Only the active controller reports the following.
 

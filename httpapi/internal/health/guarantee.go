@@ -1,7 +1,7 @@
 package health
 
 // This file counts the topics that are outside the durability guarantee, by the rules of package guarantee. A verdict reveals
-// configs, so unlike other totals, these counts have only the topics whose configs the caller may read.
+// configs, so unlike other totals, these counts take a topic as unknown if the caller may not read its configs.
 
 import (
 	"fmt"
@@ -14,12 +14,13 @@ import (
 // GuaranteeCounts counts the topics that are not known to be within the guarantee.
 type GuaranteeCounts struct {
 	Outside int `json:"outside" doc:"The number of topics that lack a condition of the guarantee."`
-	Unknown int `json:"unknown" doc:"The number of other topics, for which a condition is not confirmed."`
+	Unknown int `json:"unknown" doc:"The number of other topics, for which a condition is not confirmed, or whose configs the caller may not describe."`
 }
 
 // GuaranteeFacts returns the part of some facts that package guarantee needs.
 func GuaranteeFacts(f Facts) guarantee.Facts {
 	facts := guarantee.Facts{ActiveID: f.LeaderID, Settings: map[int32]guarantee.Settings{}}
+	facts.LogAccess = f.logAccessOfVoters()
 	if f.SuccessorElections != nil {
 		facts.Settings[f.LeaderID] = *f.SuccessorElections
 	}
@@ -77,12 +78,11 @@ type guaranteeCensus struct {
 
 // add counts a topic.
 func (g *guaranteeCensus) add(topic *image.Topic, answer guarantee.Answer) {
-	status := answer.Status()
-	if status == guarantee.Covered || !g.sight.seesGuarantee(topic.Name) {
-		return
-	}
-	if status == guarantee.Unknown {
+	switch status := answer.Status(); {
+	case !g.sight.seesGuarantee(topic.Name), status == guarantee.Unknown:
 		g.unknown++
+		return
+	case status == guarantee.Covered:
 		return
 	}
 

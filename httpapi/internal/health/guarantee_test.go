@@ -24,6 +24,7 @@ func (w *world) confirm() {
 	for b := range w.img.Brokers() {
 		active.BrokerMinISRs[b.ID] = query.BrokerMinISR{Applied: 2}
 	}
+	w.checkAccess(query.LogAccess{Open: query.Allowed})
 }
 
 func (w *world) setConfig(kind int8, name, key, value string) {

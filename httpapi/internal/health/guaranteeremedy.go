@@ -36,6 +36,8 @@ type guaranteeRepairs struct {
 	unclean []namedAnswer
 	// inheritsUnclean says that some topic does so by default.
 	inheritsUnclean bool
+	// unreadable has topics whose logs a controller may not read.
+	unreadable []namedAnswer
 }
 
 type namedAnswer struct {
@@ -76,6 +78,9 @@ func (r *guaranteeRepairs) add(topic string, a *guarantee.Answer) {
 		keep(&r.unclean, maxCommands)
 		r.inheritsUnclean = r.inheritsUnclean || a.Configs.Unclean == ""
 	}
+	if a.Lacks.Has(guarantee.ReadPermission) {
+		keep(&r.unreadable, maxCommands)
+	}
 }
 
 // guaranteeRemedy returns the next steps for the topics of a census.
@@ -104,6 +109,9 @@ func (c *cluster) guaranteeRemedy(census *guaranteeCensus) remedy {
 	}
 	if lacking.Has(guarantee.BrokerQueries) {
 		c.addStepsToQueryBrokers(&fix)
+	}
+	if lacking.Has(guarantee.ReadPermission) {
+		c.addStepsToGrantRead(&fix, census.repairs.unreadable)
 	}
 	if lacking.Has(guarantee.UncleanRecovery) {
 		fix.add(EnableRecovery, noNode)
@@ -195,7 +203,7 @@ func (c *cluster) addStepsToQueryBrokers(fix *remedy) {
 	for b := range c.img.Brokers() {
 		if replicas, _ := c.img.NumReplicas(b.ID); replicas > 0 && b.Manual() {
 			fix.add(RemoveDummies, kindBroker, b.ID)
-		} else if !b.Manual() && c.isUnaskable(b.ID) {
+		} else if !b.Manual() && (c.isUnaskable(b.ID) || c.whyVoterCannotAsk(b.ID) != "") {
 			fix.add(AllowSizes, noNode)
 		}
 	}

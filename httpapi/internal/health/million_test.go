@@ -11,6 +11,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/httpapi/internal/guarantee"
 	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
 	"yakt/records"
@@ -57,7 +58,7 @@ func (w *world) sightOfTenant() Sight {
 		return func(topic string) bool { return authorizer.Allowed(w.img, tenant, op, access.Topic(topic)) }
 	}
 	sight := Sight{Topic: may(access.Describe), Configs: may(access.DescribeConfigs)}
-	sight.Guarantee = OncePerACLPattern(w.img, func(topic string) bool { return sight.Configs(topic) && sight.Topic(topic) })
+	sight.Guarantee = guarantee.OncePerACLPattern(w.img, func(topic string) bool { return sight.Configs(topic) && sight.Topic(topic) })
 	return sight
 }
 

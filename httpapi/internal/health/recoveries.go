@@ -300,7 +300,7 @@ func (c *cluster) checkELROff(checks *checkList) {
 		"the last in-sync replica leads again after a crash, even if it has lost acknowledged records.", c.remedyForELR())
 }
 
-// checkLogsUnchecked notes that the active controller does not compare logs, or the brokers that it cannot ask for them.
+// checkLogsUnchecked notes that the active controller does not compare logs, or the brokers that some voter cannot ask for them.
 func (c *cluster) checkLogsUnchecked(checks *checkList) {
 	const code = "BROKER_LOGS_UNCHECKED"
 	const effect = ", so if all replicas crash, the election could skip the most complete one."
@@ -311,7 +311,7 @@ func (c *cluster) checkLogsUnchecked(checks *checkList) {
 		found.add("setting", "yakt.unclean.recovery.enable", "it is false")
 		checks.add(code, Note, found, "Unclean recovery is off"+effect, newRemedy(EnableRecovery, noNode))
 	case c.active.Recoveries != nil:
-		for id, reason := range byNode(c.active.Recoveries.Unaskable) {
+		for id, reason := range byNode(c.unaskableBrokers()) {
 			found.addNode(kindBroker, id, fmt.Sprintf("%.500s", reason))
 		}
 		summary := "The logs of " + counted(found.total, "broker") + " cannot be compared" + effect

@@ -111,6 +111,8 @@ const (
 	ReplicateTopics  Action = "replicate-topics"
 	RaiseMinISR      Action = "raise-min-isr"
 	DisableUnclean   Action = "disable-unclean-elections"
+	GrantRead        Action = "grant-read"
+	RemoveDenial     Action = "remove-denial"
 	RemoveWaitLimit  Action = "remove-wait-limit"
 )
 
@@ -282,6 +284,8 @@ var sentences = []struct {
 	{RaiseMinISR, "Raise min.insync.replicas to 2, but only for topics whose partitions all have three replicas in sync. " +
 		"With two, the restart of one broker would stop writes with acks=all."},
 	{DisableUnclean, "Unless availability matters more than the messages, disable unclean leader elections."},
+	{GrantRead, "Allow the controllers to read these topics, or add their principal to super.users on the brokers."},
+	{RemoveDenial, "Delete the ACL that denies the controllers Read or Describe, or add their principal to super.users on the brokers."},
 	{RemoveWaitLimit, "Unless it is set on purpose, remove yakt.unclean.recovery.startup.timeout.ms from the controllers' settings, " +
 		"and restart them one at a time."},
 	{SpreadReplicas, "Unless it is intended, move a replica of each such partition to another rack."},

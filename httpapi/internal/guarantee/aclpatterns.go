@@ -1,4 +1,4 @@
-package health
+package guarantee
 
 // This file spares a scan of all topics most checks of a permission. They would add a third to the cost of a report.
 
@@ -46,23 +46,23 @@ func (p *aclPatterns) longestPrefix(topic string) string {
 
 // OncePerACLPattern returns a quicker form of a function that checks permissions on a topic by the ACLs of an image. It calls
 // that once for all topics that the same ACLs match. Only one goroutine may use the result.
-func OncePerACLPattern(img *image.Image, isAllowed func(topic string) bool) func(topic string) bool {
+func OncePerACLPattern[Result any](img *image.Image, check func(topic string) Result) func(topic string) Result {
 	var patterns *aclPatterns
-	byPrefix := map[string]bool{}
-	return func(topic string) bool {
+	byPrefix := map[string]Result{}
+	return func(topic string) Result {
 		if patterns == nil {
 			patterns = patternsOf(img)
 		}
 		if patterns.names[topic] {
-			return isAllowed(topic)
+			return check(topic)
 		}
 
 		prefix := patterns.longestPrefix(topic)
-		allowed, isKnown := byPrefix[prefix]
+		result, isKnown := byPrefix[prefix]
 		if !isKnown {
-			allowed = isAllowed(topic)
-			byPrefix[prefix] = allowed
+			result = check(topic)
+			byPrefix[prefix] = result
 		}
-		return allowed
+		return result
 	}
 }

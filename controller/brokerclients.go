@@ -1,0 +1,26 @@
+package controller
+
+// This file tells a client of a broker as whom that broker knows it. The controllers ask that about their own connections.
+
+import (
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/query"
+)
+
+// describeBrokerClient answers a forwarded DescribeQuorum with query.ClientTag, and returns nil for any other request. It needs
+// no permission, because the response has only the caller's own principal and host.
+func describeBrokerClient(from access.Caller, req kmsg.Request) kmsg.Response {
+	describe, isDescribeQuorum := req.(*kmsg.DescribeQuorumRequest)
+	if !isDescribeQuorum || from.Forwarder == "" || !hasTag(describe, query.ClientTag) {
+		return nil
+	}
+
+	resp := describe.ResponseKind().(*kmsg.DescribeQuorumResponse)
+	client, _ := json.Marshal(query.BrokerClient{Principal: from.Principal, Host: from.Host}) // Plain data cannot fail to encode.
+	resp.UnknownTags.Set(query.ClientTag, client)
+	return resp
+}

@@ -1,0 +1,52 @@
+package httpapi
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/httpapi/risks"
+	"yakt/records"
+)
+
+func TestPreviewOfAnACLNamesTheTopicsWhoseLogsItHides(t *testing.T) {
+	grant := func(principal string, patternType int8, name string) *records.AccessControlEntry {
+		return &records.AccessControlEntry{
+			ID: topicID(principal + name), ResourceType: int8(access.TopicType), ResourceName: name, PatternType: patternType,
+			Principal: principal, Host: "*", Operation: int8(access.Read), PermissionType: int8(kmsg.ACLPermissionTypeAllow),
+		}
+	}
+	for name, tc := range map[string]struct {
+		restricted query.Permission
+		created    *records.AccessControlEntry
+		want       string
+	}{
+		"a topic":             {query.Denied, grant("User:app", image.ACLLiteral, "pay"), "topic pay out"},
+		"a prefix":            {query.Denied, grant("User:app", image.ACLPrefixed, "pay"), "2 topics (pay, payments) out"},
+		"all topics":          {query.Denied, grant("User:app", image.ACLLiteral, "*"), "3 topics (audit, pay, payments) out"},
+		"no topic":            {query.Denied, grant("User:app", image.ACLLiteral, "other"), ""},
+		"the controller":      {query.Denied, grant("User:c", image.ACLLiteral, "pay"), ""},
+		"a super user":        {query.Allowed, grant("User:app", image.ACLLiteral, "pay"), ""},
+		"a likely super user": {"", grant("User:app", image.ACLLiteral, "pay"), ""},
+	} {
+		c := newPlannedCluster()
+		for _, topic := range []string{"audit", "pay", "payments"} {
+			c.replay(topicOn(topic, 1, 101, 102, 103)...)
+		}
+		for id := range c.node.LogAccess {
+			c.node.LogAccess[id] = query.LogAccess{Client: query.BrokerClient{Principal: "User:c"}, Open: query.Allowed, Restricted: tc.restricted}
+		}
+
+		planned := securityPlan{before: viewer{image: c.Image()}, records: []records.Record{tc.created}}
+		found := c.server(nil).aclRisks(t.Context(), planned, nil)
+		got := withCode(found, risks.GuaranteeLost)
+		if (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) || strings.Contains(fmt.Sprint(found), "nothing confirms") {
+			t.Errorf("an ACL for %s: got %v, want %q", name, found, tc.want)
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package health
+
+// This file reports what keeps a voter from reading the brokers' logs, and how to end that.
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// mayBecomeActive reports whether the member is a voter that runs. One that has not answered this node counts too, if the leader
+// still hears from it.
+func (m Member) mayBecomeActive() bool {
+	runs := m.Node != nil || m.Reachable || m.LoginFails || m.CaughtUp
+	return runs && m.votes() && !m.isQuarantined()
+}
+
+// logAccessOfVoters returns guarantee.Facts.LogAccess.
+func (f Facts) logAccessOfVoters() map[int32]map[int32]query.LogAccess {
+	byVoter := map[int32]map[int32]query.LogAccess{}
+	for _, m := range f.Members {
+		switch {
+		case !m.mayBecomeActive():
+		case m.Node == nil:
+			byVoter[m.ID] = nil
+		default:
+			byVoter[m.ID] = m.Node.LogAccess
+		}
+	}
+	return byVoter
+}
+
+// unaskableBrokers returns the brokers with replicas that some voter cannot ask for their logs, with the reasons.
+func (c *cluster) unaskableBrokers() map[int32]string {
+	reasons := map[int32]string{}
+	for b := range c.img.Brokers() {
+		replicas, _ := c.img.NumReplicas(b.ID)
+		if reason := c.whyVoterCannotAsk(b.ID); reason != "" && replicas > 0 {
+			reasons[b.ID] = reason
+		}
+	}
+	maps.Copy(reasons, c.active.Recoveries.Unaskable)
+	return reasons
+}
+
+// whyVoterCannotAsk names the voters that can read no log of a broker, with the reason of the first. It returns "" if there is none.
+func (c *cluster) whyVoterCannotAsk(broker int32) string {
+	var ids []int32
+	var reason string
+	for _, m := range c.facts.Members {
+		if m.Node == nil || !m.mayBecomeActive() || m.Node.LogAccess[broker].Error == "" {
+			continue
+		}
+		ids = append(ids, m.ID)
+		if reason == "" {
+			reason = m.Node.LogAccess[broker].Error
+		}
+	}
+	if len(ids) == 0 {
+		return ""
+	}
+	return nameAll(kindController, ids) + " cannot query it: " + reason
+}
+
+// addStepsToGrantRead gives the controllers the permission to read some topics.
+func (c *cluster) addStepsToGrantRead(fix *remedy, topics []namedAnswer) {
+	facts := GuaranteeFacts(c.facts)
+	deniesOpenTopics := facts.DeniesOpenTopics(c.img)
+	for _, named := range topics {
+		topic, _ := c.img.TopicByName(named.topic)
+		for _, client := range facts.DeniedClients(c.img, topic) {
+			decision := client.Decision(c.img, topic.Name)
+			if decision.Basis == access.ByACL && !decision.Allowed {
+				fix.add(RemoveDenial, noNode)
+				c.addCommandsToRemoveDenial(fix, client, decision.ACL)
+				continue
+			}
+
+			// The first ACL on a topic ends a default that may admit its users. So the grant reuses a pattern that has ACLs already.
+			fix.add(GrantRead, noNode)
+			pattern := widestPattern(c.img, topic.Name)
+			if deniesOpenTopics {
+				pattern = &records.AccessControlEntry{PatternType: image.ACLLiteral, ResourceName: "*"}
+			}
+			if pattern != nil && client.Principal != "" && !decision.Allowed {
+				fix.addCommand(GrantRead, grantCommand(client, pattern))
+			}
+		}
+	}
+}
+
+// addCommandsToRemoveDenial prints commands only for a denial that concerns no other user. The grant comes first, because a topic
+// may be open to everybody once it has no ACL.
+func (c *cluster) addCommandsToRemoveDenial(fix *remedy, client query.BrokerClient, denial *records.AccessControlEntry) {
+	if denial.Principal != client.Principal || client.Principal == access.Anonymous {
+		return
+	}
+	fix.addCommand(RemoveDenial, grantCommand(client, denial))
+
+	flags := []string{"--deny-principal=" + denial.Principal, "--deny-host=" + denial.Host,
+		"--operation=" + access.Operation(denial.Operation).String()}
+	flags = append(flags, patternFlags(denial)...)
+	if denial.PatternType == image.ACLLiteral {
+		flags = append(flags, "--resource-pattern-type=literal") // By default, a prefix with the same name would match too.
+	}
+	fix.addCommand(RemoveDenial, query.Command("acls delete", nil, append(flags, "--yes")...))
+}
+
+// widestPattern returns the ACL on a topic whose pattern matches the most names, or nil if the topic has none.
+func widestPattern(img *image.Image, topic string) (widest *records.AccessControlEntry) {
+	for acl := range img.MatchingACLs(int8(kmsg.ACLResourceTypeTopic), topic) {
+		switch {
+		case acl.PatternType == image.ACLPrefixed, acl.ResourceName == "*":
+			return acl // The wildcard comes before the prefixes, and a short prefix before a long one.
+		case widest == nil:
+			widest = acl
+		}
+	}
+	return widest
+}
+
+// grantCommand returns the command that lets a controller read the topics of an ACL's pattern. Anybody can be anonymous, so that
+// user gets the permission only at the controller's address.
+func grantCommand(client query.BrokerClient, pattern *records.AccessControlEntry) string {
+	flags := []string{"--allow-principal=" + client.Principal}
+	if client.Principal == access.Anonymous {
+		flags = append(flags, "--allow-host="+client.Host)
+	}
+	flags = append(flags, "--operation=read")
+	flags = append(flags, patternFlags(pattern)...)
+	return query.Command("acls create", nil, append(flags, "--yes")...)
+}
+
+func patternFlags(acl *records.AccessControlEntry) []string {
+	flags := []string{fmt.Sprint("--topic=", acl.ResourceName)}
+	if acl.PatternType == image.ACLPrefixed {
+		flags = append(flags, "--resource-pattern-type=prefixed")
+	}
+	return flags
+}

@@ -1,0 +1,178 @@
+package health
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/httpapi/internal/guarantee"
+	"yakt/integration/harness/testenv"
+	"yakt/records"
+)
+
+// checkAccess lets each voter report the same result for all brokers, from a host of its own.
+func (w *world) checkAccess(result query.LogAccess) {
+	for _, m := range w.Members {
+		m.Node.LogAccess = map[int32]query.LogAccess{}
+		result.Client.Host = fmt.Sprint("10.0.0.", m.ID)
+		for b := range w.img.Brokers() {
+			m.Node.LogAccess[b.ID] = result
+		}
+	}
+}
+
+// addACL adds an ACL on a topic, or on a prefix if the name ends with "+".
+func (w *world) addACL(permission kmsg.ACLPermissionType, principal, host string, op access.Operation, name string) {
+	acl := &records.AccessControlEntry{
+		ID: records.UUID{9, byte(w.img.EndOffset()), byte(w.img.EndOffset() >> 8)}, ResourceType: int8(access.TopicType), ResourceName: name,
+		PatternType: image.ACLLiteral, Principal: principal, Host: host, Operation: int8(op), PermissionType: int8(permission),
+	}
+	if prefix, isPrefix := strings.CutSuffix(name, "+"); isPrefix {
+		acl.ResourceName, acl.PatternType = prefix, image.ACLPrefixed
+	}
+	w.replay(acl)
+}
+
+const allow, deny = kmsg.ACLPermissionTypeAllow, kmsg.ACLPermissionTypeDeny
+
+func (w *world) statusOf(name string) guarantee.Status {
+	topic, _ := w.img.TopicByName(name)
+	return w.Guarantee(w.img, topic).Status
+}
+
+func TestEachRunningVoterMustConfirmItsAccess(t *testing.T) {
+	refused := query.LogAccess{Error: "wrong password"}
+	for name, tc := range map[string]struct {
+		change func(standby *Member)
+		want   guarantee.Status
+	}{
+		"healthy":                 {func(*Member) {}, guarantee.Covered},
+		"refused":                 {func(m *Member) { m.Node.LogAccess[102] = refused }, guarantee.Outside},
+		"refused without replica": {func(m *Member) { m.Node.LogAccess[104] = refused }, guarantee.Covered},
+		"one broker unchecked":    {func(m *Member) { delete(m.Node.LogAccess, 102) }, guarantee.Unknown},
+		"older release":           {func(m *Member) { m.Node.LogAccess = nil }, guarantee.Unknown},
+		"late in the survey":      {func(m *Member) { m.Node, m.Reachable = nil, false }, guarantee.Unknown},
+		"refuses the survey":      {func(m *Member) { m.Node, m.CaughtUp = nil, false }, guarantee.Unknown},
+		"refuses the login":       {func(m *Member) { m.Node, m.Reachable, m.CaughtUp, m.LoginFails = nil, false, false, true }, guarantee.Unknown},
+		"down":                    {func(m *Member) { m.Node, m.Reachable, m.CaughtUp = nil, false, false }, guarantee.Covered},
+		"no voter":                {func(m *Member) { m.Role, m.Node.LogAccess = "observer", nil }, guarantee.Covered},
+		"quarantined":             {func(m *Member) { m.Node.SetAside, m.Node.LogAccess = "a copy", nil }, guarantee.Covered},
+		"denied by default":       {func(m *Member) { m.Node.LogAccess[102] = query.LogAccess{Open: query.Denied} }, guarantee.Outside},
+		"denied without replica":  {func(m *Member) { m.Node.LogAccess[104] = query.LogAccess{Open: query.Denied} }, guarantee.Covered},
+		"default unconfirmed":     {func(m *Member) { m.Node.LogAccess[102] = query.LogAccess{} }, guarantee.Unknown},
+	} {
+		w := newWorld(true)
+		w.confirm()
+		w.add(allThree, allThree)
+		tc.change(&w.Members[2])
+		if got := w.statusOf("t"); got != tc.want {
+			t.Errorf("a standby that is %s: got %s, want %s", name, got, tc.want)
+		}
+	}
+}
+
+func TestStatusNamesTheStandbyWhoseLoginFails(t *testing.T) {
+	w := newWorld(true)
+	w.confirm()
+	w.add(allThree, allThree)
+	w.Members[2].Node.LogAccess[102] = query.LogAccess{Error: "wrong password"}
+	report := w.Status(w.img)
+	if text := fmt.Sprint(report.Checks); !strings.Contains(text, "controller 3 cannot query it: wrong password") ||
+		!advises([]Check{guaranteeNote(report)}, AllowSizes) {
+		t.Errorf("got %s", text)
+	}
+}
+
+func TestTopicThatACustomAuthorizerDeniesIsOutsideAlone(t *testing.T) {
+	w := newWorld(true)
+	w.confirm()
+	w.add(allThree, allThree)
+	w.place("secret", 3, false)
+	secret, _ := w.img.TopicByName("secret")
+	w.checkAccess(query.LogAccess{Open: query.Allowed, DeniedTopics: []records.UUID{secret.ID}})
+	note := guaranteeNote(w.Status(w.img))
+	if w.statusOf("t") != guarantee.Covered || note.Total != 1 || !advises([]Check{note}, GrantRead) || strings.Contains(note.Remedy, "`") {
+		t.Errorf("got %+v", note)
+	}
+}
+
+// TestVerdictsAndRemedyAgreeWithTheBrokersAuthorizer has enough topics for the shortcuts of a scan.
+func TestVerdictsAndRemedyAgreeWithTheBrokersAuthorizer(t *testing.T) {
+	r := testenv.Rand()
+	pick := func(words ...string) string { return words[r.IntN(len(words))] }
+	grant := regexp.MustCompile("`yakt acls create --allow-principal (\\S+)(?: --allow-host (\\S+))? --operation read --topic '?([^ ']+)'?( --res)?")
+	for run := range 60 {
+		w := newWorld(true)
+		w.confirm()
+		w.add(allThree, allThree)
+		for i := range 80 {
+			w.place(fmt.Sprint("s", i), 3, false)
+		}
+		principal, allowEveryone := pick("User:c", access.Anonymous), pick("true", "false")
+		atBrokers, _ := access.New("", allowEveryone)
+		open := map[string]query.Permission{"true": query.Allowed, "false": query.Denied}[allowEveryone]
+		w.checkAccess(query.LogAccess{Client: query.BrokerClient{Principal: principal}, Open: open, Restricted: query.Denied})
+
+		hasDenials := run%2 == 0
+		for range r.IntN(6) {
+			permission := allow
+			if hasDenials && r.IntN(3) == 0 {
+				permission = deny
+			}
+			op := []access.Operation{access.Read, access.Describe, access.Write, access.All}[r.IntN(4)]
+			w.addACL(permission, pick(principal, "User:*", "User:app"), pick("*", "*", "10.0.0.2"), op, pick("*", "s+", "s7+", "s70", "s79", "t"))
+		}
+
+		may := func(img *image.Image, principal, host string, op access.Operation, topic string) bool {
+			return atBrokers.Allowed(img, access.Caller{Principal: principal, Host: host}, op, access.Topic(topic))
+		}
+		outside := 0
+		for topic := range w.img.Topics() {
+			want := guarantee.Covered
+			for _, host := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
+				if !may(w.img, principal, host, access.Read, topic.Name) || !may(w.img, principal, host, access.Describe, topic.Name) {
+					want = guarantee.Outside
+				}
+			}
+			if got := w.statusOf(topic.Name); got != want {
+				t.Fatalf("%s is %s, want %s", topic.Name, got, want)
+			}
+			if want == guarantee.Outside {
+				outside++
+			}
+		}
+		if got := w.Status(w.img).Guarantee; got != (GuaranteeCounts{Outside: outside}) {
+			t.Fatalf("the scan counts %+v, want %d outside", got, outside)
+		}
+
+		before := w.img
+		for range 6 {
+			for _, match := range grant.FindAllStringSubmatch(guaranteeNote(w.Status(w.img)).Remedy, -1) {
+				host, name := match[2], match[3]
+				if host == "" {
+					host = "*"
+				}
+				if match[4] != "" {
+					name += "+"
+				}
+				w.addACL(allow, match[1], host, access.Read, name)
+			}
+		}
+		if note := guaranteeNote(w.Status(w.img)); note.Total > 0 && !(hasDenials && advises([]Check{note}, RemoveDenial)) {
+			t.Fatalf("the note stays: %+v", note)
+		}
+		for topic := range w.img.Topics() {
+			for _, user := range []string{"User:app", access.Anonymous} {
+				if may(before, user, "10.9.9.9", access.Read, topic.Name) != may(w.img, user, "10.9.9.9", access.Read, topic.Name) {
+					t.Fatalf("the remedy changes whether %s may read %s", user, topic.Name)
+				}
+			}
+		}
+	}
+}
