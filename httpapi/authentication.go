@@ -1,8 +1,8 @@
 package httpapi
 
 // This file authenticates requests. On a listener with SASL, each request carries its own credentials: a password
-// (RFC 7617) or a bearer token (RFC 6750). Only health checks and other controllers need none. On any other listener
-// the connection decides who the sender is.
+// (RFC 7617) or a bearer token (RFC 6750). Only health checks need none, and connections that have logged in
+// with SASL (decision 23). On any other listener the connection decides who the sender is.
 //
 // The credentials never get past this file. If a request is forwarded to the leader, only the name of its principal
 // goes with it.
@@ -27,6 +27,9 @@ type Logins struct {
 	Password func(ctx context.Context, name, password string) (principal string, err error)
 	// Token returns the principal of a bearer token.
 	Token func(ctx context.Context, token string) (principal string, err error)
+	// Session returns the principal of a connection that has logged in with SASL, as long as its credential is valid. If it is
+	// set, the credentials in a request are ignored.
+	Session func(ctx context.Context) (principal string, err error)
 	// Cleartext refuses all passwords, because others could read them on the network.
 	Cleartext bool
 }
@@ -167,6 +170,8 @@ func (l *Logins) checkCredentials(ctx context.Context, r *http.Request) (princip
 	dependsOnPassword := hasPassword || l.Token == nil
 
 	switch {
+	case l.Session != nil:
+		return l.Session(ctx)
 	case l.Cleartext && dependsOnPassword:
 		return "", cleartextPassword()
 	case hasPassword && l.Password != nil:
@@ -192,6 +197,9 @@ func (l *Logins) acceptsPasswords() bool { return l.Password != nil && !l.Cleart
 
 // advice returns a sentence that tells a client how to authenticate.
 func (l *Logins) advice() string {
+	if l.Session != nil {
+		return "Log in again."
+	}
 	var ways []string
 	if l.acceptsPasswords() {
 		ways = append(ways, "a user and a password (curl -u USER)")

@@ -46,9 +46,6 @@ const (
 	// errFirstPort closes a connection of raft that has arrived at a port from Mux.Add.
 	errFirstPort = frame.Malformed("raft connection on a secondary listener; " +
 		"controllers must use the first one of controller.listener.names")
-	// errHTTPAfterSASL closes a connection of HTTP that could outlive its SASL session.
-	errHTTPAfterSASL = frame.Malformed("HTTP on a connection that has authenticated with SASL; " +
-		"send the credentials with each HTTP request instead")
 )
 
 // Mux shares one port between three protocols. It reads the first bytes of each connection:
@@ -385,13 +382,6 @@ func (m *Mux) detectProtocol(ctx context.Context, c *muxConn) (*protocolListener
 		}
 
 		if listener != nil {
-			// Nothing would end the SASL session of an HTTP connection, not even the removal of its user. So
-			// only controllers may have one. Others send credentials with each request, which are checked again.
-			userLoggedIn := c.peer.Login != nil && !c.peer.Controller
-			if listener == m.http && userLoggedIn {
-				return nil, errHTTPAfterSASL
-			}
-
 			c.SetDeadline(time.Time{}) // An error here appears again in the next Read.
 			c.unconsumed = first
 			return listener, nil

@@ -27,6 +27,9 @@ type Login struct {
 	http *httpLogin
 }
 
+// errTokenOverHTTP refuses a delegation token.
+var errTokenOverHTTP = errors.New("HTTP accepts no delegation tokens; authenticate as a user")
+
 // httpLogin has the credentials of a Login in the form for HTTP.
 type httpLogin struct {
 	// header returns the value of the header Authorization. It is a function so that fmt cannot print the password.
@@ -81,15 +84,19 @@ func (l Login) Mechanism() string { return l.mechanism.Name() }
 // User returns the name of the user, or the id of a delegation token. It is empty for OAUTHBEARER.
 func (l Login) User() string { return l.user }
 
-// Authorization returns the value of HTTP's header with the same credentials. With private, the caller says that
-// nobody else can read the connection. Otherwise a password of SCRAM is refused.
-func (l Login) Authorization(ctx context.Context, private bool) (string, error) {
+// NeedsSASL reports whether the client has to log in with SASL before it speaks HTTP, because the header Authorization would give
+// a password of SCRAM away. With verified, the caller says that the connection has TLS to a verified host.
+func (l Login) NeedsSASL(verified bool) bool {
+	return l.http != nil && l.http.needsPrivacy && !verified
+}
+
+// Authorization returns the value of HTTP's header with the same credentials. It fails if the login NeedsSASL.
+func (l Login) Authorization(ctx context.Context, verified bool) (string, error) {
 	switch {
 	case l.http == nil:
-		return "", errors.New("HTTP accepts no delegation tokens; authenticate as a user")
-	case l.http.needsPrivacy && !private:
-		return "", errors.New("HTTP would send the SCRAM password unencrypted; " +
-			"set security.protocol=SASL_SSL in the client's file, and use a listener with TLS")
+		return "", errTokenOverHTTP
+	case l.NeedsSASL(verified):
+		return "", errors.New("HTTP may send a SCRAM password only over TLS to a verified host")
 	}
 	return l.http.header(ctx)
 }

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 )
 
 // ErrUnconfirmed is wrapped by the error of a login that failed against outdated credentials. It
@@ -33,10 +34,10 @@ func loginError(outdatedErr error) error {
 // that this answer may be outdated too.
 type recheckFunc func(context.Context) (exists bool, outdatedErr error)
 
-// provisionalLogin is the state of a login that succeeded against outdated credentials.
-type provisionalLogin struct {
+// storedLogin is the state of a login with a credential from Credentials, which may change.
+type storedLogin struct {
 	recheck recheckFunc
-	// confirmed is set once the credential was found among the current ones. The session is then like any other, which
+	// confirmed is set once the credential was found among the current ones. A session of Kafka's protocol then
 	// outlives a later deletion of its user.
 	confirmed atomic.Bool
 }
@@ -44,7 +45,7 @@ type provisionalLogin struct {
 // Provisional reports whether the credential of the login may have been outdated, and Revoked has
 // not found it among the current ones yet.
 func (id *Identity) Provisional() bool {
-	return id.provisional != nil && !id.provisional.confirmed.Load()
+	return id.stored != nil && !id.stored.confirmed.Load()
 }
 
 // Revoked reports whether the credential of a provisional login has been deleted or changed. If it finds the credential
@@ -54,9 +55,27 @@ func (id *Identity) Revoked(ctx context.Context) bool {
 		return false
 	}
 
-	exists, outdatedErr := id.provisional.recheck(ctx)
+	exists, outdatedErr := id.stored.recheck(ctx)
 	if exists && outdatedErr == nil {
-		id.provisional.confirmed.Store(true)
+		id.stored.confirmed.Store(true)
 	}
 	return !exists
+}
+
+// CheckForHTTP returns an error that wraps ErrRefused unless a login may still send an HTTP request. Like a password in the
+// request's header, it stops working as soon as its credential has been deleted or changed.
+func (id *Identity) CheckForHTTP(ctx context.Context) error {
+	if id.Token {
+		return refuse(errTokenOverHTTP.Error())
+	}
+	if !id.Expires.IsZero() && !time.Now().Before(id.Expires) {
+		return refuse("the SASL session has ended")
+	}
+	if id.stored == nil {
+		return nil
+	}
+	if exists, _ := id.stored.recheck(ctx); !exists {
+		return refuse("the user has been deleted, or has another password")
+	}
+	return nil
 }

@@ -43,3 +43,16 @@ func TestOutdatedLoginsAreCheckedAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestHTTPRefusesDelegationTokensAndEndedSessions(t *testing.T) {
+	for id, want := range map[Identity]error{
+		{}:                                    nil,
+		{Expires: time.Now().Add(time.Hour)}:  nil,
+		{Expires: time.Now().Add(-time.Hour)}: ErrRefused,
+		{Token: true}:                         ErrRefused,
+	} {
+		if err := id.CheckForHTTP(t.Context()); !errors.Is(err, want) {
+			t.Errorf("%+v: %v, want %v", id, err, want)
+		}
+	}
+}

@@ -108,8 +108,8 @@ type Identity struct {
 	// Expires is the end of the session. It is zero if the session never ends.
 	Expires time.Time
 
-	// provisional is set if the credential of the login may have been outdated.
-	provisional *provisionalLogin
+	// stored is set for a login with SCRAM.
+	stored *storedLogin
 }
 
 // ErrRefused is wrapped by errors that the client may see. With the same credentials, a new attempt

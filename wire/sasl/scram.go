@@ -56,7 +56,7 @@ type scramExchange struct {
 	claimed *Identity
 	// outdatedErr is set if the credential may be outdated, or could not be used. A failure is then no refusal.
 	outdatedErr error
-	// recheck finds the credential of claimed once more, in case the login is provisional.
+	// recheck finds the credential of claimed once more.
 	recheck recheckFunc
 }
 
@@ -134,9 +134,8 @@ func (x *scramExchange) answerProof(message string) ([]byte, *Identity, error) {
 		return nil, nil, loginError(x.outdatedErr)
 	}
 
-	if x.outdatedErr != nil {
-		x.claimed.provisional = &provisionalLogin{recheck: x.recheck}
-	}
+	x.claimed.stored = &storedLogin{recheck: x.recheck}
+	x.claimed.stored.confirmed.Store(x.outdatedErr == nil)
 	return []byte(reply), x.server.withSessionLimit(x.mechanism, *x.claimed), nil
 }
 

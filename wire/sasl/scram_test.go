@@ -31,7 +31,7 @@ func TestScramLogsUsersIn(t *testing.T) {
 	} {
 		id, err := login(t, s, newLogin(t, test.mechanism, test.name, test.password, ""))
 		switch {
-		case test.ok && (err != nil || *id != Identity{Principal: "User:" + test.name}):
+		case test.ok && (err != nil || *id != Identity{Principal: "User:" + test.name, stored: id.stored} || id.Provisional()):
 			t.Errorf("%v: got %v, %v", test, id, err)
 		case !test.ok && !errors.Is(err, errWrongPassword):
 			t.Errorf("%v: got %v, %v", test, id, err)
@@ -230,7 +230,7 @@ func TestDelegationTokensLogTheirOwnerIn(t *testing.T) {
 	byToken := ` tokenauth="true"`
 	for _, mechanism := range []string{ScramSHA256, ScramSHA512} {
 		id, err := login(t, s, newLogin(t, mechanism, "id", password, byToken))
-		if want := (Identity{Principal: "User:carol", Token: true, Expires: expires}); err != nil || *id != want {
+		if err != nil || *id != (Identity{Principal: "User:carol", Token: true, Expires: expires, stored: id.stored}) {
 			t.Errorf("%s: got %v, %v", mechanism, id, err)
 		}
 		for name, l := range map[string]Login{

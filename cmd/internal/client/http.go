@@ -19,7 +19,6 @@ import (
 
 	"yakt/cmd/internal/dialer"
 	"yakt/cmd/internal/escape"
-	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller/query"
 	"yakt/wire"
@@ -132,23 +131,6 @@ func (c *Client) do(
 	return c.sendWithLogin(ctx, addr, req)
 }
 
-// sendWithLogin sends a request with the client's credentials. A properties file with a password outside ASCII can be
-// read as ISO 8859-1 or as UTF-8. After the status 401, the request is sent again with the other reading.
-func (c *Client) sendWithLogin(ctx context.Context, addr string, req *http.Request) (body io.ReadCloser, err error) {
-	// Only a 401 asks for the next reading. Any other outcome ends the attempts, even a network error.
-	tryReading := func(login sasl.Login) (noConn net.Conn, unauthorized error) {
-		body, err = c.send(ctx, addr, req, &login)
-		if Status(err) == http.StatusUnauthorized {
-			unauthorized = err
-		}
-		return nil, unauthorized
-	}
-
-	// Login.Dial dials nothing here. It loops over the readings, and remembers the one that was not refused.
-	_, _ = c.Login.Dial(tryReading)
-	return body, err
-}
-
 // send sends a request on a connection of its own, with the credentials in login unless that is nil. Closing the
 // returned body closes the connection.
 func (c *Client) send(ctx context.Context, addr string, req *http.Request, login *sasl.Login) (io.ReadCloser, error) {
@@ -156,6 +138,11 @@ func (c *Client) send(ctx context.Context, addr string, req *http.Request, login
 	if err != nil {
 		return nil, err
 	}
+	return c.sendOn(ctx, conn, addr, req, login)
+}
+
+// sendOn is send on a connection that is open. It closes that after an error.
+func (c *Client) sendOn(ctx context.Context, conn net.Conn, addr string, req *http.Request, login *sasl.Login) (_ io.ReadCloser, err error) {
 	body := &responseBody{conn: conn}
 	body.stopWatching = context.AfterFunc(ctx, func() { conn.Close() })
 
@@ -172,10 +159,7 @@ func (c *Client) roundTrip(
 	ctx context.Context, conn net.Conn, addr string, req *http.Request, login *sasl.Login,
 ) (io.Reader, error) {
 	if login != nil {
-		// HTTP sends the password itself, unlike SCRAM. So Authorization refuses a password of SCRAM if others could
-		// read the connection.
-		private := c.TLS != nil || peers.IsLoopback(conn.RemoteAddr())
-		authorization, err := login.Authorization(ctx, private)
+		authorization, err := login.Authorization(ctx, c.verifiesHost())
 		if err != nil {
 			return nil, c.explain(addr, fmt.Errorf("%s: %w", addr, err))
 		}
@@ -298,12 +282,7 @@ func (c *Client) WhyNotReady(ctx context.Context, addr string) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readinessTimeout)
 	defer cancel()
 
-	withoutLogin := &Client{TLS: c.TLS} // /readyz needs no credentials.
-	body, err := withoutLogin.Get(ctx, addr, "/readyz", nil)
-	if err == nil {
-		body.Close()
-		return ""
-	}
+	err := c.getWithoutLogin(ctx, addr, "/readyz")
 	if Status(err) == http.StatusServiceUnavailable {
 		return err.Error()
 	}

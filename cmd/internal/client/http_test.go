@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"errors"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -16,7 +15,6 @@ import (
 	"yakt/cmd/internal/config"
 
 	"yakt/integration/harness"
-	"yakt/wire/sasl"
 )
 
 // clientWith returns a client with these properties, or without a file.
@@ -117,16 +115,4 @@ func TestFailureOfAProxyIsNotTakenForAWrongServer(t *testing.T) {
 			t.Errorf("status %d: %v", status, err)
 		}
 	}
-}
-
-func TestSCRAMPasswordNeverTravelsInTheClear(t *testing.T) {
-	c := clientWith(t, "security.protocol=SASL_PLAINTEXT", scramOfAdmin+`"secret";`)
-	_, err := c.Login.Dial(func(login sasl.Login) (net.Conn, error) {
-		value, err := login.Authorization(t.Context(), false)
-		if value != "" {
-			t.Errorf("the header is %q", value)
-		}
-		return nil, err
-	})
-	cmdtest.CheckRefused(t, err, "security.protocol=SASL_SSL")
 }

@@ -1,7 +1,8 @@
 package security
 
 // This file authenticates HTTP requests. HTTP shares the port of a listener with Kafka's protocol, and accepts the same
-// users. But HTTP clients do not speak SASL, so on such a listener each request carries a password or a bearer token.
+// users. But only YAKt's nodes and commands log in with SASL before they speak HTTP. With other clients, each request
+// carries a password or a bearer token.
 
 import (
 	"context"
@@ -31,10 +32,13 @@ func (n *Node) HTTPSender(conn net.Conn) httpapi.Sender {
 }
 
 // httpSender returns the principal of a connection if it has one, and otherwise the functions that check the
-// credentials in each request. Only a listener with SASL has connections without a principal. There, only controllers
-// authenticate before the first request.
+// credentials in each request. Only a listener with SASL has connections without a principal.
 func (l *Listener) httpSender(conn net.Conn) httpapi.Sender {
 	peer := wire.PeerOf(conn)
+	if peer.Login != nil && !peer.Controller {
+		// The connection can stay open for long, and must not outlive its user.
+		return httpapi.Sender{Logins: &httpapi.Logins{Session: sessionOf(peer.Login), Cleartext: peer.Cleartext()}}
+	}
 	if principal := peer.Principal(); principal != "" {
 		return httpapi.Sender{Principal: principal, Controller: peer.Controller, Cleartext: peer.Cleartext()}
 	}
@@ -58,6 +62,16 @@ func (l *Listener) httpSender(conn net.Conn) httpapi.Sender {
 		}
 	}
 	return httpapi.Sender{Logins: logins}
+}
+
+// sessionOf returns httpapi.Logins.Session for a SASL login.
+func sessionOf(login *sasl.Identity) func(context.Context) (string, error) {
+	return func(ctx context.Context) (string, error) {
+		if err := login.CheckForHTTP(ctx); err != nil {
+			return "", httpapi.WrongCredentials{Err: err}
+		}
+		return login.Principal, nil
+	}
 }
 
 // checkHTTPLogin runs the check of some credentials, and returns their principal. Each failure delays the next logins
