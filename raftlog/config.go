@@ -113,6 +113,11 @@ type Config struct {
 	Wait bool
 	// InUse reports whether a broker uses a node id. It is optional.
 	InUse func(nodeID int32) bool
+	// Expected reports whether a node id belongs to the quorum although it has no member yet, as after a migration. Such
+	// a node joins in spite of Sender.AddDenied. It is optional.
+	Expected func(nodeID int32) bool
+	// CheckRecipient returns why the node at an address may not be sent the log, before AddVoter adds it. It is optional.
+	CheckRecipient func(ctx context.Context, address string) error
 	// HasBrokers reports whether a broker has used this node, or has registered at this offset or later. From then
 	// on, a restored node gives way to no other restored node. It is optional.
 	HasBrokers func(since int64) bool

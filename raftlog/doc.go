@@ -19,6 +19,7 @@
 //	leadership.go   which leader and epoch brokers may see
 //	transfer.go     hands the leadership to another voter
 //	members.go      the members, for the controller
+//	controllers.go  the addresses at which callers count as controllers
 //	localnode.go    this node as link and quorum see it
 //	voters.go       the voters' addresses in records
 //	contacts.go     the calls between members

@@ -72,6 +72,8 @@ type Log struct {
 	contacts *contact.Monitor
 	// quorum adds and removes members, and transfers leadership.
 	quorum *quorum.Quorum
+	// leaderHint has the leader that other controllers have named.
+	leaderHint leaderHint
 
 	// The goroutines, and their end.
 

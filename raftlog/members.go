@@ -29,9 +29,18 @@ func serverID(key records.ReplicaKey) raft.ServerID { return raft.ServerID(key.S
 // setMembers stores a committed configuration with the index of its entry, and tells those who watch the members.
 func (l *Log) setMembers(configuration raft.Configuration, index uint64) {
 	l.mu.Lock()
+	former := l.members.Servers
 	l.members = configuration
 	l.membersVersion = index
 	l.mu.Unlock()
+
+	// A removed server may have been admitted only because it was a member.
+	for _, server := range former {
+		isSame := func(member raft.Server) bool { return member.ID == server.ID }
+		if !slices.ContainsFunc(configuration.Servers, isSame) {
+			l.conns.HangUpOn(server.ID)
+		}
+	}
 
 	l.quorum.Changed()
 	l.wakeNotifier()

@@ -114,6 +114,9 @@ func (l *Log) setUpMembership() error {
 		Awaits:     l.config.Awaits,
 		Standalone: l.config.Standalone,
 		Move:       l.changeAddress,
+
+		Expected:       l.config.Expected,
+		CheckRecipient: l.config.CheckRecipient,
 	}
 	if err := quorumConfig.SetVoters(); err != nil {
 		return err

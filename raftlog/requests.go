@@ -112,6 +112,7 @@ func (l *Log) answerRequest(ctx context.Context, from link.Hello, req quorum.Req
 	if req.Kind == quorum.Readmit {
 		return l.answerReadmit(ctx)
 	}
+	req.FetchDenied, req.AddDenied = from.Sender.FetchDenied, from.Sender.AddDenied
 	return l.quorum.Answer(ctx, selfOf(from), req)
 }
 
@@ -128,6 +129,8 @@ func whyDenied(from Sender, kind quorum.RequestKind) string {
 		return "this requires a super user or the credentials of a controller"
 	case isOperatorRequest(kind) && !from.Operator:
 		return "this requires the ALTER permission on the cluster"
+	case kind == quorum.AmIMember && from.Trusted:
+		return "" // A removed node may no longer be recognized, and must still learn why.
 	case !isOperatorRequest(kind) && from.Stranger != nil:
 		// Stranger says why the sender is not a controller. Only those may join the quorum.
 		return from.Stranger.Error()
@@ -173,6 +176,9 @@ func (n localNode) Ask(ctx context.Context, address string, self quorum.Self,
 		return quorum.Reply{}, peer, err
 	}
 	reply, err := exchange(conn, req)
+	if err == nil {
+		n.log.leaderHint.note(reply, peer, address)
+	}
 	return reply, peer, err
 }
 

@@ -46,7 +46,8 @@ func TestRunningClusterChangesToSASL(t *testing.T) {
 	d.creator = startCreator(t, addrs, "created-")
 
 	secure := append(ca.Stores(t, "controller"),
-		"listener.security.protocol.map=CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms=SCRAM-SHA-512")
+		"listener.security.protocol.map=CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms=SCRAM-SHA-512",
+		"yakt.controller.principals=User:CN=controller,OU=kafka,O=example")
 	restart := func(client *tls.Config, properties ...string) {
 		t.Helper()
 		for _, y := range q.Nodes {

@@ -141,6 +141,19 @@ func (ca *CA) Client(t testing.TB, name string) *tls.Config {
 	return config
 }
 
+// ClientFrom is Client with the key and the certificate that Issue has last written for a name.
+func (ca *CA) ClientFrom(t testing.TB, name string) *tls.Config {
+	t.Helper()
+	file := filepath.Join(ca.Dir, name+".pem")
+	issued, err := tls.LoadX509KeyPair(file, file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := ca.Client(t, "")
+	config.Certificates = []tls.Certificate{issued}
+	return config
+}
+
 // Expired is Client with a certificate that ended a minute ago.
 func (ca *CA) Expired(t testing.TB, name string) *tls.Config {
 	t.Helper()

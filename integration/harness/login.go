@@ -30,6 +30,12 @@ func (l Login) WithPlain(user, password string) Login {
 	return l
 }
 
+// WithSCRAM returns the login with a user of SCRAM-SHA-512.
+func (l Login) WithSCRAM(user, password string) Login {
+	l.User, l.plain = url.UserPassword(user, password), false
+	return l
+}
+
 // Connect opens a connection for requests of Kafka's protocol.
 func (l Login) Connect(ctx context.Context, addr, clientID string) (*Conn, error) {
 	var conn net.Conn

@@ -55,7 +55,9 @@ func StartSecureQuorum(t testing.TB, ca *CA, properties ...string) *Quorum {
 // it needs no login.
 func StartSASLQuorum(t testing.TB, ca *CA, properties ...string) *Quorum {
 	t.Helper()
-	properties = append([]string{"listener.security.protocol.map=CONTROLLER:SASL_SSL"}, properties...)
+	properties = append([]string{
+		"listener.security.protocol.map=CONTROLLER:SASL_SSL", "yakt.controller.principals=User:controller",
+	}, properties...)
 	return startQuorum(t, func(int) *Yakt {
 		y := ca.Yakt(t, "controller", properties...)
 		y.TLS = ca.Client(t, "controller")

@@ -56,6 +56,7 @@ func (s *Secured) StartQuorum(t testing.TB, flags ...string) *Quorum {
 	login := s.Login(t, "admin")
 	if s.method == "scram" {
 		login.TLS = s.Client(t, "controller") // for HTTP, which then needs no login
+		args = append(args, "--override", "yakt.controller.principals=User:CN=controller,OU=kafka,O=example")
 		args = append(args, s.AddUsers()...)
 	}
 	return startQuorum(t, func(int) *Yakt { return &Yakt{Addr: FreeAddr(t), Args: args, Login: login} })

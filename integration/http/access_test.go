@@ -236,7 +236,8 @@ func TestEveryPathNeedsItsCredential(t *testing.T) {
 		})
 	})
 	t.Run("SASL_SSL", func(t *testing.T) {
-		y := ca.Yakt(t, "controller", append(logins, authorizer...)...)
+		listed := append(logins, "yakt.controller.principals=User:controller")
+		y := ca.Yakt(t, "controller", append(listed, authorizer...)...)
 		y.Start(t)
 		checkPaths(t, y, false, []credential{
 			{name: "none", tls: anyone, want: nothing},
@@ -258,7 +259,7 @@ func TestEveryPathNeedsItsCredential(t *testing.T) {
 	})
 	t.Run("PLAINTEXT", func(t *testing.T) {
 		y := harness.StartYakt(t, "--config", propertiesFile(t, authorizer...))
-		checkPaths(t, y, false, []credential{{name: "none", want: denied, raft: true}})
+		checkPaths(t, y, false, []credential{{name: "none", want: denied}})
 	})
 }
 

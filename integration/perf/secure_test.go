@@ -58,6 +58,7 @@ func BenchmarkStrangers(b *testing.B) {
 	ca := harness.NewCA(b)
 	properties := []string{
 		"listener.security.protocol.map=CONTROLLER:SASL_SSL",
+		"yakt.controller.principals=User:controller",
 		"sasl.enabled.mechanisms=PLAIN",
 		"listener.name.controller.plain.sasl.jaas.config=" +
 			`org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="secret";`,

@@ -26,6 +26,7 @@ func ownCredentials(t *testing.T, ca *harness.CA) map[string]func(name string) [
 		},
 		"certificate beside SASL": func(name string) []string {
 			return slices.Concat(common, ca.Stores(t, name), []string{withSASL, "sasl.enabled.mechanisms=PLAIN",
+				"yakt.controller.principals=User:c1;User:c2;User:c3",
 				"listener.name.controller.plain.sasl.jaas.config=" + plainLogin + `user_admin="admin-secret";`})
 		},
 		"PLAIN user": func(name string) []string {
@@ -79,8 +80,11 @@ func TestControllersWithOwnCredentialsFormAQuorum(t *testing.T) {
 			}
 			rogue := node("admin", "-e", "1/"+q.Nodes[0].Addr)
 			rogue.Launch()
-			if err := rogue.Process().Wait(stepTimeout); err == nil ||
-				!strings.Contains(rogue.Process().Output().String(), "is not a controller at any voter's address") {
+			refusal := "is not a controller at any voter's address"
+			if way == "certificate beside SASL" {
+				refusal = "a certificate is no login"
+			}
+			if err := rogue.Process().Wait(stepTimeout); err == nil || !strings.Contains(rogue.Process().Output().String(), refusal) {
 				t.Fatalf("a super user's node: %v, %s", err, rogue.Process().Output())
 			}
 			if way == "certificate" {

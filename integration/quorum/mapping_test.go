@@ -50,11 +50,8 @@ func TestSharedNameMakesNoApplicationAController(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
 	for name, properties := range map[string][]string{
-		"empty":           withMapping(emptyName),
-		"empty, listed":   withMapping(emptyName, "yakt.controller.principals=User:"),
-		"constant":        withMapping(constantName),
-		"constant listed": withMapping(constantName, "yakt.controller.principals=User:kafka"),
-		"unit":            withMapping(nameOfUnit),
+		"empty":    withMapping(emptyName, "yakt.controller.principals=User:"),
+		"constant": withMapping(constantName, "yakt.controller.principals=User:kafka"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			ca := harness.NewCA(t)
@@ -68,6 +65,18 @@ func TestSharedNameMakesNoApplicationAController(t *testing.T) {
 			}
 			checkNeedsACLs(t, leader, ca.Client(t, "node7"))
 		})
+	}
+}
+
+// TestSharedNameOfASuperUserGivesNoVote has such an application too. It may do everything else, as in Kafka.
+func TestSharedNameOfASuperUserGivesNoVote(t *testing.T) {
+	tier.Gate(t)
+	t.Parallel()
+	ca := harness.NewCA(t)
+	q := mappedQuorum(t, ca, withMapping(nameOfUnit, "super.users=User:admin;User:kafka"))
+	q.StartAll(t)
+	if why := handshake(t, ca, "node7", q.Nodes[0]); !strings.Contains(why, "is not a controller") {
+		t.Errorf("the application may speak raft: %q", why)
 	}
 }
 
@@ -138,7 +147,7 @@ func TestControllersWithOneNameJoinFromAnyAddress(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
 	for name, properties := range map[string][]string{
-		"numbered":    withMapping(`RULE:^CN=node[0-9]+,.*$/controller/,RULE:^CN=([^,]+),.*$/$1/`),
+		"numbered":    withMapping(`RULE:^CN=node[0-9]+,.*$/controller/,RULE:^CN=([^,]+),.*$/$1/`, "super.users=User:admin;User:controller"),
 		"listed unit": withMapping(nameOfUnit, "yakt.controller.principals=User:kafka"),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -160,8 +169,9 @@ func TestUpgradeKeepsAQuorumWithASharedName(t *testing.T) {
 	tier.Soak(t, "releases")
 	t.Parallel()
 	for name, properties := range map[string][]string{
-		"SSL": withMapping(nameOfUnit),
-		"SASL_SSL": withMapping(nameOfUnit, "listener.security.protocol.map=CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms=PLAIN",
+		"SSL": withMapping(nameOfUnit, "super.users=User:admin;User:kafka"),
+		"SASL_SSL": withMapping(nameOfUnit, "yakt.controller.principals=User:kafka",
+			"listener.security.protocol.map=CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms=PLAIN",
 			"listener.name.controller.plain.sasl.jaas.config="+plainLogin+`user_admin="admin-secret";`),
 	} {
 		t.Run(name, func(t *testing.T) {

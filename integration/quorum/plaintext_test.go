@@ -23,7 +23,8 @@ func TestTLSIsTurnedOnAndOffUnderLoad(t *testing.T) {
 
 	ca := harness.NewCA(t)
 	secure := append(ca.Stores(t, "controller"),
-		"listener.security.protocol.map=CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms=SCRAM-SHA-512")
+		"listener.security.protocol.map=CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms=SCRAM-SHA-512",
+		"yakt.controller.principals=User:CN=controller,OU=kafka,O=example")
 	both := append(slices.Clone(secure), "yakt.accept.plaintext=true")
 	encrypted, command := ca.Client(t, "controller"), toolConfig(t, ca, "controller")
 	use := func(client *tls.Config) {

@@ -85,6 +85,7 @@ func TestSecretsStayInTheLog(t *testing.T) {
 	ca := harness.NewCA(t)
 	y := ca.Yakt(t, "controller", append([]string{
 		"listener.security.protocol.map=CONTROLLER:SASL_SSL",
+		"yakt.controller.principals=User:controller",
 		"listener.name.other.ssl.key.password=planted-key-password",
 		"delegation.token.secret.key=planted-token-key",
 	}, plainUsers...)...)

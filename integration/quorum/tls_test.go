@@ -65,9 +65,14 @@ func TestOnlyControllersEnterASecureQuorum(t *testing.T) {
 // handshake asks to speak raft with a node. It returns the reason of a refusal.
 func handshake(t *testing.T, ca *harness.CA, name string, with *harness.Yakt) string {
 	t.Helper()
+	return handshakeWith(t, ca.Client(t, name), with)
+}
+
+func handshakeWith(t *testing.T, client *tls.Config, with *harness.Yakt) string {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
 	defer cancel()
-	conn, err := (&tls.Dialer{Config: ca.Client(t, name)}).DialContext(ctx, "tcp", with.Addr)
+	conn, err := (&tls.Dialer{Config: client}).DialContext(ctx, "tcp", with.Addr)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -41,6 +41,10 @@ type Sender struct {
 
 	// Trusted is set if the caller needs no ACL: it is a controller or a super user, or there is no authorizer.
 	Trusted bool
+
+	// FetchDenied says why the caller may not begin to get the log, and AddDenied why it may not add a node id to the
+	// quorum. They are nil if it may. Neither affects a member.
+	FetchDenied, AddDenied error
 }
 
 // A Doubt is a Sender.Stranger that a slower check may still clear, such as one that dials the voters' addresses.
@@ -292,6 +296,11 @@ func (s *Connections) hangUpIf(id raft.ServerID, match func(*conn) bool) {
 		isWithServer := c.caller == id || c.callee == id
 		return isWithServer && match(c)
 	})
+}
+
+// HangUpOn closes the raft connections that a server has opened to this node, so that it has to be admitted again.
+func (s *Connections) HangUpOn(id raft.ServerID) {
+	s.closeIf(func(c *conn) bool { return c.caller == id })
 }
 
 // HangUp closes all raft connections. The guard decides about new ones.

@@ -298,7 +298,7 @@ var nodeFileNames = []string{
 	store.MetaFile, store.DatabaseDir, store.MetadataDir,
 	store.SealedFile, sealMarkerPart, movedFile,
 	"set-aside", "history",
-	"security.json", "older-cluster.json", "waiting-brokers.json", "old-controllers.json", "advertised.json",
+	"security.json", "older-cluster.json", "waiting-brokers.json", "old-controllers.json", "advertised.json", "owner.key",
 }
 
 // isNodeFile reports whether a node writes a file or folder of this name into its data directory.

@@ -9,6 +9,7 @@ package quorum
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"yakt/raftlog/internal/phrases"
@@ -124,6 +125,11 @@ func (q *Quorum) answerJoin(ctx context.Context, server records.ReplicaKey, req 
 		return notNow("the leader has not read the quorum's membership yet")
 	}
 
+	// The caller asks again, so that it joins as soon as an operator has granted the permission.
+	if err := q.checkPermissions(server, req); err != nil {
+		return notNow("%v", err)
+	}
+
 	configuredAddress := req.Address
 	var replaced []Member
 	for _, member := range members {
@@ -159,6 +165,25 @@ func (q *Quorum) answerJoin(ctx context.Context, server records.ReplicaKey, req 
 
 	q.network.Learn(server, req.Address)
 	return q.addNonVoter(server, configuredAddress, replaced, version)
+}
+
+// checkPermissions returns an error if a server lacks a permission to join. As in Kafka, the successor of a voter only has
+// to be allowed to get the log.
+func (q *Quorum) checkPermissions(server records.ReplicaKey, req Request) error {
+	if q.IsMember(server) {
+		return nil
+	}
+	if req.FetchDenied != nil {
+		return req.FetchDenied
+	}
+
+	isMember := slices.ContainsFunc(q.log.Latest(), func(member Member) bool { return member.ID == server.ID })
+	isListed := slices.ContainsFunc(q.config.Voters, func(voter Peer) bool { return voter.NodeID == server.ID })
+	isExpected := q.config.Expected != nil && q.config.Expected(server.ID)
+	if isMember || isListed || isExpected {
+		return nil
+	}
+	return req.AddDenied
 }
 
 // answerJoinOfMember handles a server that wants to join, but is a member already, as after a lost reply or a crash.

@@ -45,14 +45,17 @@ func (q *Quorum) Add(ctx context.Context, server records.ReplicaKey, address str
 	return fmt.Errorf("raftlog: try again later: %s", reply.Why)
 }
 
-// prepareAdd checks that a server answers at an address. If the server is a member, it moves there on the operator's
-// word, which counts for more than its own.
+// prepareAdd checks that a server answers at an address, and may get the log. If the server is a member, it moves there on
+// the operator's word, which counts for more than its own.
 func (q *Quorum) prepareAdd(ctx context.Context, server records.ReplicaKey, address string) error {
 	if err := q.network.Reach(ctx, server, address); err != nil {
 		return err
 	}
 	if !q.IsMember(server) {
-		return nil
+		if q.config.CheckRecipient == nil {
+			return nil
+		}
+		return q.config.CheckRecipient(ctx, address)
 	}
 
 	reply := q.acceptAddress(ctx, server, address, askedByOperator)

@@ -169,6 +169,10 @@ type Config struct {
 
 	// InUse reports whether a broker has a node id. It may be nil.
 	InUse func(id int32) bool
+	// Expected reports whether a node id belongs to the quorum, although it has no member yet. It may be nil.
+	Expected func(id int32) bool
+	// CheckRecipient returns why the node at an address may not be sent the log, before Add adds it. It may be nil.
+	CheckRecipient func(ctx context.Context, address string) error
 	// Awaits is told which nodes the start waits for, and gets an empty reason when that wait is over. It may be nil.
 	Awaits func(reason string)
 	Logger *slog.Logger

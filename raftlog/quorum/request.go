@@ -20,6 +20,10 @@ type Request struct {
 	Address string
 	// Voters is the caller's list of voters, as ID@HOST:PORT in the order of their ids. Only Bootstrap has it.
 	Voters []string
+
+	// FetchDenied says why the caller may not begin to get the log, and AddDenied why it may not add a node id to the
+	// quorum. They are nil if it may. The receiver decides that; they are not sent.
+	FetchDenied, AddDenied error
 }
 
 // RequestKind is the kind of a Request.

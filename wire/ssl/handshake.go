@@ -31,6 +31,8 @@ type Conn struct {
 	clientCAs *trustAnchors
 	// verifier is the server whose handshake has verified the client's certificate. It is nil if none has.
 	verifier *TLS
+	// pinned is set if the client has the key that the server has pinned.
+	pinned *pinnedClient
 }
 
 // RecheckClient returns an error if the server would now refuse the certificate with which the client has connected,
@@ -50,6 +52,10 @@ func (c *Conn) Principal() (string, error) {
 	chain := c.ConnectionState().PeerCertificates
 	if len(chain) == 0 {
 		return "", nil
+	}
+
+	if c.pinned != nil {
+		return c.pinned.principal, nil
 	}
 
 	verifiedInHandshake := c.clientCAs == nil
@@ -92,6 +98,10 @@ func (t *TLS) Server(ctx context.Context, accepted net.Conn) (*Conn, error) {
 		return nil, err
 	}
 
+	if chain := conn.ConnectionState().PeerCertificates; len(chain) > 0 && t.IsPinned(chain[0]) {
+		conn.pinned = t.pinned.Load()
+		return conn, nil
+	}
 	if t.side == SASLServer {
 		conn.clientCAs = stores.trustStore.trusted
 	}
@@ -128,6 +138,9 @@ func (t *TLS) serverConfig(stores loadedStores) *tls.Config {
 		if len(state.PeerCertificates) == 0 {
 			return nil // If a certificate is required, crypto/tls has refused this client already.
 		}
+		if t.IsPinned(state.PeerCertificates[0]) {
+			return nil
+		}
 		return trusted.verify(state.PeerCertificates, x509.ExtKeyUsageClientAuth, anyHostName)
 	}
 	return config
@@ -153,6 +166,9 @@ func (t *TLS) clientConfig(stores loadedStores, host string) *tls.Config {
 	trusted := stores.trustStore.trusted
 
 	chooseCertificate := func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		if t.presented != nil {
+			return t.presented, nil
+		}
 		if keys == nil {
 			return new(tls.Certificate), nil // An empty one makes crypto/tls send none.
 		}

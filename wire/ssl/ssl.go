@@ -28,6 +28,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -55,6 +56,10 @@ type TLS struct {
 	side Side
 	// settings are the parsed properties. They never change after New.
 	settings settings
+	// pinned is the client that a server accepts by its key, or nil.
+	pinned atomic.Pointer[pinnedClient]
+	// presented is the certificate that a client shows in the place of its key store's, or nil.
+	presented *tls.Certificate
 
 	// mu guards the fields below.
 	mu sync.Mutex

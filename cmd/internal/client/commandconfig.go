@@ -74,10 +74,9 @@ func (c *Client) actAsController(settings config.Settings) error {
 		return err
 	}
 
-	c.TLS = node.TLS
-	c.Login = node.Login()
 	c.controllerAddr = config.Reachable(advertisedAddr(settings))
-	return nil
+	c.TLS, c.Login, err = node.ForCommands()
+	return err
 }
 
 // useContainerNode finds the node of this container by its file and its variables, and makes it the first server.

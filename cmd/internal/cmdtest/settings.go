@@ -45,10 +45,14 @@ func ParseSettings(t testing.TB, properties string, args ...string) (config.Sett
 
 	// Mistakes in TLS and SASL show only when their stores and login modules are loaded.
 	s, err := config.Load(flags)
-	if err == nil {
-		_, err = security.Load(s)
+	if err != nil {
+		return s, err
 	}
-	return s, err
+	secure, err := security.Load(s)
+	if err != nil {
+		return s, err
+	}
+	return s, secure.CheckControllers()
 }
 
 // Settings is like ParseSettings, but fails the test if the server would refuse the settings.

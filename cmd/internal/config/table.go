@@ -323,8 +323,8 @@ func securitySection(s *Settings) section {
 			Meaning: "Whether a resource without any ACL is open to all."},
 		{Key: ControllersKey,
 			Value: optional(parsed(&s.ControllerPrincipals, "principals, separated by `;`", parseControllerPrincipals)),
-			Meaning: "The principals of the other controllers, besides this node's own. If unset, a node " +
-				"[recognizes them by their addresses](security.md#which-principals-count-as-controllers)."},
+			Meaning: "The principals of all controllers. They [need it](security.md#which-principals-count-as-controllers) " +
+				"for certificates on SASL_SSL, and if they are no super users."},
 		{Key: PlaintextKey, Value: boolean(&s.AcceptPlaintext), Default: "false",
 			Meaning: "Accept plaintext as well as TLS, while you turn TLS on or off in a running cluster."},
 		{Key: CleartextKey, Value: boolean(&s.CleartextPasswords),

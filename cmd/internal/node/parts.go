@@ -105,6 +105,8 @@ func (n *Node) logConfig(
 		peers.KindRescue:        rescue.Answerer(n.ownMetadata),
 		peers.KindRelay:         peers.RelayAnswerer(n.relayTargets),
 		peers.KindStandby:       peers.StandbyAnswerer(n.answersStandbys, n.controller.AnswerController),
+		peers.KindCallBack:      n.security.AnswerCallBack,
+		peers.KindCalledBack:    n.security.AnswerCalledBack,
 		peers.KindIdentify:      peers.IdentifyAnswerer(n.security.Dial),
 	}
 
@@ -144,6 +146,8 @@ func (n *Node) logConfig(
 		Mistaken:         onMistaken,
 		HasBrokers:       n.controller.HasBrokers,
 		InUse:            n.isBrokerID,
+		Expected:         n.security.HasYetToJoin,
+		CheckRecipient:   n.security.CheckRecipient,
 	}
 }
 

@@ -70,6 +70,10 @@ func Start(ctx context.Context, settings config.Settings, options Options) (*Nod
 		return nil, errors.Join(err, n.closeWithoutLog())
 	}
 	n.attachLog()
+	if err := n.admitOwnKind(); err != nil {
+		n.stopBackground = func() {} // Nothing runs in the background yet.
+		return nil, errors.Join(err, n.Close())
+	}
 
 	// A test must find its brokers with the first request.
 	if flag := settings.DummyFlag(); flag != "" {
@@ -116,6 +120,9 @@ func (n *Node) prepare() error {
 	var err error
 	n.security, err = security.Load(*settings)
 	if err != nil {
+		return err
+	}
+	if err := n.security.CheckControllers(); err != nil {
 		return err
 	}
 	n.standbyClient = peers.NewStandbyClient(n.security.Dial)
@@ -199,10 +206,20 @@ func (n *Node) createController(registration *kmsg.ControllerRegistrationRequest
 	n.handBack = handback.NewMember(n.settings, n.security, n.controller, n.logger)
 }
 
+// admitOwnKind lets in those who have this node's own settings: the other voters, or the commands of a single node. The
+// settings need not name other voters, so only the open log tells which it is.
+func (n *Node) admitOwnKind() error {
+	if len(n.log.LatestVoters()) > 1 {
+		return n.security.CheckAsVoter()
+	}
+	return n.security.AdmitOwner()
+}
+
 // attachLog passes the open metadata log to the parts that were waiting for it, and starts them.
 func (n *Node) attachLog() {
 	n.controller.Start(n.log)
 	n.startHistory()
 	n.security.Users.SetLog(n.log)
+	n.security.SetQuorum(n.log)
 	n.httpServer.SetClusterID(n.log.ClusterID())
 }

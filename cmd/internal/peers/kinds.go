@@ -21,6 +21,10 @@ const (
 	KindIdentify = 132
 	// KindStandby asks the active controller for the end of its log, or to answer the client of a dummy broker.
 	KindStandby = 133
+	// KindCallBack asks a node to send KindCalledBack to the caller, which learns from that where its connections come from.
+	KindCallBack = 134
+	// KindCalledBack returns the token of KindCallBack.
+	KindCalledBack = 135
 	// KindHandBack asks a node for its state in a hand-back to Apache's controllers, or to check, rehearse or commit one.
 	KindHandBack = 160
 	// KindCombined asks a node that waits beside combined nodes to rehearse, check or begin a take-over.

@@ -72,7 +72,27 @@ func (l *Listener) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if l.login == nil {
 		return l.dialOnce(ctx, addr, nil)
 	}
-	return l.login.Dial(func(reading sasl.Login) (net.Conn, error) { return l.dialOnce(ctx, addr, &reading) })
+
+	conn, err := l.login.Dial(func(reading sasl.Login) (net.Conn, error) { return l.dialOnce(ctx, addr, &reading) })
+
+	// While a quorum changes from certificates to PLAIN, the controllers that have not changed yet get the certificate.
+	refusesPlain := errors.Is(err, kerr.UnsupportedSaslMechanism) || errors.Is(err, kerr.SaslAuthenticationFailed)
+	if (refusesPlain || errors.Is(err, errHasNoLogin)) && l.listsOwnCertificate() {
+		return l.dialOnce(ctx, addr, nil)
+	}
+	return conn, err
+}
+
+// errHasNoLogin means that another controller accepts this node's password, but only as that of a client.
+var errHasNoLogin = errors.New("it does not use PLAIN between controllers")
+
+// listsOwnCertificate reports whether controllers with this node's settings admit its certificate without a login.
+func (l *Listener) listsOwnCertificate() bool {
+	if !l.checksCertificates() {
+		return false
+	}
+	own, err := l.TLS.Self()
+	return err == nil && l.isListed(own)
 }
 
 // dialOnce makes one attempt of Dial, with one reading of the password. login is nil if the node does not log in.
@@ -114,8 +134,12 @@ func (l *Listener) logInAtController(ctx context.Context, conn net.Conn, addr st
 		return err
 	}
 
-	if serverUser != "" { // Older releases do not name their user.
+	// A node names no user if it has no login, or runs an old release. Only the certificate is right for both.
+	switch {
+	case serverUser != "":
 		l.voters.record(addr, credential{principal: "User:" + serverUser})
+	case l.listsOwnCertificate():
+		return errHasNoLogin
 	}
 	return nil
 }
@@ -124,29 +148,28 @@ func (l *Listener) logInAtController(ctx context.Context, conn net.Conn, addr st
 func (l *Listener) verifyServer(conn net.Conn, addr string) error {
 	tlsConn, ok := conn.(*ssl.Conn)
 	if !ok {
-		return l.notControllerError("")
+		return l.notControllerError(credential{})
 	}
-	if err := l.checkServerCertificate(tlsConn); err != nil {
-		return err
+	c, err := l.serverCredential(tlsConn)
+	if err == nil {
+		l.voters.record(addr, c)
 	}
-
-	leaf := tlsConn.ConnectionState().PeerCertificates[0]
-	l.voters.record(addr, certificateCredential(leaf))
-	return nil
+	return err
 }
 
-// checkServerCertificate returns an error if the server of a connection cannot be a controller. An eligible
-// certificate needs no further proof, because it has just answered at the address that this node has dialed.
-func (l *Listener) checkServerCertificate(conn *ssl.Conn) error {
+// serverCredential returns the certificate of the server of a connection, or an error if that cannot be a controller. It
+// has just answered at the address that this node has dialed, so it need not be looked for at others.
+func (l *Listener) serverCredential(conn *ssl.Conn) (credential, error) {
 	principal, err := conn.Principal()
 	if err != nil {
-		return err
+		return credential{}, err
 	}
-	leaf := conn.ConnectionState().PeerCertificates[0]
-	if l.isControllerCertificate(leaf, principal) || l.certificateIsEligible(principal) {
-		return nil
+
+	c := credential{principal: principal, certificate: conn.ConnectionState().PeerCertificates[0]}
+	if !l.isEntitled(c) || !(l.isRecognizedAnywhere(c) || l.addressCounts(c)) {
+		return c, l.notControllerError(c)
 	}
-	return l.notControllerError(principal)
+	return c, nil
 }
 
 // AuthenticationFailed reports whether a request to a controller has failed because one side has refused the password or

@@ -1,24 +1,22 @@
 package security
 
 // This file decides whether the other end of a connection is a controller. Only controllers may vote, join the quorum
-// or send entries, because a voter can write any record. Being authenticated is not enough: brokers and users have
-// certificates of the same CA, and may be super users too.
+// or send entries. A voter can write any record, so a controller needs no ACL either.
 //
-// With authentication, a peer is a controller if one of these holds (decision 21):
+// On a listener with authentication, a peer is a controller if it meets both of these conditions (decision 21):
 //
-//  1. It has this node's own PLAIN user, or a certificate like this node's own.
-//  2. Its principal is listed in yakt.controller.principals.
-//  3. Its credential also answers at a controller's address. voters.go has that rule, and says who may use it.
-//
-// The principal of a certificate is not enough for the first two, because a mapping rule can give it to applications
-// too. One that is empty, or that every certificate gets, makes nobody a controller.
+//  1. It is entitled: yakt.controller.principals lists its principal, or its login may do everything anyway. So being a
+//     controller gives nobody rights that the settings do not give them. An ACL does not count, because the ACLs are in
+//     the log, and a quorum that depended on one could be lost for good.
+//  2. It is recognized: it is listed, has this node's own credential, or answers at a controller's address (voters.go).
+//     That keeps out the brokers and administrators among the super users.
 //
 // The credential must be a certificate, or a password of PLAIN, which is in the files of the controllers. The other
 // mechanisms check the users of the cluster, and an administrator of those must not be able to change the quorum.
+//
+// hosts.go has the rule for connections without authentication.
 
 import (
-	"cmp"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -32,116 +30,147 @@ import (
 	"yakt/wire/sasl"
 )
 
-// errUnrecognizable is the error for a listener that demands authentication, but offers controllers no way to pass it.
-var errUnrecognizable = errors.New("the controllers cannot authenticate each other; use SASL_SSL with ssl.truststore.location, " +
-	"or set sasl.mechanism.controller.protocol=PLAIN")
-
 // IsController reports whether the other end of a connection has proved to be a controller. Without authentication,
-// nobody has. It may dial other controllers to find out, and then blocks for up to about probeTimeout.
+// nobody has. If the peer has logged in, only that login counts, and not its certificate.
 func (l *Listener) IsController(p wire.Peer) bool {
-	if !l.Authenticates() {
+	if p.Login == nil && l.TLS != nil && l.TLS.IsPinned(p.Leaf) {
+		return true // It has the key of owner.go.
+	}
+
+	c, entitled := l.entitledCredential(p)
+	if !entitled {
 		return false
 	}
-	return l.hasControllerPrincipal(p) || l.recognizeByAddress(p)
+	return l.isRecognizedAnywhere(c) || (l.addressCounts(c) && l.voters.knows(c))
 }
 
-// hasControllerPrincipal reports whether a peer is a controller by its credential alone. If the peer has logged
-// in, only that login counts, and not its certificate.
-func (l *Listener) hasControllerPrincipal(p wire.Peer) bool {
-	if p.Login == nil {
-		return p.Certificate != "" && l.isControllerCertificate(p.Leaf, p.Certificate)
+// entitledCredential returns the credential of a peer, and whether that is entitled to be a controller's.
+func (l *Listener) entitledCredential(p wire.Peer) (c credential, entitled bool) {
+	switch {
+	case p.Login != nil && l.login != nil && p.Mechanism == sasl.Plain:
+		c = credential{principal: p.Login.Principal}
+	case p.Login == nil && p.Certificate != "":
+		c = credential{principal: p.Certificate, certificate: p.Leaf}
+	default:
+		return credential{}, false
 	}
-
-	if !l.usesControllerMechanism(p) {
-		return false
-	}
-	return l.login.hasPrincipal(p.Login.Principal) || slices.Contains(l.listedPrincipals, p.Login.Principal)
+	return c, l.isEntitled(c)
 }
 
-// usesControllerMechanism reports whether controllers log in at each other with PLAIN, and the peer has done so too.
-func (l *Listener) usesControllerMechanism(p wire.Peer) bool {
-	return l.login != nil && p.Mechanism == sasl.Plain
-}
-
-// isControllerCertificate reports whether a valid certificate with a principal is a controller's, wherever it answers.
-func (l *Listener) isControllerCertificate(certificate *x509.Certificate, principal string) bool {
-	if slices.Contains(l.listedPrincipals, principal) && !l.TLS.NamesNobody(certificate) {
+// isEntitled reports whether the settings let the owner of a credential do everything.
+func (l *Listener) isEntitled(c credential) bool {
+	if l.isListed(c.principal) {
 		return true
 	}
 
-	// If controllers log in with a password, brokers often have the same certificate as they do.
-	return l.login == nil && l.TLS.IsLikeOwn(certificate)
-}
-
-// canAdmitControllers reports whether other controllers have a way in: by PLAIN, by certificate, or because the
-// listener has no authentication and admits any host.
-func (l *Listener) canAdmitControllers() bool {
-	return !l.Authenticates() || l.login != nil || l.checksCertificates()
-}
-
-// checkController returns an error if a peer may not do what only controllers may.
-func (l *Listener) checkController(p wire.Peer) error {
-	if !l.Authenticates() || p.Controller {
-		return nil
+	// Where SASL is demanded, a certificate is no login. Brokers often have the controllers' key store there.
+	if c.isCertificate() && l.SASL != nil {
+		return false
 	}
-	// While a cluster turns on TLS, the controllers that lack it can prove nothing, and must stay in the quorum.
-	if l.acceptsPlaintext && !p.Encrypted {
-		return nil
-	}
-	return l.notControllerError(p.Principal())
+	return l.authorizer.Trusts(access.Caller{Principal: c.principal})
 }
 
-// notControllerError returns the error for a peer that is no controller, with the setting that would make it one. The
-// principal is empty if the peer has none.
-func (l *Listener) notControllerError(principal string) error {
-	if principal == "" {
+// isListed reports whether yakt.controller.principals has a principal.
+func (l *Listener) isListed(principal string) bool {
+	return slices.Contains(l.listedPrincipals, principal)
+}
+
+// isRecognizedAnywhere reports whether an entitled credential is a controller's, wherever it answers.
+func (l *Listener) isRecognizedAnywhere(c credential) bool {
+	if !c.isCertificate() {
+		return l.isListed(c.principal) || l.login.hasPrincipal(c.principal)
+	}
+
+	// A mapping rule can give the listed name to every application.
+	if l.isListed(c.principal) && !l.TLS.NamesNobody(c.certificate) {
+		return true
+	}
+	return l.login == nil && l.TLS.IsLikeOwn(c.certificate)
+}
+
+// addressCounts reports whether an entitled credential is a controller's if it answers at a controller's address.
+func (l *Listener) addressCounts(c credential) bool {
+	hasList := len(l.listedPrincipals) > 0
+	if !c.isCertificate() {
+		return !hasList
+	}
+
+	// If controllers log in with PLAIN, certificates only encrypt.
+	if l.login != nil {
+		return false
+	}
+	own, _ := l.TLS.Self() // It is empty after an error.
+	return !hasList || l.isListed(c.principal) || c.principal == own
+}
+
+// notControllerError returns the error for a peer that is no controller, with the setting that would make it one.
+func (l *Listener) notControllerError(c credential) error {
+	if c.principal == "" {
 		return errors.New("the peer has not authenticated as a controller; configure a client certificate or a SASL PLAIN user on it")
 	}
 
 	key := config.ControllersKey
-	if len(l.listedPrincipals) == 0 && !l.principalIsEligible(principal) {
+	superUserIsEnough := len(l.listedPrincipals) == 0 && (!c.isCertificate() || l.SASL == nil)
+	if superUserIsEnough && !l.isEntitled(c) {
 		key = "super.users"
 	}
-	return fmt.Errorf("%s is not a controller; if it should be one, add it to %s", principal, key)
+	return fmt.Errorf("%s is not a controller; if it should be one, add it to %s", c.principal, key)
 }
 
 // QuorumSender decides what the other end of an accepted connection may do in the protocol between controllers. Tools
 // use that protocol too, for example to transfer leadership. img has the ACLs.
 func (n *Node) QuorumSender(conn net.Conn, img *image.Image) raftlog.Sender {
 	peer := wire.PeerOf(conn)
-	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-	caller := access.Caller{Principal: peer.Principal(), Host: host, Internal: peer.Controller}
-
+	caller := access.Caller{Principal: peer.Principal(), Host: remoteHost(conn), Internal: peer.Controller}
 	hasPrincipal := caller.Principal != ""
-	authorizer := n.settings.Authorizer
 
-	// Stranger is why the peer is no controller, or nil if it is one. Operator says that it may alter the cluster,
-	// Unknown that it has no principal, and Trusted that it needs no ACL.
 	sender := raftlog.Sender{
-		Stranger: n.checkController(peer),
-		Operator: hasPrincipal && authorizer.Allowed(img, caller, access.Alter, access.Cluster),
+		Operator: hasPrincipal && n.authorizer.Allowed(img, caller, access.Alter, access.Cluster),
 		Unknown:  !hasPrincipal,
-		Trusted:  hasPrincipal && authorizer.Trusts(caller),
+		Trusted:  hasPrincipal && n.authorizer.Trusts(caller),
+	}
+	switch {
+	case peer.Controller:
+		return sender
+	case n.lacksAuthentication(peer.Encrypted):
+		return n.judgeByHost(sender, caller, img)
 	}
 
-	// A refused peer may be a controller whose credential this node has not seen yet. Finding that out takes
-	// connections to the others, so raftlog does it later, and only if the peer claims to be a controller.
-	credential, eligible := n.eligibleCredential(peer)
-	if eligible && sender.Stranger != nil {
-		sender.Stranger = provisionalRefusal{
-			error:      sender.Stranger,
-			listener:   n.Listener,
-			credential: credential,
-			callerName: cmp.Or(caller.Principal, "the caller"),
-			sender:     sender,
-		}
+	c, entitled := n.entitledCredential(peer)
+	if c.principal == "" {
+		c.principal = caller.Principal
+	}
+	sender.Stranger = n.notControllerError(c)
+
+	// A refused peer may be a controller whose credential this node has not seen yet.
+	if entitled && n.addressCounts(c) {
+		sender.Stranger = &doubt{sender.Stranger, func() raftlog.Sender { return n.searchAddresses(c, sender) }}
 	}
 	return sender
 }
 
-// Login returns the credentials with which this node logs in at other controllers. It is nil if the node needs no
-// login there, as when its certificate is enough.
-func (l *Listener) Login() *Login { return l.login }
+// lacksAuthentication reports whether controllers can prove nothing on a connection. While a cluster turns on TLS, that
+// holds for those that lack it, and they must stay in the quorum.
+func (l *Listener) lacksAuthentication(encrypted bool) bool {
+	return !l.Authenticates() || (l.acceptsPlaintext && !encrypted)
+}
+
+// remoteHost returns the IP address of the other end of a connection.
+func remoteHost(conn net.Conn) string {
+	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	return host
+}
+
+// A doubt is a refusal that connections to other controllers may still clear. It is a link.Doubt: raftlog resolves it
+// only if the caller claims to be a controller, so tools do not wait for that.
+type doubt struct {
+	// error is the refusal that stands unless Resolve is called.
+	error
+	resolve func() raftlog.Sender
+}
+
+// Resolve returns the final decision about the caller.
+func (d *doubt) Resolve() raftlog.Sender { return d.resolve() }
 
 // User returns the name with which this node logs in at other controllers, or "" if it does not log in.
 func (l *Listener) User() string {
@@ -149,20 +178,4 @@ func (l *Listener) User() string {
 		return ""
 	}
 	return l.login.User()
-}
-
-// CheckOwnCredential returns an error if a controller with this node's settings would refuse this node's calls.
-func (l *Listener) CheckOwnCredential() error {
-	if l.login != nil && !l.acceptsOwnLogin {
-		return fmt.Errorf("in its sasl.jaas.config, password differs from user_%s; set both to the same value", l.User())
-	}
-	if l.TLS == nil {
-		return nil
-	}
-
-	provesByCertificate := l.login == nil && l.TLS.Authenticates()
-	if provesByCertificate || l.TLS.DemandsCertificates() {
-		return l.TLS.CheckAsClient()
-	}
-	return nil
 }

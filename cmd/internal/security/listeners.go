@@ -8,6 +8,9 @@
 //	users.go         looks up SCRAM users and delegation tokens in the metadata
 //	http.go          authenticates HTTP requests
 //	controllers.go   decides whether the other end of a connection is a controller
+//	own.go           refuses a start if this node would not count as one
+//	owner.go         lets the commands of such a single node in, by a key in its data directory
+//	hosts.go         decides by the host who is a controller, if there is an authorizer but no authentication
 //	voters.go        recognizes controllers that have a credential each, by who answers at their addresses
 //	connect.go       opens connections, to anybody and to other controllers
 //	resolver.go      keeps controllers reachable while DNS fails
@@ -23,9 +26,11 @@ import (
 	"math"
 	"net"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/controller/access"
 	"yakt/wire/sasl"
 	"yakt/wire/ssl"
 )
@@ -50,6 +55,13 @@ type Node struct {
 	settings config.Settings
 	// moreAddresses returns addresses of controllers that the settings lack. It is nil unless AddAddresses was called.
 	moreAddresses func() []string
+	// quorum is nil until the log is open.
+	quorum atomic.Pointer[Quorum]
+	// probes, lookups and callBacks find out about unknown callers: which credentials answer at the controllers'
+	// addresses, which IP addresses their hosts have, and from which ones they call.
+	probes, lookups, callBacks prober
+	// sources has the results of callBacks.
+	sources sourceTable
 }
 
 // Listener secures the connections of one listener.
@@ -69,6 +81,8 @@ type Listener struct {
 	acceptsOwnLogin bool
 	// resolver dials other controllers by host name.
 	resolver resolver
+	// authorizer knows the super users. It is nil without authorization, and then trusts everybody.
+	authorizer *access.Authorizer
 	// listedPrincipals is yakt.controller.principals. If it has any entry, no other principal is recognized by its
 	// address, apart from this node's own.
 	listedPrincipals []string
@@ -97,17 +111,14 @@ func newNode(s config.Settings) *Node {
 		Listener: &Listener{
 			Listener:         s.Listener,
 			resolver:         resolver{lookupIP: net.DefaultResolver.LookupNetIP},
+			authorizer:       s.Authorizer,
 			listedPrincipals: s.ControllerPrincipals,
 			acceptsPlaintext: s.AcceptPlaintext,
 		},
 		Users:    &Users{tokenKey: s.TokenKey, utf8TokenKey: s.OtherTokenKey},
 		settings: s,
 	}
-	n.voters = &voterCredentials{
-		authorizer: s.Authorizer,
-		addresses:  n.controllerAddresses,
-		byAddress:  map[string]credential{},
-	}
+	n.voters = &voterCredentials{addresses: n.controllerAddresses, byAddress: map[string]credential{}}
 
 	for _, l := range s.OtherListeners {
 		n.Others = append(n.Others, &Listener{Listener: l})
@@ -115,12 +126,9 @@ func newNode(s config.Settings) *Node {
 	return n
 }
 
-// checkControllerSettings refuses settings for the connections between controllers that would have no effect, or
-// with which no quorum could form.
+// checkControllerSettings refuses settings for the connections between controllers that would have no effect.
 func (n *Node) checkControllerSettings() error {
 	s := &n.settings
-	namesSeveralControllers := len(s.Peers)+len(s.Voters) > 1
-
 	switch {
 	case n.acceptsPlaintext && n.TLS == nil:
 		return fmt.Errorf("%s has no effect on the listener %s; map it to SSL or SASL_SSL, or remove the key",
@@ -128,8 +136,6 @@ func (n *Node) checkControllerSettings() error {
 	case len(n.listedPrincipals) > 0 && !n.Authenticates():
 		return fmt.Errorf("%s has no effect without authentication; map the listener to SSL, and add ssl.client.auth=required",
 			config.ControllersKey)
-	case namesSeveralControllers && !n.canAdmitControllers():
-		return errUnrecognizable
 	}
 	return nil
 }

@@ -24,8 +24,8 @@ import (
 // Rehearse connects to a voter, which may be one of Apache's, with the TLS and the credentials that this node will use.
 // The error says what would fail, and which line of the properties mends it.
 func (l *Listener) Rehearse(ctx context.Context, addr string) error {
-	if !l.canAdmitControllers() {
-		return errUnrecognizable
+	if err := l.checkOwnEntitlement(); err != nil {
+		return err
 	}
 
 	conn, err := Connect(ctx, addr, l.TLS)
@@ -45,7 +45,7 @@ func (l *Listener) Rehearse(ctx context.Context, addr string) error {
 			return l.withRemedy(err)
 		}
 	case l.Authenticates():
-		// Without a login, canAdmitControllers has shown that the listener has TLS.
+		// Without a login, checkOwnEntitlement has shown that the listener has TLS.
 		return l.rehearseCertificate(conn.(*ssl.Conn))
 	}
 	return nil
@@ -54,18 +54,17 @@ func (l *Listener) Rehearse(ctx context.Context, addr string) error {
 // rehearseCertificate checks that the voter at the other end will count as a controller by its certificate: both when
 // this node calls it, and when it calls this node.
 func (l *Listener) rehearseCertificate(conn *ssl.Conn) error {
-	principal, _ := conn.Principal() // checkServerCertificate reports the error.
-	if err := l.checkServerCertificate(conn); err != nil {
+	c, err := l.serverCredential(conn)
+	if err != nil {
 		return err
 	}
 
 	// If the voter cannot use this certificate as a client, it calls with another one. That one never answers at its
 	// address, so this node would not recognize it by the address.
-	leaf := conn.ConnectionState().PeerCertificates[0]
-	if isServerOnly(leaf) && l.SASL == nil && !l.isControllerCertificate(leaf, principal) {
+	if isServerOnly(c.certificate) && !l.isRecognizedAnywhere(c) {
 		return fmt.Errorf("the certificate of %s is only for servers (no clientAuth usage), "+
 			"so that controller connects with another certificate; "+
-			"list the principals of both in %s=%[1]s;…", principal, config.ControllersKey)
+			"list the principals of both in %s=%[1]s;…", c.principal, config.ControllersKey)
 	}
 	return nil
 }

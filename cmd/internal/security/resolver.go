@@ -169,6 +169,20 @@ func (r *resolver) update(host string, change func(*hostState)) hostState {
 // stateOf returns a copy of the state of a host. Like update, it adds a host that is new.
 func (r *resolver) stateOf(host string) hostState { return r.update(host, func(*hostState) {}) }
 
+// knownIPs returns the IP addresses of a host as far as they are known without a lookup. While DNS fails, that is the last
+// one that has worked.
+func (r *resolver) knownIPs(host string) []netip.Addr {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return []netip.Addr{ip.Unmap()}
+	}
+
+	state := r.stateOf(host)
+	if state.resolved == nil && state.lastWorking.IsValid() {
+		return []netip.Addr{state.lastWorking}
+	}
+	return state.resolved
+}
+
 // Unresolved returns why the last lookup of the host in an address has failed, or nil.
 func (l *Listener) Unresolved(addr string) error {
 	host, _, _ := net.SplitHostPort(addr)

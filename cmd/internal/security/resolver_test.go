@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -49,6 +50,11 @@ func TestLastAddressOutlastsAnOutageOfDNS(t *testing.T) {
 			}
 			return nil
 		})
+
+		// Calls from the host count as a member's exactly while this node would dial it there.
+		if known := l.resolver.knownIPs("controller.test"); slices.Contains(known, netip.MustParseAddr("127.0.0.1")) != connects {
+			t.Errorf("while DNS says %s, the host has the addresses %v", answer, known)
+		}
 	}
 	dials("no such host", false, false)
 	dials("127.0.0.1", true, true)

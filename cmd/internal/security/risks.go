@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"yakt/cmd/internal/config"
+	"yakt/controller/access"
+	"yakt/wire"
 	"yakt/wire/sasl"
 )
 
@@ -57,8 +59,8 @@ func (n *Node) addOpenQuorumRisk(risks *riskList, isLocal func(*Listener) bool) 
 			"remove "+config.PlaintextKey+" once all brokers and controllers use TLS")
 		return
 	}
-	if n.Authenticates() {
-		return
+	if n.Authenticates() || !n.authorizer.Trusts(access.Caller{Principal: wire.Anonymous}) {
+		return // With an authorizer, addAuthorizationRisks says what a host needs.
 	}
 
 	switch {
@@ -110,8 +112,8 @@ func (n *Node) addImpostorRisks(risks *riskList) {
 			"remove the empty ssl.endpoint.identification.algorithm, and add the controllers' host names to their certificates")
 	}
 
-	// The empty principal is no super user. If even that is eligible, each certificate is.
-	if n.Authenticates() && skipsHostCheck && n.certificateIsEligible("") {
+	entitlesAnyCertificate := n.SASL == nil && n.authorizer == nil && len(n.listedPrincipals) == 0
+	if n.Authenticates() && skipsHostCheck && entitlesAnyCertificate {
 		risks.add("any host at a voter's address can vote if it has a certificate signed by the CA",
 			"remove the empty ssl.endpoint.identification.algorithm, or set "+config.ControllersKey)
 	}

@@ -24,6 +24,7 @@ import (
 	"yakt/cmd/internal/security"
 	"yakt/integration/harness"
 	"yakt/wire"
+	"yakt/wire/sasl"
 )
 
 func TestOnlyNamedPrincipalsAreControllers(t *testing.T) {
@@ -42,8 +43,8 @@ func TestOnlyNamedPrincipalsAreControllers(t *testing.T) {
 		t.Error("a client without a certificate is a controller")
 	}
 	plain := cmdtest.Security(t, "")
-	if plain.IsController(wire.Peer{}) || plain.CheckController(wire.Peer{}) != nil {
-		t.Error("without TLS, every connection may vote, and none has proved to be a controller")
+	if plain.IsController(wire.Peer{}) {
+		t.Error("without authentication, a connection has proved to be a controller")
 	}
 }
 
@@ -60,15 +61,73 @@ func TestSharedCertificatesGiveNoRights(t *testing.T) {
 			`org.apache.kafka.common.security.plain.PlainLoginModule required username="k" password="p" user_k="p";`,
 		""), "\n")
 	const password = "sasl.mechanism.controller.protocol=PLAIN\n"
+	const listed = "yakt.controller.principals=User:kafka"
 	for _, test := range []struct {
 		file string
 		want bool
-	}{{file, true}, {file + password, false}, {file + password + "yakt.controller.principals=User:kafka", true}} {
+	}{{file, false}, {file + listed, true}, {file + password, false}, {file + password + listed, true}} {
 		s := cmdtest.Security(t, test.file)
 		if got := s.IsController(wire.Peer{Encrypted: true, Certificate: "User:kafka", Leaf: leaf}); got != test.want {
 			t.Errorf("a client without a login is a controller: %v, want %v", got, test.want)
 		}
 	}
+}
+
+// TestOwnCredentialNeedsAnEntitlement checks for each kind of credential that a node refuses to start with other voters
+// exactly if it would not take a caller with its own credential for a controller.
+func TestOwnCredentialNeedsAnEntitlement(t *testing.T) {
+	ca := harness.NewCA(t)
+	leaf, _ := ca.Pair(t, "controller")
+	mutualTLS := cmdtest.SecureFile(t, ca)
+	scram := mutualTLS + "listener.security.protocol.map=CONTROLLER:SASL_SSL\nsasl.enabled.mechanisms=SCRAM-SHA-512\n"
+	plain := scram + "sasl.enabled.mechanisms=PLAIN\nsasl.mechanism.controller.protocol=PLAIN\n" +
+		"listener.name.controller.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " +
+		`username="controller" password="p" user_controller="p";` + "\n"
+	const (
+		superUser = cmdtest.WithAuthorizer + "super.users=User:controller\n"
+		listed    = cmdtest.WithAuthorizer + "yakt.controller.principals=User:controller\n"
+		open      = cmdtest.WithAuthorizer + "allow.everyone.if.no.acl.found=true\n"
+		voters    = "controller.quorum.voters=1@127.0.0.1:5010,2@127.0.0.1:5020\n"
+	)
+	byCertificate := wire.Peer{Certificate: "User:controller", Leaf: leaf}
+	byPassword := wire.Peer{Login: &sasl.Identity{Principal: "User:controller"}, Mechanism: sasl.Plain}
+	byScram := wire.Peer{Login: byPassword.Login, Mechanism: "SCRAM-SHA-512"}
+
+	for name, c := range map[string]struct {
+		file string
+		peer wire.Peer
+		want bool
+	}{
+		"mTLS without an authorizer":  {mutualTLS, byCertificate, true},
+		"mTLS, super user":            {mutualTLS + superUser, byCertificate, true},
+		"mTLS, listed":                {mutualTLS + listed, byCertificate, true},
+		"mTLS, only allowed for now":  {mutualTLS + open, byCertificate, false},
+		"SCRAM without an authorizer": {scram, byCertificate, false},
+		"SCRAM, super user":           {scram + superUser, byCertificate, false},
+		"SCRAM, listed":               {scram + listed, byCertificate, true},
+		"PLAIN without an authorizer": {plain, byPassword, true},
+		"PLAIN, super user":           {plain + superUser, byPassword, true},
+		"PLAIN, listed":               {plain + listed, byPassword, true},
+		"PLAIN, only allowed for now": {plain + open, byPassword, false},
+	} {
+		node := cmdtest.Security(t, c.file)
+		if got := node.IsController(c.peer); got != c.want {
+			t.Errorf("%s: the own credential is a controller's: %v", name, got)
+		}
+		if node.IsController(byScram) {
+			t.Errorf("%s: a user of the cluster is a controller", name)
+		}
+
+		_, err := cmdtest.ParseSettings(t, c.file+voters)
+		namesRemedy := err != nil && strings.Contains(err.Error(), "yakt.controller.principals=User:controller")
+		if (err == nil) != c.want || (err != nil && !namesRemedy) {
+			t.Errorf("%s: the start with another voter ends with %v", name, err)
+		}
+	}
+
+	// Without TLS, no key in the data directory can take the place of the password.
+	_, err := cmdtest.ParseSettings(t, plain+open+"listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT")
+	cmdtest.CheckRefused(t, err, "scheduled backup", "super.users")
 }
 
 func TestKeysOfTheListenerWin(t *testing.T) {

@@ -84,9 +84,15 @@ func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 	}
 
 	nodeSecurity, securityErr := security.Load(settings)
+	if securityErr == nil {
+		securityErr = nodeSecurity.CheckControllers()
+	}
 	if loadErr == nil && securityErr == nil {
 		result.Warnings = append(result.Warnings, startWarnings(settings, nodeSecurity)...)
 		result.Notes = append(result.Notes, nodeSecurity.WrongHosts()...)
+		if err := nodeSecurity.CheckAsVoter(); err != nil { // The log of a running node cannot be read for its voters.
+			result.Notes = append(result.Notes, "this node only starts if it is the only voter; with more, "+err.Error())
+		}
 	}
 
 	// The node also acts as a client of the brokers, with a file of its own for that.

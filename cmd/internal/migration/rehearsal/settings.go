@@ -56,7 +56,10 @@ func ReadSettings(flags config.Flags) (*Settings, error) {
 		return s, nil
 	}
 
-	_, securityErr := security.Load(s.applied)
+	secure, securityErr := security.Load(s.applied)
+	if securityErr == nil {
+		securityErr = secure.CheckControllers()
+	}
 	_, brokerClientErr := brokerclient.New(s.applied)
 	s.refusal = errors.Join(securityErr, brokerClientErr, checkFirstStart(flags))
 	return s, nil

@@ -1,0 +1,70 @@
+package security
+
+// A single node may run with a credential that does not count as a controller's, such as the brokers' key store on
+// SASL_SSL. Commands that take the node's own file, such as a scheduled backup, still need a way in. So such a node keeps
+// a key in its data directory, and they present that as their client certificate. Whoever can read it owns the log anyway.
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"yakt/wire/ssl"
+)
+
+const (
+	// ownerKeyFile is the file in a data directory that has the seed of an Ed25519 key.
+	ownerKeyFile = "owner.key"
+	// ownerPrincipal names the holder of that key in logs and in the history.
+	ownerPrincipal = "User:yakt-owner"
+)
+
+// needsOwnerKey reports whether commands can only count as a controller with the owner's key.
+func (n *Node) needsOwnerKey() bool { return n.checksCertificates() && n.checkOwnEntitlement() != nil }
+
+func (n *Node) ownerKeyPath() string { return filepath.Join(n.settings.DataDir, ownerKeyFile) }
+
+// readOwnerKey returns the key in the data directory, or nil if none can be read.
+func (n *Node) readOwnerKey() ed25519.PrivateKey {
+	seed, err := os.ReadFile(n.ownerKeyPath())
+	if err != nil || len(seed) != ed25519.SeedSize {
+		return nil
+	}
+	return ed25519.NewKeyFromSeed(seed)
+}
+
+// AdmitOwner lets the holder of the data directory's key count as a controller, if this node needs that. It creates a
+// missing key. The node must have locked its directory.
+func (n *Node) AdmitOwner() error {
+	if !n.needsOwnerKey() {
+		return nil
+	}
+
+	key := n.readOwnerKey()
+	if key == nil {
+		seed := make([]byte, ed25519.SeedSize)
+		rand.Read(seed)
+		if err := os.WriteFile(n.ownerKeyPath(), seed, 0o600); err != nil {
+			return fmt.Errorf("store the key for this node's own commands: %w", err)
+		}
+		key = ed25519.NewKeyFromSeed(seed)
+	}
+	n.TLS.Pin(key.Public().(ed25519.PublicKey), ownerPrincipal)
+	return nil
+}
+
+// ForCommands returns the TLS and the login with which a command acts as this controller. Either may be nil.
+func (n *Node) ForCommands() (*ssl.TLS, *Login, error) {
+	if !n.needsOwnerKey() {
+		return n.TLS, n.login, nil
+	}
+
+	// Without the key, the node's own credential may still have the ACLs for the command.
+	key := n.readOwnerKey()
+	if key == nil {
+		return n.TLS, n.login, nil
+	}
+	return n.TLS, nil, n.TLS.Present(key)
+}
