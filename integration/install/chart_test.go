@@ -87,6 +87,30 @@ func TestChartRendersAnOpenClusterOnlyIfItIsToldTo(t *testing.T) {
 	}
 }
 
+func TestChartRefusesBackupsThatCouldNotLogIn(t *testing.T) {
+	tier.Soak(t, "packages")
+	const (
+		backups = "tls: {secretName: tls}\nbackup: {schedule: '@daily'}\n"
+		single  = backups + "replicas: 1\n"
+		sasl    = "listener.security.protocol.map=CONTROLLER:SASL_SSL"
+	)
+	for values, isRefused := range map[string]bool{
+		single:                          false,
+		single + "properties: " + sasl:  true,
+		backups + "properties: " + sasl: false, // Those controllers refuse to start.
+		single + "properties: authorizer.class.name=any":                                true,
+		single + `properties: "` + sasl + `\nyakt.controller.principals=User:CN=yakt"`:  false,
+		single + `properties: "` + sasl + `\nsasl.mechanism.controller.protocol=PLAIN"`: false,
+	} {
+		objects, refusal := render(t, values)
+		if isRefused {
+			mustContain(t, refusal, "yakt.controller.principals")
+		} else {
+			mustContain(t, objects, "kind: CronJob")
+		}
+	}
+}
+
 func TestChartOpensTheMetricsOnlyOnRequest(t *testing.T) {
 	tier.Soak(t, "packages")
 	for values, wantsProbesOnly := range map[string]bool{

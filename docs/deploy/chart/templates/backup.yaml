@@ -4,6 +4,14 @@
 {{- /* Another name keeps these pods out of the Service and the budget of the controllers. */}}
 {{- $labels := merge (dict "app.kubernetes.io/name" "yakt-backups" "app.kubernetes.io/component" "backup") (include "yakt.labels" . | fromYaml) .Values.podLabels }}
 {{- if $backup.schedule }}
+{{- /* The job has the controller's file, but not its volume. Several controllers refuse to start if that is not enough. */}}
+{{- $settings := include "yakt.settings" . | fromYaml }}
+{{- $hasSASL := get $settings "listener.security.protocol.map" | nospace | upper | contains "CONTROLLER:SASL_SSL" }}
+{{- $lacksLogin := and $hasSASL (ne (get $settings "sasl.mechanism.controller.protocol") "PLAIN") }}
+{{- $mayLackRights := and .Values.tls.secretName (or $lacksLogin (get $settings "authorizer.class.name")) }}
+{{- if and (eq (int .Values.replicas) 1) $mayLackRights (not (get $settings "yakt.controller.principals")) }}
+{{- fail "The backups of a single controller need its principal in properties, such as yakt.controller.principals=User:CN=yakt. If brokers share its certificate, set sasl.mechanism.controller.protocol=PLAIN, and list that user" }}
+{{- end }}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
