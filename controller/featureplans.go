@@ -14,5 +14,6 @@ import (
 func (c *Controller) PlanFeatures(img *image.Image, req *kmsg.UpdateFeaturesRequest) []records.Record {
 	applied := *req
 	applied.ValidateOnly = false
-	return plan.UpdateFeatures(&plan.View{Image: img, Settings: c.settings}, &applied).Records
+	view := &plan.View{Image: img, Settings: c.settings, StaticMinISR: c.brokerConfigs.staticMinISRs(img)}
+	return plan.UpdateFeatures(view, &applied).Records
 }

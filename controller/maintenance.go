@@ -144,6 +144,7 @@ func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
 	}
 
 	tasks := []*periodicTask{writeNoOp, expireTokens, pruneDeferred, locateReplicas, locateAfterFailure, restoreLastLeaders}
+	tasks = append(tasks, c.minISRTasks()...)
 	if c.dummyHost.catchUp != nil {
 		tasks = append(tasks, c.dummyHost.catchUpTask(c.Image))
 	}

@@ -6,10 +6,7 @@ package plan
 import (
 	"maps"
 	"slices"
-	"strconv"
 
-	"yakt/controller/configs"
-	"yakt/controller/image"
 	"yakt/records"
 )
 
@@ -34,7 +31,7 @@ func Activation(v *View) Result {
 	return Result{Records: recs}
 }
 
-// bootstrap returns the first records of a new cluster, the same as Apache Kafka 4.3 writes.
+// bootstrap returns the first records of a new cluster, the same as Apache Kafka 4.3 writes if min.insync.replicas is set.
 func bootstrap(s *Settings) []records.Record {
 	var recs []records.Record
 	if s.MetadataVersion.HasTransactions() {
@@ -62,18 +59,11 @@ func bootstrap(s *Settings) []records.Record {
 		recs = append(recs, user)
 	}
 	if levels[records.FeatureELRVersion] > 0 {
-		recs = append(recs, defaultMinISR(s))
+		recs = append(recs, s.firstMinISRRecords()...)
 	}
 
 	if s.MetadataVersion.HasTransactions() {
 		recs = append(recs, &records.EndTransaction{})
 	}
 	return recs
-}
-
-// defaultMinISR returns the record that sets min.insync.replicas for all brokers. Eligible leader replicas (ELR,
-// KIP-966) need that config.
-func defaultMinISR(s *Settings) *records.Config {
-	value := strconv.Itoa(int(s.MinISR))
-	return &records.Config{ResourceType: image.ConfigBroker, Name: configs.MinISR, Value: &value}
 }

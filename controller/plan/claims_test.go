@@ -18,7 +18,7 @@ func TestReplicaThatIsAddedAgainHasNoClaim(t *testing.T) {
 			v := newStory(t).view().afterRecords([]records.Record{
 				&records.RegisterBroker{BrokerID: 1, LogDirs: dirs[:1]},
 				&records.RegisterBroker{BrokerID: 2, LogDirs: dirs[1:]},
-				defaultMinISR(&Settings{MinISR: 2}),
+				clusterMinISRRecord(2),
 				&records.Topic{Name: "orders", TopicID: topic},
 				&records.Partition{TopicID: topic, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Leader: 1, Directories: dirs},
 				&records.Partition{

@@ -11,6 +11,16 @@ import (
 	"yakt/records"
 )
 
+// withEffectsOnELR appends to some config records all that a change of min.insync.replicas among them requires.
+func (v *View) withEffectsOnELR(configRecs []records.Record) ([]records.Record, *Refusal) {
+	recs := append(configRecs, v.clearELR(configRecs)...)
+	recs, refused := v.keepOfflineClaims(recs)
+	if refused != nil {
+		return nil, refused
+	}
+	return v.appendMarks(recs, v.clearedClaims(recs)), nil
+}
+
 // clearELR returns the records that must follow some config records if those change min.insync.replicas. They clear
 // the eligible leader replicas (KIP-966), whose claim to have all acknowledged records rests on the old value.
 func (v *View) clearELR(configRecs []records.Record) []records.Record {

@@ -81,7 +81,8 @@ func AlterConfigs(v *View, req *kmsg.AlterConfigsRequest) Result {
 	}
 
 	changesOf := func(i int) ([]configChange, *Refusal) {
-		return v.replacingChanges(resources[i], req.Resources[i].Configs), nil
+		changes := v.replacingChanges(resources[i], req.Resources[i].Configs)
+		return v.withoutEchoOfHold(resources[i], changes), nil
 	}
 	answers, recs := v.alterConfigs(resources, changesOf)
 	if req.ValidateOnly {
@@ -131,16 +132,15 @@ func (v *View) alterConfigs(
 		answers = append(answers, configAnswer{resource: resource, refusal: refused})
 		recs = append(recs, resourceRecs...)
 	}
-	recs = append(recs, v.clearELR(recs)...)
 
-	if tooLarge := checkRecordCount(recs); tooLarge != nil {
+	if tooLarge := checkRecordCount(slices.Concat(recs, v.clearELR(recs))); tooLarge != nil {
 		return refuseConfigResources(resources, tooLarge), nil
 	}
-	recs, tooManyOffline := v.keepOfflineClaims(recs)
+	recs, tooManyOffline := v.withEffectsOnELR(recs)
 	if tooManyOffline != nil {
 		return refuseConfigResources(resources, tooManyOffline), nil
 	}
-	return answers, v.appendMarks(recs, v.clearedClaims(recs))
+	return answers, recs
 }
 
 // refuseConfigResources answers all resources with one refusal. Equal entries that follow each other share an answer.
@@ -177,6 +177,7 @@ func (v *View) alterResource(
 	if refused != nil {
 		return nil, refused
 	}
+	changes = v.withoutDeletionOfHold(resource, changes)
 
 	// The checks and the records get each value as it will be stored, in a spelling that brokers can read.
 	for i, change := range changes {
@@ -196,7 +197,8 @@ func (v *View) alterResource(
 	if refused := v.checkResourceConfigs(resource, changes, after, before); refused != nil {
 		return nil, refused
 	}
-	return configChangeRecords(resource, changes, before), nil
+	recs := configChangeRecords(resource, changes, before)
+	return append(recs, v.recordMinISRChoice(resource, changes)...), nil
 }
 
 // checkConfigResource refuses a resource whose configs the metadata log cannot store.

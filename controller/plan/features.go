@@ -92,7 +92,11 @@ func (v *View) updateFeatures(requested []featureUpdate) ([]records.Record, *Ref
 	// Eligible leader replicas need further records, which apply before the new levels.
 	if elr, ok := updates[records.FeatureELRVersion]; ok {
 		if elr.MaxVersionLevel > 0 {
-			recs = append(v.enableELR(), recs...)
+			configRecs, refused := v.enableELR()
+			if refused != nil {
+				return nil, refused
+			}
+			recs = append(configRecs, recs...)
 		} else {
 			recs = append(v.disableELR(), recs...)
 		}
@@ -269,13 +273,11 @@ func whyLevelUnsupported(nodeFeatures []records.FeatureRange, feature string, le
 }
 
 // enableELR returns the config records that make eligible leader replicas safe (KIP-966). All brokers must
-// use one value of min.insync.replicas. So the records set a default for all if there is none, and delete the values of
-// single brokers.
-func (v *View) enableELR() []records.Record {
-	var recs []records.Record
-	_, hasDefault := v.Image.Config(image.ConfigBroker, "", configs.MinISR)
-	if !hasDefault {
-		recs = append(recs, defaultMinISR(v.Settings))
+// use one value of min.insync.replicas. So the records store it for all, and delete the values of single brokers.
+func (v *View) enableELR() ([]records.Record, *Refusal) {
+	recs, refused := v.minISRRecordsForELR()
+	if refused != nil {
+		return nil, refused
 	}
 
 	for broker := range v.Image.ConfigResources(image.ConfigBroker) {
@@ -287,7 +289,7 @@ func (v *View) enableELR() []records.Record {
 			recs = append(recs, deletion)
 		}
 	}
-	return recs
+	return recs, nil
 }
 
 // disableELR returns the record that clears all ELRs and last known leaders, if there are any.

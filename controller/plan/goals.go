@@ -15,6 +15,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/collections"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/minisr"
 	"yakt/controller/internal/ownstate"
 	"yakt/records"
 )
@@ -54,7 +55,27 @@ func Balance(v *View, step goals.Step) Result {
 	after.Throttle, recs = v.throttleRate(stored.Throttle, after, recs)
 	recs = append(recs, after.Records(v.Image)...)
 	recs = v.appendBalancerChanges(recs, step.Changes)
-	return Result{Records: recs}
+	return Result{Records: v.appendHoldsOfMoves(recs, stored.Moves, after.Moves)}
+}
+
+// appendHoldsOfMoves appends the records that begin and end the holds of min.insync.replicas (minisrholds.go) for a step of the
+// balancer, given its other records and the moves before and after it.
+func (v *View) appendHoldsOfMoves(recs []records.Record, before, after map[image.PartitionKey]goals.Move) []records.Record {
+	var ids []records.UUID
+	for _, moves := range []map[image.PartitionKey]goals.Move{before, after} {
+		for at := range moves {
+			if t, p := v.partitionAt(at); t != nil && (v.awaitsHold(t, &p) || minisr.Held(v.Image, t) > 0) {
+				ids = append(ids, at.Topic)
+			}
+		}
+	}
+	if len(ids) == 0 {
+		return recs
+	}
+
+	next := v.afterRecords(recs)
+	holds, _ := next.updateHolds(next.Image, holdableTopics(next.Image, ids)) // After a refusal, the moves wait for a later step.
+	return append(recs, holds...)
 }
 
 // withoutOvertakenMoves returns a copy of the wanted moves. It leaves out each new one whose partition is being
@@ -107,6 +128,9 @@ func (v *View) balancePartition(wanted goals.Change, throttled []string) *record
 		// An earlier step must have throttled the added replica. Otherwise its broker would copy before it throttles.
 		added := wanted.Replicas[len(wanted.Replicas)-1]
 		if !goals.Covers(throttled, goals.Entry(wanted.ID, added)) {
+			return nil
+		}
+		if v.awaitsHold(t, &p) {
 			return nil
 		}
 		c.moveTo(wanted.Replicas)

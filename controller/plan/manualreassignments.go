@@ -36,5 +36,10 @@ func Reassign(v *View, r Reassignments) (ManualResponse, Result) {
 	if r.ValidateOnly {
 		return ManualResponse{}, Result{}
 	}
-	return ManualResponse{}, Result{Records: result.Records}
+
+	var response ManualResponse
+	if result.Rest != nil { // The records only prepare the reassignments, and the next step checks all of them again.
+		response.Rest = func(v *View) (ManualResponse, Result) { return Reassign(v, r) }
+	}
+	return response, Result{Records: result.Records}
 }

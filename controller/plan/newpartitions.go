@@ -40,12 +40,11 @@ func (v *View) placedPartitions(
 ) ([]*records.Partition, *Refusal) {
 	factor := int(requested.ReplicationFactor)
 	if factor == countUnspecified {
-		factor = int(v.Settings.DefaultReplicationFactor)
+		factor = v.defaultReplicationFactor()
 	}
 	if factor < 1 {
 		return nil, refuse(kerr.InvalidReplicationFactor,
-			"The replication factor must be 1 or more, or -1 for the default of %d.",
-			v.Settings.DefaultReplicationFactor)
+			"The replication factor must be 1 or more, or -1 for the default of %d.", v.defaultReplicationFactor())
 	}
 
 	numPartitions := int(requested.NumPartitions)

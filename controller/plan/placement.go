@@ -33,17 +33,15 @@ import (
 // the quota then refuses this topic. That only changes which brokers the request's later topics prefer: each of them is
 // still spread evenly, and the policies have counts of their own.
 func (v *View) place(topic *image.Topic, partitions, factor int) ([][]int32, *Refusal) {
-	if v.pool == nil || v.pool.imageOffset != v.Image.EndOffset() {
-		v.pool = newPlacementPool(v.Image)
-	}
+	pool := v.currentPool()
 	if v.Image.NumBrokers() == 0 {
 		return nil, refuse(kerr.InvalidReplicationFactor, "No broker is registered; start one first.")
 	}
-	if refused := v.pool.checkFactor(factor); refused != nil {
+	if refused := pool.checkFactor(factor); refused != nil {
 		return nil, refused
 	}
 
-	placer := newTopicPlacer(v.pool, topic, partitions, factor, v.Rand)
+	placer := newTopicPlacer(pool, topic, partitions, factor, v.Rand)
 	placed := placer.placeAll()
 
 	brokerIDs := make([][]int32, partitions)
@@ -56,6 +54,14 @@ func (v *View) place(topic *image.Topic, partitions, factor int) ([][]int32, *Re
 	}
 	placer.addToTotals()
 	return brokerIDs, nil
+}
+
+// currentPool returns the view's pool, after it has built one for the view's image if necessary.
+func (v *View) currentPool() *placementPool {
+	if v.pool == nil || v.pool.imageOffset != v.Image.EndOffset() {
+		v.pool = newPlacementPool(v.Image)
+	}
+	return v.pool
 }
 
 // placementPool has the brokers that can take replicas. It lasts for a request, so that each of its topics

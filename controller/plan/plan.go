@@ -187,10 +187,12 @@ type Settings struct {
 	SessionTimeout time.Duration
 	// NumPartitions is num.partitions, the default for a new topic.
 	NumPartitions int32
-	// DefaultReplicationFactor is default.replication.factor, the default for a new topic.
+	// DefaultReplicationFactor is default.replication.factor, the default for a new topic. It is 0 if it is not set.
 	DefaultReplicationFactor int16
 	// MinISR is min.insync.replicas. It applies unless a dynamic config overrides it.
 	MinISR int32
+	// MinISRUnset says that MinISR is only Kafka's default. The controller then never stores it for the brokers (defaults.go).
+	MinISRUnset bool
 	// UncleanElection is unclean.leader.election.enable. It applies unless a dynamic config overrides it.
 	UncleanElection bool
 	// MetadataVersion is the metadata.version with which a new cluster starts.

@@ -31,6 +31,8 @@ import (
 // If no broker has to catch up, as with another order of the same replicas, the first step ends the
 // move. A refused partition does not affect the others. After 10,000 records, the plan refuses the
 // remaining partitions one by one. Several entries for one partition apply in their order.
+//
+// If a topic's min.insync.replicas must be held for the move (minisrholds.go), an earlier operation does only that.
 func AlterPartitionAssignments(v *View, req *kmsg.AlterPartitionAssignmentsRequest) Result {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	if len(req.Topics) == 0 {
@@ -43,6 +45,16 @@ func AlterPartitionAssignments(v *View, req *kmsg.AlterPartitionAssignmentsReque
 	for i := range req.Topics {
 		respTopic := v.reassignTopic(changes, &req.Topics[i], req.AllowReplicationFactorChange)
 		resp.Topics = append(resp.Topics, respTopic)
+	}
+
+	moving := changes.edit.View()
+	holds, refused := v.updateHolds(moving, holdableTopics(moving, topicsGainingReplicas(changes.records)))
+	if refused != nil {
+		return Result{Response: AlterPartitionAssignmentsRefusal(req, refused), Refusal: refused}
+	}
+	if len(holds) > 0 {
+		planAgain := func(v *View) Result { return AlterPartitionAssignments(v, req) }
+		return Result{Response: resp, Records: holds, Rest: planAgain}
 	}
 	return Result{Response: resp, Records: changes.records}
 }

@@ -31,6 +31,9 @@ type story struct {
 	sessions *storySessions
 	written  []string // version and short form of all records so far
 
+	// minISRInFiles has the min.insync.replicas that the brokers have reported.
+	minISRInFiles map[int32]int
+
 	commands map[string]func(*story, *datadriven.TestData) string
 }
 
@@ -124,6 +127,7 @@ func (s *story) reset(level records.MetadataVersion) {
 	s.image = &image.Image{}
 	s.now = time.UnixMilli(1_700_000_000_000)
 	s.seed = 1
+	s.minISRInFiles = nil
 	s.sessions = newStorySessions()
 	s.settings = Settings{
 		ClusterID:                storyCluster,
@@ -149,6 +153,7 @@ func (s *story) view() *View {
 		Tokens: image.NewTokenIndex(s.settings.TokenKey).Update(s.image), DirectoryFailed: s.sessions.directoryFailed,
 		DirectoriesWork:    s.sessions.directoriesWork,
 		AnyDirectoryFailed: s.sessions.anyDirectoryFailed,
+		StaticMinISR:       func(id int32) int { return s.minISRInFiles[id] },
 	}
 }
 

@@ -148,7 +148,7 @@ func (b *banner) setClusterDefaults(img *image.Image) {
 	b.level = b.settings.MetadataVersion
 	for _, feature := range records.FeatureDefaults(b.level) {
 		if feature.Name == records.FeatureELRVersion && feature.Level > 0 {
-			b.minISR = fmt.Sprint(b.settings.MinISR)
+			b.minISR = fmt.Sprint(b.settings.FirstMinISR())
 		}
 	}
 }

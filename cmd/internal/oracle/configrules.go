@@ -187,6 +187,12 @@ func (c *comparison) explainConfig(r *records.Config) []string {
 	if c.storesWaitingAssignments(r) {
 		return []string{ruleNewDisk}
 	}
+	if c.keepsBrokersMinISR(r) {
+		return []string{ruleELROn}
+	}
+	if c.maintainsAutomaticMinISR(r) {
+		return []string{ruleAutomaticMinISR}
+	}
 
 	apache, inApache := c.apache.Config(r.ResourceType, r.ResourceName, r.Name)
 	yakt, inYAKt := c.yakt.Config(r.ResourceType, r.ResourceName, r.Name)

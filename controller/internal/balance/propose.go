@@ -239,13 +239,15 @@ func notesOnFactors(c *Cluster, added []query.Goal) (notes []string) {
 	return notes
 }
 
-// noteOnMinISR says what it means for the writes of a topic if its replication factor falls to a number, or returns "".
+// noteOnMinISR says what it means for the writes of a topic if its replication factor changes to a number, or returns "".
 func noteOnMinISR(c *Cluster, t *image.Topic, factor int) string {
 	brokers := map[int32]bool{}
+	falls := false
 	for _, p := range t.Partitions() {
-		if len(p.Replicas) <= factor {
+		if len(p.Replicas) == factor {
 			continue
 		}
+		falls = falls || len(p.Replicas) > factor
 		for _, id := range p.Replicas {
 			if c.Live(id) {
 				brokers[id] = true
@@ -258,13 +260,13 @@ func noteOnMinISR(c *Cluster, t *image.Topic, factor int) string {
 
 	minimum := c.MinISROf(t, slices.Sorted(maps.Keys(brokers))...)
 	switch {
-	case factor < minimum.Needed:
+	case falls && factor < minimum.Needed:
 		return fmt.Sprintf("Some brokers have min.insync.replicas=%d, "+
 			"so their partitions keep the current replication factor until you lower that config.", minimum.Needed)
-	case !minimum.Known:
+	case falls && !minimum.Known:
 		return fmt.Sprintf("The new replication factor could be below min.insync.replicas, "+
 			"which is set only in the brokers' static config, and %s.", c.WhyUnknown(minimum))
-	case factor == minimum.Needed && factor > 1:
+	case minimum.Known && factor == minimum.Needed && factor > 1:
 		return fmt.Sprintf("The topic has min.insync.replicas=%d, so it will reject writes with acks=all while any replica is down.",
 			minimum.Needed)
 	}

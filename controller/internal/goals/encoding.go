@@ -36,7 +36,7 @@ func Read(img *image.Image) State {
 // OfBrokers returns a state with only the drains, repairs and demotions of an image. It reads no move, so it is quicker
 // than Read.
 func OfBrokers(img *image.Image) State {
-	if img.NumConfigs(image.ConfigBroker, ownstate.Resource) == 0 {
+	if !Stored(img) {
 		return State{} // Each CreateTopics asks, and this spares it the allocation of a whole state.
 	}
 

@@ -1,11 +1,12 @@
 // Package ownstate says where YAKt stores the state for which Kafka has no record: in the configs of a broker that does
 // not exist. Every broker and Apache's controller can read such records, and ignore them.
 //
-// Four packages share these configs, and each describes the format of its keys:
+// Several packages share these configs, and each describes the format of its keys:
 //
 //	deferred    the keys that begin with DeferredPrefix
 //	lastknown   the keys that begin with RecoveryPrefix
 //	suspension  the keys that begin with SuspensionPrefix
+//	minisr      the keys that begin with MinISRPrefix
 //	goals       all other keys that begin with Prefix
 package ownstate
 
@@ -34,6 +35,8 @@ const (
 	RecoveryPrefix = Prefix + "policy.recovery."
 	// SuspensionPrefix begins the keys of suspended queries, likewise.
 	SuspensionPrefix = Prefix + "policy.suspended."
+	// MinISRPrefix begins the keys that say which values of min.insync.replicas the controller has set, likewise.
+	MinISRPrefix = Prefix + "policy.minisr."
 )
 
 // IsKey reports whether the key of a config belongs to the controller, and so to no broker.
@@ -41,7 +44,7 @@ func IsKey(key string) bool { return strings.HasPrefix(key, Prefix) }
 
 // IsBalancerKey reports whether a key belongs to package goals.
 func IsBalancerKey(key string) bool {
-	for _, other := range []string{DeferredPrefix, RecoveryPrefix, SuspensionPrefix} {
+	for _, other := range []string{DeferredPrefix, RecoveryPrefix, SuspensionPrefix, MinISRPrefix} {
 		if strings.HasPrefix(key, other) {
 			return false
 		}

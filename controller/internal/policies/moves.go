@@ -335,7 +335,7 @@ func WhyMoveMayStall(c *workplan.Cluster, t *image.Topic, p *image.Partition, so
 	case !minimum.Known:
 		return fmt.Sprintf("A move might block writes to the partition: its min.insync.replicas is set only in the brokers' static "+
 			"config, and %s. Set min.insync.replicas for the cluster or the topic.", c.WhyUnknown(minimum))
-	case len(p.Replicas) < minimum.Needed:
+	case c.WouldStall(t, p):
 		return "The partition has fewer replicas than its min.insync.replicas, so it would reject writes with acks=all while it moves. " +
 			"Automatic moves never accept that; lower that config, " +
 			"or accept the failed writes and choose a higher replication factor N with `" + addReplicasCommand + "`."

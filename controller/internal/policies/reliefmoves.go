@@ -260,7 +260,7 @@ func (p *placer) whyReliefLeaves(t *image.Topic, partition *image.Partition, sou
 
 	// A follower that lags is no obstacle, unless the move could not end without it. The new replica will be in sync.
 	lagging := collections.Without(collections.Without(partition.Replicas, partition.ISR...), source)
-	needed := c.MinISROf(t, partition.Replicas...).Needed
+	needed := min(c.MinISROf(t, partition.Replicas...).Needed, len(partition.Replicas))
 	if len(partition.Replicas)-len(lagging) < needed {
 		return "The partition has fewer in-sync replicas than its min.insync.replicas; wait until its followers have caught up."
 	}

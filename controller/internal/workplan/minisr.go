@@ -29,7 +29,9 @@ func (c *Cluster) WhyUnknown(minimum minisr.Value) string {
 }
 
 // WouldStall reports whether a partition takes no writes with acks=all while it gets a new replica. Brokers lower
-// min.insync.replicas to the number of replicas, and a move raises that number at once.
+// min.insync.replicas to the number of replicas, and a move raises that number at once. The controller makes up for that
+// only if nobody has chosen the value.
 func (c *Cluster) WouldStall(t *image.Topic, p *image.Partition) bool {
-	return len(p.Replicas) < c.MinISROf(t, p.Replicas...).Needed
+	replicas := len(p.Replicas)
+	return replicas < c.MinISROf(t, p.Replicas...).Needed && replicas >= minisr.HoldsBelow(c.Image, t)
 }

@@ -140,7 +140,8 @@ func (w *Writer) fillRound(r *round, first *Operation) {
 
 // planOperation plans an operation in the round, and reports whether the round takes a further one.
 // If the records do not fit, the next round plans the operation again. If they do not fit into an
-// empty batch either, they become a metadata transaction. So do some changes of credentials (credentials.go).
+// empty batch either, they become a metadata transaction. So do some changes of credentials (credentials.go) and
+// of replicas (plan.ReliesOnHold), because a broker begins a new delta at each transaction.
 func (w *Writer) planOperation(r *round, op *Operation) (takesMore bool) {
 	if op.Control != nil {
 		w.addControlOperation(r, op)
@@ -255,7 +256,8 @@ func (w *Writer) addToRound(r *round, op *Operation, result plan.Result) error {
 // addRecordsToRound is addToRound without the soft state.
 func (w *Writer) addRecordsToRound(r *round, op *Operation, result plan.Result) error {
 	before := r.edit.View()
-	if needsOwnDelta(before, result.Records) {
+	followsHold := before.MetadataVersion().HasTransactions() && plan.ReliesOnHold(before, result.Records)
+	if followsHold || needsOwnDelta(before, result.Records) {
 		return errNeedsOwnDelta
 	}
 	if r.batch == nil {

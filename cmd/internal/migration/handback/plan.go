@@ -49,6 +49,7 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 	}
 
 	plan.Problems = m.checkGoals(ctx)
+	plan.Problems = append(plan.Problems, checkHeldTopics(m.controller.Image())...)
 	var err error
 	plan.Kafka, err = oldestKafka(ctx, log, img)
 	if err != nil {
@@ -149,6 +150,18 @@ func (m *Member) checkGoals(ctx context.Context) (problems []string) {
 			"moves; run `yakt goals --pause`, and wait until `yakt goals` lists no running move. To cancel the moves instead, " +
 			"remove each goal with --undo"}
 	}
+}
+
+// checkHeldTopics returns a problem while a topic's min.insync.replicas is lowered for a move. Apache's controller would never
+// raise it again, and the topic would acknowledge messages on one replica for good.
+func checkHeldTopics(img *image.Image) (problems []string) {
+	held := query.HeldTopics(img)
+	if len(held) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("YAKt has lowered min.insync.replicas of topic %s while its partitions move (%d such topics in all), and "+
+		"Apache's controller would never raise it again; wait for the moves or cancel them, or set that config on the topic yourself",
+		held[0], len(held))}
 }
 
 // checkMajority adds a problem unless a majority of the voters has answered. Fewer could not commit the last entry.

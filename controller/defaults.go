@@ -1,0 +1,34 @@
+package controller
+
+// This file has the periodic tasks that look after a min.insync.replicas which nobody has chosen (plan/defaults.go).
+
+import (
+	"time"
+
+	"yakt/controller/internal/minisr"
+	"yakt/controller/plan"
+)
+
+// minISRInterval is the time between two runs of each task. It is short, because the value is lower than it should be until then.
+const minISRInterval = 500 * time.Millisecond
+
+func (c *Controller) minISRTasks() []*periodicTask {
+	adopt := &periodicTask{
+		name:     "AdoptMinISR",
+		interval: minISRInterval,
+		plan:     plan.AdoptMinISR,
+		needed: func(time.Time) bool {
+			head := c.writer.Head()
+			return plan.HigherMinISRInFiles(head, c.brokerConfigs.staticMinISRs(head)) > 0
+		},
+	}
+
+	// The balancer ends its own holds. This is for other reassignments, which end by a leader's change of the ISR.
+	release := &periodicTask{
+		name:     "ReleaseMinISRHolds",
+		interval: minISRInterval,
+		plan:     plan.ReleaseMinISRHolds,
+		needed:   func(time.Time) bool { return len(minisr.MarkedAsHeld(c.writer.Head())) > 0 },
+	}
+	return []*periodicTask{adopt, release}
+}

@@ -1,0 +1,27 @@
+package query
+
+// This file tells packages that cannot import the internal package minisr for which moves the controller lowers min.insync.replicas.
+
+import (
+	"slices"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/minisr"
+)
+
+// HoldsMinISRForMove reports whether the controller keeps a partition of a topic with some replicas writable while it gets more.
+func HoldsMinISRForMove(img *image.Image, topic string, replicas int) bool {
+	t, exists := img.TopicByName(topic)
+	return exists && replicas < minisr.HoldsBelow(img, t)
+}
+
+// HeldTopics returns the sorted names of the topics whose min.insync.replicas the controller has lowered until their moves end.
+func HeldTopics(img *image.Image) (names []string) {
+	for _, id := range minisr.MarkedAsHeld(img) {
+		if t, exists := img.Topic(id); exists && minisr.Held(img, t) > 0 {
+			names = append(names, t.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
