@@ -61,6 +61,9 @@ func TestEachPartitionDecidesWhetherACrashedBrokerLeavesIt(t *testing.T) {
 		"the eligible replica has lost its disk": {
 			partition{Replicas: idList(1, 2), ISR: idList(1), EligibleLeaderReplicas: idList(2), Leader: 1, Directories: secondIsLost}, false, nil,
 		},
+		"it is the only eligible replica": {
+			partition{Replicas: idList(1, 2), EligibleLeaderReplicas: idList(1), Leader: records.NoLeader}, false, nil,
+		},
 		"it is eligible beside a survivor": {
 			partition{Replicas: idList(1, 2), ISR: idList(2), EligibleLeaderReplicas: idList(1), Leader: 2}, false, nil,
 		},
@@ -130,6 +133,43 @@ func TestPartitionThatShrinksBetweenTheStepsRetainsTheCrashedBroker(t *testing.T
 	}
 }
 
+// The broker still leads the partition with one replica, which a partial fencing leaves alone. So it must not be fenced.
+func TestPartialFencingStaysPartialIfAnISRGrowsBetweenTheSteps(t *testing.T) {
+	s := withOrders(t, inSyncOn(2, 1, 3), inSyncOn(2, 1, 3), inSyncOn(1), records.Partition{Replicas: idList(2, 1, 3), ISR: idList(2, 1), Leader: 2})
+	s.settings.StepRecords = 1
+	crash := s.crashOfBroker1(2, 3)
+	first := s.do(func(v *View) Result { crash(v); return FenceEarly(v, 1) })
+
+	grow := records.NewPartitionChange(ordersID, 3)
+	grow.ISR = idList(2, 1, 3)
+	s.write(grow)
+	if s.doAll(crash, first.Rest); s.isFenced(1) {
+		t.Fatalf("broker 1 is fenced beside %s", partitionText(s.orders(2)))
+	}
+	if s.doAll(crash, fenceBroker1Early); !s.isFenced(1) || s.orders(2).HasLeader() {
+		t.Errorf("the next fencing is not complete: %s", partitionText(s.orders(2)))
+	}
+}
+
+func TestEligibleReplicaThatCannotLeadDoesNotRetainTheCrashedBroker(t *testing.T) {
+	s := withOrders(t, records.Partition{Replicas: idList(1, 2), ISR: idList(1), EligibleLeaderReplicas: idList(2), Leader: 1})
+	request(s, FenceBroker, 2)
+	if s.doAll(s.crashOfBroker1(), fenceBroker1Early); !s.isFenced(1) {
+		t.Errorf("broker 1 is not fenced, and the partition is %s", partitionText(s.orders(0)))
+	}
+}
+
+func TestSurvivorThatHasJustReportedAFailedDiskIsNoSuccessor(t *testing.T) {
+	s := withOrders(t, inSyncOn(1, 2, 3))
+	evidence := func(v *View) {
+		s.crashOfBroker1(2, 3)(v)
+		v.DirectoryFailed = func(id int32, _ int64, _ records.UUID) bool { return id == 3 }
+	}
+	if r := s.doAll(evidence, fenceBroker1Early); len(r.Records) > 0 {
+		t.Errorf("the plan writes %s", s.result(r))
+	}
+}
+
 func TestRestartedBrokerRegistersEarlyOnlyIfNoPartitionRetainsIt(t *testing.T) {
 	for _, test := range []struct {
 		partition records.Partition
@@ -156,6 +196,15 @@ func TestProofCountsOnlyForTheRegisteredProcess(t *testing.T) {
 	}
 	if got, _ := AwaitedSuccessors(v, 9, image.Place{}); got != nil || CanFenceEarly(v, 9) || FenceEarly(v, 9).Records != nil {
 		t.Errorf("an unregistered broker awaits %v, or can be fenced", got)
+	}
+}
+
+// Without a leader nobody waits.
+func TestFailedDiskInAnOfflinePartitionKeepsTheLeaderEpoch(t *testing.T) {
+	s := withOrders(t, records.Partition{Replicas: idList(1, 2), ISR: idList(1), Leader: records.NoLeader})
+	s.doAll(noEvidence, s.assignOrders(1, records.DirectoryLost))
+	if p := s.orders(0); p.InISR(1) || p.LeaderEpoch != 0 {
+		t.Errorf("the partition is %s", partitionText(p))
 	}
 }
 
