@@ -136,6 +136,8 @@ type Config struct {
 	// CanAsk returns an error if the settings allow no such request to a broker, for example for lack of credentials.
 	// It must not block. Elections do not wait for such a broker. With nil, all brokers are tried.
 	CanAsk func(b *image.Broker) error
+	// MayReadLogs returns false if a broker is known to deny the controller the logs of a topic. It must not block, and may be nil.
+	MayReadLogs func(img *image.Image, b *image.Broker, topic *image.Topic) bool
 	// Scheduler lets a simulator run the queries to brokers, with their limits and timeouts, in simulated time. It is only for a
 	// controller that is driven through Attach. SubmitGoals and HoldElections must then be called in one of its tasks.
 	Scheduler Scheduler

@@ -61,6 +61,7 @@ func (r *recovering) configure(
 		Collector:  collector,
 		Account:    account,
 		CanAsk:     canAsk,
+		MayRead:    cfg.MayReadLogs,
 	}
 }
 

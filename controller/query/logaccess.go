@@ -5,6 +5,8 @@ package query
 // the result applies to all topics of that class, also after a change of the ACLs.
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
@@ -53,6 +55,11 @@ func (a LogAccess) Permission(class TopicClass) Permission {
 		return a.Restricted
 	}
 	return Allowed
+}
+
+// Denies reports whether the broker denies the logs of a topic.
+func (a LogAccess) Denies(img *image.Image, t *image.Topic) bool {
+	return a.Permission(a.Client.ClassOf(img, t.Name)) == Denied || slices.Contains(a.DeniedTopics, t.ID)
 }
 
 // TopicClass says what the ACLs mean for a client that wants to read the logs of a topic.

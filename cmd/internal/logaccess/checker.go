@@ -34,7 +34,7 @@ const (
 	maxRunning = 50
 )
 
-// Checker has this controller's access to each broker. Any goroutine may call Results, and one may call Poll.
+// Checker has this controller's access to each broker. Any goroutine may call Results and MayRead, and one may call Poll.
 type Checker struct {
 	Client *brokerclient.Client
 	// Authorizer is this controller's own, or nil. Where no topic can show a broker's settings, they are assumed to be the same.
@@ -99,6 +99,15 @@ func (c *Checker) Results() map[int32]query.LogAccess {
 		}
 	}
 	return results
+}
+
+// MayRead returns false if a broker is known to deny a topic. It implements controller.Config.MayReadLogs.
+func (c *Checker) MayRead(img *image.Image, b *image.Broker, topic *image.Topic) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	state := c.brokers[b.ID]
+	return state == nil || state.access == nil || !state.access.Denies(img, topic)
 }
 
 // Poll starts the checks that are due, and does not wait for them. They end with ctx.

@@ -68,6 +68,7 @@ func (n *Node) controllerConfig(
 		AskVersions:       n.brokerClient.AskVersions,
 		NoPeriodicQueries: !settings.BrokerMonitoring,
 		CanAsk:            n.brokerClient.CanAsk,
+		MayReadLogs:       n.logAccess.MayRead,
 		OlderCluster:      onOlderCluster,
 		Settings:          settings.Settings,
 		PropertyDefaults:  config.PropertyDefaults(),

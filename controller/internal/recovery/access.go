@@ -11,6 +11,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/query"
+	"yakt/records"
 )
 
 const (
@@ -37,6 +38,9 @@ type access struct {
 	lastErr error
 	// missingPermission is the error of the latest check that the broker has answered, or nil.
 	missingPermission error
+	// checkedTopic is the topic of the latest check, and expectedPermission is what Config.MayRead has said about it then.
+	checkedTopic       records.UUID
+	expectedPermission bool
 	// wasChecked says that this term has sent a check.
 	wasChecked bool
 	// wasReached says that the broker has answered any request of this term, and hasAnsweredCheck that one of those was a check.

@@ -140,19 +140,21 @@ func (r *Recovery) ask(v *plan.View, due dueRequests) {
 		return // No logs will ever be compared.
 	}
 	for b := range img.Brokers() {
-		if !r.mayAsk(b) || !r.access[b.ID].isCheckDue(v.Now) || r.cfg.CanAsk(b) != nil {
+		if !r.mayAsk(b) || r.cfg.CanAsk(b) != nil || !r.needsCheck(img, b, v.Now) {
 			continue
 		}
-		reach := r.cfg.Collector.ReachabilityIn(img, b.ID)
-		if r.cfg.ChecksOnce && r.access[b.ID].wasChecked && reach.Reached {
-			continue // Further checks only inform the operator, and have no effect on elections.
+		topic, id := r.partitionToCheck(img, b)
+		if topic == nil {
+			continue
 		}
-		img.EachPartitionOfBroker(b.ID, func(t *image.Topic, id int32, _ *image.Partition) bool {
-			r.updateAccess(b, func(a *access) { a.noteCheck(v.Now) })
-			timeout := requestTimeout(r.access[b.ID].failingFor) + reach.Allowance()
-			r.inBackground(b, func() { r.checkAccess(img, b, image.PartitionKey{Topic: t.ID, ID: id}, timeout) })
-			return false // Any partition will do.
+
+		mayRead := r.mayRead(img, b, topic)
+		r.updateAccess(b, func(a *access) {
+			a.noteCheck(v.Now)
+			a.checkedTopic, a.expectedPermission = topic.ID, mayRead
 		})
+		timeout := requestTimeout(r.access[b.ID].failingFor) + r.cfg.Collector.ReachabilityIn(img, b.ID).Allowance()
+		r.inBackground(b, func() { r.checkAccess(img, b, image.PartitionKey{Topic: topic.ID, ID: id}, timeout) })
 	}
 }
 

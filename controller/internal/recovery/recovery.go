@@ -41,6 +41,8 @@ type Config struct {
 	Account func(*image.Broker, time.Time) query.Account
 	// CanAsk returns an error if the settings allow no request to a broker.
 	CanAsk func(*image.Broker) error
+	// MayRead returns false if a broker is known to deny the controller the logs of a topic. It may be nil.
+	MayRead func(*image.Image, *image.Broker, *image.Topic) bool
 }
 
 // Recovery has the waits of one term of the active controller. Calls of Round must not overlap. Any goroutine may call the

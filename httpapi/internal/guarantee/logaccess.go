@@ -136,8 +136,7 @@ func (a *topicAccess) prepareScan() {
 // DeniedClients returns the identities of controllers to which a broker denies a topic, in a fixed order.
 func (f Facts) DeniedClients(img *image.Image, t *image.Topic) (clients []query.BrokerClient) {
 	f.eachPermissionCheck(img, func(access query.LogAccess) {
-		isDenied := access.Permission(access.Client.ClassOf(img, t.Name)) == query.Denied || slices.Contains(access.DeniedTopics, t.ID)
-		if isDenied && !slices.Contains(clients, access.Client) {
+		if access.Denies(img, t) && !slices.Contains(clients, access.Client) {
 			clients = append(clients, access.Client)
 		}
 	})
