@@ -207,26 +207,29 @@ var brokerCodes = []codeEntry{
 	{
 		code: "TOPICS_OUTSIDE_GUARANTEE", severity: health.Note,
 		meaning: `The listed topics lack a [condition of the guarantee](reference/failures.md#conditions-of-the-guarantee), so the loss
-			of one replica's data can lose acknowledged messages. With default settings, that is true of all topics. The check counts
+			of one replica's data can lose acknowledged messages. With default settings, that is true of all topics. The check lists
 			only the topics whose configs you may describe. A shadow counts the topics that would be outside after a migration.`,
 		action: `Ignore the note for topics whose messages you can afford to lose. Otherwise follow the remedy, and check again until
 			the note clears. It begins with ELR, then adds replicas, and then raises {min.insync.replicas}.
 
 			It prints a command that raises the minimum only while each affected partition has three replicas in sync, and all
 			unfenced brokers are healthy. A topic with two replicas and a minimum of 2 is covered too, but rejects writes with
-			{acks=all} whenever one of its brokers restarts.`,
+			{acks=all} whenever one of its brokers restarts.
+
+			If an ACL keeps the controllers from reading a topic's logs, the remedy grants them Read on a pattern that has ACLs already.
+			An ACL for all topics would lock out the users who rely on {allow.everyone.if.no.acl.found}.`,
 	},
 	{
 		code: "BROKER_LOGS_UNCHECKED", severity: health.Note,
-		meaning: `The active controller cannot query a broker's log end offsets and leader epochs, or
+		meaning: `A voter cannot query a broker's log end offsets and leader epochs, or
 			{yakt.unclean.recovery.enable} is false. If all replicas crash, [unclean recovery](reference/failures.md#unclean-recovery)
 			may then skip the most complete replica, as Apache's controller can. Logs moved to a new disk would need a manual election.
 
-			The controller tests one topic per broker, so it misses permission problems on other topics. After a failover, it detects
-			a firewall or wrong credentials only once the broker is running.`,
-		action: `[Connect the controllers to the brokers](security.md#connect-the-controllers-to-the-brokers). The note clears in
-			about a minute, but stays while the brokers are down. If you cannot fix it during an outage, copy the replicas' log
-			directories before you start the brokers.`,
+			Each controller [tests its own access](reference/failures.md#how-the-controllers-test-their-access) while the broker runs.
+			A missing permission on only some topics is reported as {TOPICS_OUTSIDE_GUARANTEE}.`,
+		action: `[Connect the controllers to the brokers](security.md#connect-the-controllers-to-the-brokers). Restart a controller
+			after you correct its file. The note clears in about a minute, but stays while the brokers are down.
+			If you cannot fix it during an outage, copy the replicas' log directories before you start the brokers.`,
 	},
 	{
 		code: "NO_BROKERS", severity: health.Note,

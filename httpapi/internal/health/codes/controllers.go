@@ -197,8 +197,9 @@ var controllerCodes = []codeEntry{
 		meaning: `The certificate of a broker or controller, or a CA in its chain, expires within a week.
 
 			The active controller reads each broker's certificates with a TLS handshake on every TLS listener that it can reach: after
-			the broker's start, then hourly, and every minute in the last week. It is anonymous except on the listener in
-			{yakt.broker.client.listener.name}, so other listeners that require a client certificate log it as a failed login.`,
+			the broker's start, then hourly, and every minute in the last week. It is anonymous except on the listeners
+			[that get its credentials](reference/security.md#credentials-for-the-brokers), so others that require a client certificate
+			log it as a failed login.`,
 		action: `[Renew it](security.md#certificate-rotation).`,
 	},
 	{
