@@ -133,6 +133,19 @@ func (s *Settings) checkNoVoterIsStranded() error {
 	return nil
 }
 
+// checkEmptySecurity returns an error if a key that turns security on has lost its value. The new cluster would be open.
+func (s *Settings) checkEmptySecurity() error {
+	if text, isSet := s.Properties[protocolMapKey]; isSet && text == "" && s.Protocol == Plaintext {
+		return fmt.Errorf("%s: the key has no value; write the map on this line, or remove the key to use no security", protocolMapKey)
+	}
+
+	// An empty authorizer is Kafka's default. But a class on a line of its own is read as a key.
+	if _, isKey := s.Properties[standardAuthorizer]; isKey && s.Authorizer == nil {
+		return fmt.Errorf("%s: this line is not read as the value of %s; put both on one line", standardAuthorizer, authorizerKey)
+	}
+	return nil
+}
+
 // checkEmptyDataDir returns an error if the node would use its default directory only because a setting has no value. Its
 // data, and the mounted volume, are elsewhere.
 func (s *Settings) checkEmptyDataDir(flags Flags) error {

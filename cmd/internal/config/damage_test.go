@@ -53,6 +53,9 @@ var damagedLists = map[string]string{
 var damagedValues = map[string]string{
 	"offsets.topic.replication.factor=3 default.replication.factor=3 min.insync.replicas=2": "default.replication.factor and min.insync.replicas",
 
+	"listener.security.protocol.map=\n CONTROLLER:SSL":                                 ":5: listener.security.protocol.map: the key has no value",
+	"authorizer.class.name=\n org.apache.kafka.metadata.authorizer.StandardAuthorizer": "not read as the value of authorizer.class.name",
+
 	"broker.rack=a\\\nmin.insync.replicas=2":                     "the setting of min.insync.replicas",
 	`broker.rack=a\nmin.insync.replicas=2`:                       "the setting of min.insync.replicas",
 	"broker.rack: a min.insync.replicas: 2":                      "the setting of min.insync.replicas",
@@ -120,6 +123,7 @@ func TestIntactFilesAreNotTakenForDamaged(t *testing.T) {
 		voters + "1@127.0.0.1:9091,\\\n 2@b:1,",
 		servers + "127.0.0.1:9091\nplugin.port=8080",
 		voters + "1@127.0.0.1:9091,2@b:1\ninitial.controllers=1@127.0.0.1:9091:x,2@b:1:y",
+		"authorizer.class.name=",
 		"plugin.url=jdbc://user:123@db:5432",
 		"plugin.labels=service.name=kafka,k8s.node.id=1",
 		"plugin.opts=-Dlog.dir=/var/log",

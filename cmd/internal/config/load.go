@@ -21,6 +21,7 @@ func Load(flags Flags) (Settings, error) {
 	if err == nil { // After another mistake, a list may be empty only because it could not be read.
 		s.addLenient(s.checkControllerLists())
 	}
+	s.addLenient(s.checkEmptySecurity())
 	s.addLenient(s.checkEmptyDataDir(flags))
 	if flags.configIsEmpty && !flags.HasProperties() {
 		s.addLenient(errors.New("--config is empty; name the properties file, or omit the flag"))
