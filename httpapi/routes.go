@@ -156,6 +156,7 @@ func (s *Server) router() chi.Router {
 		s.counters.countResponses,
 		s.recoverPanics,
 		s.checkBrowserHost,
+		s.requireShadowToken,
 		s.requireStarted,
 		s.requireAuthentication,
 		withoutTrailingSlash,

@@ -4,8 +4,11 @@ package httpapi
 
 import (
 	"context"
+	"crypto/subtle"
 	"encoding/json"
 	"net/http"
+	"slices"
+	"strings"
 )
 
 // Shadow makes a Server that of a shadow. Such a server refuses all changes. Of its Controller it calls only Image, Leader,
@@ -15,6 +18,40 @@ type Shadow struct {
 	Report func() json.RawMessage
 	// StopFacts replaces Config.Facts for /v1/can-stop, whose yes needs newer evidence.
 	StopFacts func(context.Context) (Facts, error)
+	// Tokens has the secrets of which a request needs one. If it is empty, the listener alone decides who may read.
+	Tokens []string
+}
+
+// ShadowDemandsToken begins the problem of a request without a shadow's token. The commands recognize it by that.
+const ShadowDemandsToken = "This shadow follows a secured cluster, and demands its token."
+
+// requireShadowToken passes on only the requests with one of a shadow's tokens, the health checks, and the files of the web
+// page. Those have no data, and the page's script must run to take the token from its link.
+func (s *Server) requireShadowToken(next http.Handler) http.Handler {
+	if s.config.Shadow == nil || len(s.config.Shadow.Tokens) == 0 {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		sent := []byte(tokenOf(r))
+		wasSent := func(token string) bool { return subtle.ConstantTimeCompare(sent, []byte(token)) == 1 }
+		if isPublic(r.URL.Path) || isPage(r.URL.Path) || slices.ContainsFunc(s.config.Shadow.Tokens, wasSent) {
+			next.ServeHTTP(w, r)
+			return
+		}
+
+		w.Header().Set("WWW-Authenticate", `Bearer realm="YAKt shadow"`)
+		writeProblem(w, unauthorized(ShadowDemandsToken+" Open the link that it has printed, or send the file \"token\" of its data "+
+			"directory as a bearer token. For a command, use the shadow's account, or put the token into YAKT_SHADOW_TOKEN."))
+	})
+}
+
+// tokenOf returns the bearer token of a request, or "".
+func tokenOf(r *http.Request) string {
+	scheme, token, _ := strings.Cut(r.Header.Get(authorizationHeader), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		return ""
+	}
+	return strings.TrimSpace(token)
 }
 
 // shadowRoutes returns the route of the comparison, which only a shadow has.

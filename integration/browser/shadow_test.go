@@ -64,3 +64,27 @@ func TestShadowShowsKafkasQuickStartAsHealthy(t *testing.T) {
 	kafka.Kill()
 	c.waitVerdict(t, "Unknown")
 }
+
+func TestLinkOpensTheShadowOfASecuredCluster(t *testing.T) {
+	tier.Soak(t, "browser")
+	t.Parallel()
+	c := startChromium(t, profile{})
+
+	ca := harness.NewCA(t)
+	controller := ca.Yakt(t, "controller")
+	controller.Start(t)
+	file := filepath.Join(harness.TempDir(t), "shadow.properties")
+	check(t, os.WriteFile(file, []byte(strings.Join(append(ca.Stores(t, "shadow"), "security.protocol=SSL"), "\n")), 0o600))
+	shadow := harness.StartShadow(t, harness.TempDir(t), "--server", controller.Addr, "--command-config", file)
+	page := "http://" + shadow.Addr + "/"
+
+	c.open(t, page)
+	c.waitText(t, "#verdict", "Open the link that this shadow has printed")
+
+	c.open(t, page+"?from=link#token="+shadow.Token)
+	c.waitText(t, "#source", "shadow")
+	c.waitFor(t, "location.hash", "")
+
+	c.open(t, page)
+	c.waitText(t, "#source", "shadow")
+}

@@ -1,7 +1,10 @@
 package harness
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -25,6 +28,8 @@ func StartShadowOf(t testing.TB, program, dir string, args ...string) *Yakt {
 			t.Fatalf("the shadow has ended:\n%s", y.process.Output())
 		default:
 		}
+		token, _ := os.ReadFile(filepath.Join(dir, "token")) // Only the shadow of a secured cluster has one.
+		y.Token = strings.TrimSpace(string(token))
 		_, err := y.Get("/v1/shadow")
 		return err
 	})

@@ -32,6 +32,7 @@ type Yakt struct {
 	Args      []string // of `yakt server`, besides -a and -d
 	Program   string   // path of the binary; empty: Binary
 	Login              // of this test's connections
+	Token     string   // of this test's HTTP requests, if the process is a shadow that demands one
 
 	prefix  []string   // of the command line, such as "ip netns exec NAME"
 	parent  thread     // starts the process; nil: the usual one
@@ -221,6 +222,9 @@ func (y *Yakt) Do(method, path string, body io.Reader) (*http.Response, error) {
 	if y.User != nil {
 		password, _ := y.User.Password()
 		request.SetBasicAuth(y.User.Username(), password)
+	}
+	if y.Token != "" {
+		request.Header.Set("Authorization", "Bearer "+y.Token)
 	}
 	// A restarted server needs a new connection.
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: y.TLS}

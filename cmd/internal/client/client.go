@@ -9,6 +9,7 @@
 //	routes.go         reaches advertised addresses from behind a forwarded port
 //	http.go           requests to the HTTP API
 //	httplogin.go      authenticates them, without sending a SCRAM password
+//	shadowtoken.go    repeats them for a shadow that demands its token
 //	causes.go         turns a failed connection into its cause and a remedy
 //	diagnosis.go      asks a server again if the error does not show the cause
 //	describe.go       finds the leader, and asks it for the state of the quorum

@@ -138,7 +138,11 @@ func (c *Client) send(ctx context.Context, addr string, req *http.Request, login
 	if err != nil {
 		return nil, err
 	}
-	return c.sendOn(ctx, conn, addr, req, login)
+	body, err := c.sendOn(ctx, conn, addr, req, login)
+	if refusal := shadowRefusal(err); refusal != nil {
+		return c.resendWithShadowToken(ctx, addr, req, refusal)
+	}
+	return body, err
 }
 
 // sendOn is send on a connection that is open. It closes that after an error.

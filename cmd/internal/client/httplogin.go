@@ -125,7 +125,7 @@ func (c *Client) sendAfterUnansweredLogin(ctx context.Context, addr string, req 
 // connection is unfit for a password. Unlike a denial by an ACL, that names no error of Kafka.
 func demandsLogin(err error) bool {
 	p, ok := errors.AsType[*Problem](err)
-	return ok && (p.Status == http.StatusUnauthorized || p.Status == http.StatusForbidden && p.Name == "")
+	return ok && shadowRefusal(err) == nil && (p.Status == http.StatusUnauthorized || p.Status == http.StatusForbidden && p.Name == "")
 }
 
 // needsOwnPort returns the error for an HTTP proxy, which cannot pass SASL on.

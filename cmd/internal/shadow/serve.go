@@ -43,7 +43,7 @@ func (s *shadow) serve(ctx context.Context) {
 		NodeID:     noNode,
 		ClusterID:  s.ClusterID,
 		Controller: reader{shadow: s},
-		Shadow:     &httpapi.Shadow{Report: s.reportJSON, StopFacts: s.stopFacts},
+		Shadow:     &httpapi.Shadow{Report: s.reportJSON, StopFacts: s.stopFacts, Tokens: s.tokens},
 		Ready:      s.ready,
 		Starting:   s.starting,
 		Facts:      s.facts,

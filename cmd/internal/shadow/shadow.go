@@ -63,6 +63,8 @@ type Config struct {
 	// Listener gets the HTTP requests. With TLS, which may be nil, it accepts only encrypted connections.
 	Listener net.Listener
 	TLS      *ssl.TLS
+	// DemandsToken limits the HTTP API to those who have the token in DataDir, and to the commands of this account.
+	DemandsToken bool
 	// HostNames are those by which browsers may reach the listener.
 	HostNames []string
 	Logger    *slog.Logger
@@ -78,6 +80,8 @@ type shadow struct {
 	history *history.History
 	surveys survey.Shared[survey.Survey]
 	streaks streaks
+	// tokens has those that the HTTP API accepts. If it is empty, none is needed.
+	tokens []string
 	// resumed says that an earlier run has followed a cluster with this data directory.
 	resumed bool
 	// started is closed once the shadow has first caught up.
@@ -165,6 +169,12 @@ func (s *shadow) run(ctx context.Context) error {
 	}
 	defer s.history.Close()
 
+	withdrawToken, err := s.createTokens()
+	if err != nil {
+		return err
+	}
+	defer withdrawToken()
+
 	ctx, cancel := context.WithCancel(ctx)
 	var parts sync.WaitGroup
 	parts.Go(func() { s.serve(ctx) })
@@ -180,7 +190,7 @@ func (s *shadow) run(ctx context.Context) error {
 		}
 	})
 
-	err := s.follow(ctx)
+	err = s.follow(ctx)
 	cancel()
 	parts.Wait()
 	return errors.Join(err, s.save())

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"net/url"
 	"os"
 	"strings"
 
@@ -19,6 +20,7 @@ import (
 	"yakt/cmd/internal/dialer"
 	"yakt/cmd/internal/security"
 	"yakt/cmd/internal/shadow"
+	"yakt/cmd/internal/shadowtoken"
 	"yakt/wire/ssl"
 )
 
@@ -39,7 +41,7 @@ type Follow struct {
 	DataDir          string   `short:"d" default:"yakt-shadow" placeholder:"DIR" help:"Directory for the comparison's results and the history (default: yakt-shadow)."`
 	Addr             string   `short:"a" default:"127.0.0.1:5090" placeholder:"HOST:PORT" help:"Address of the web page and the HTTP API (default: 127.0.0.1:5090)."`
 	TLSConfig        string   `placeholder:"FILE" help:"Properties file with the ssl.* keys for --addr. ssl.client.auth=required authenticates its clients."`
-	NoAuthentication bool     `help:"Allow unauthenticated access to the metadata on a non-loopback address."`
+	NoAuthentication bool     `help:"Let anybody who reaches --addr read the metadata, without a token or a certificate."`
 	HostNames        []string `placeholder:"NAME" help:"Additional host names that browsers use for --addr."`
 	LogFormat        string   `enum:"text,json" default:"text" placeholder:"text|json" help:"Format of the log."`
 }
@@ -81,10 +83,20 @@ func (c *Follow) Serve(ctx context.Context, logger *slog.Logger, stdout io.Write
 	}
 	defer listener.Close()
 
+	// Loopback is no protection from the other accounts of this machine, which the cluster itself would refuse.
+	clusterIsSecured := cluster.TLS != nil || cluster.Login != nil
+	demandsToken := clusterIsSecured && !authenticates && !c.NoAuthentication
+
 	return shadow.Run(ctx, shadow.Config{
 		Cluster: cluster, ClusterID: c.ClusterID, DataDir: c.DataDir,
-		Listener: listener, TLS: tls, HostNames: append(c.HostNames, host), Logger: logger,
-		OnReady: func(clusterID string) { c.printBanner(stdout, clusterID, config.Reachable(listener.Addr().String())) },
+		Listener: listener, TLS: tls, DemandsToken: demandsToken, HostNames: append(c.HostNames, host), Logger: logger,
+		OnReady: func(clusterID string) {
+			var token string
+			if demandsToken {
+				token, _ = shadowtoken.Lasting(c.DataDir) // The shadow has just read it, and works without a link too.
+			}
+			c.printBanner(stdout, clusterID, config.Reachable(listener.Addr().String()), token)
+		},
 	})
 }
 
@@ -109,16 +121,22 @@ func (c *Follow) loadTLS() (*ssl.TLS, error) {
 	return tls, values.Mask(err)
 }
 
-func (c *Follow) printBanner(stdout io.Writer, clusterID, addr string) {
+// printBanner says how to reach the shadow. token is empty if it demands none.
+func (c *Follow) printBanner(stdout io.Writer, clusterID, addr, token string) {
 	scheme, flags := "http", "--server "+addr
 	if c.TLSConfig != "" {
 		scheme = "https"
 		flags += " --command-config FILE"
 	}
 
+	page := scheme + "://" + addr + "/"
+	if token != "" {
+		page += "#token=" + url.QueryEscape(token)
+	}
+
 	var text strings.Builder
 	cli.Line(&text, "YAKt follows %s as a shadow (a read-only observer), and changes nothing.", clusterName(clusterID))
-	cli.Line(&text, "  page:    %s://%s/", scheme, addr)
+	cli.Line(&text, "  page:    %s", page)
 	cli.Line(&text, "  health:  yakt status %s", flags)
 	cli.Line(&text, "  report:  yakt shadow report %s", flags)
 	cli.Line(&text, "  data:    %s", c.DataDir)

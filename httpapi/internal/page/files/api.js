@@ -27,18 +27,50 @@ export function askForCredentials() {
   refusal = null;
 }
 
+// A shadow's link ends in #token=TOKEN. The token leaves the address, and is stored for this origin.
+// A cookie would also go to other accounts' ports on the same host.
+const tokenItem = 'yakt-shadow-token';
+let token = withStorage((storage) => storage.getItem(tokenItem));
+
+function withStorage(use) {
+  try {
+    return use(localStorage);
+  } catch {
+    return null; // the browser forbids storage, so the token lasts until a reload
+  }
+}
+
+function setToken(value) {
+  token = value;
+  withStorage((storage) => (value ? storage.setItem(tokenItem, value) : storage.removeItem(tokenItem)));
+}
+
+function takeTokenFromLink() {
+  const linked = new URLSearchParams(location.hash.slice(1)).get('token');
+  if (!linked) return;
+  setToken(linked);
+  history.replaceState(null, '', location.pathname + location.search);
+  askForCredentials();
+}
+takeTokenFromLink();
+addEventListener('hashchange', takeTokenFromLink);
+
 async function request(path, query, accept, signal) {
   if (refusal && Date.now() < refusal.until) throw refusal.problem;
   const address = new URL(path, document.baseURI);
   address.username = address.password = ''; // fetch refuses them, and the browser remembers them
   address.search = new URLSearchParams(Object.entries(query).filter(([, value]) => value));
-  const response = await fetch(address, { headers: { Accept: accept }, cache: 'no-store', signal });
+  const headers = { Accept: accept, ...(token && { Authorization: `Bearer ${token}` }) };
+  const response = await fetch(address, { headers, cache: 'no-store', signal });
   if (response.ok) return response;
   const body = await response.json().catch(() => null);
   // Without a detail, a proxy has answered in the node's place.
   if (typeof body?.detail !== 'string' && response.status >= 500) throw noAnswer;
   const problem = new Problem(response.status, body?.detail ?? `The answer has the status ${response.status}.`);
+  problem.needsLink = response.headers.get('WWW-Authenticate')?.includes('YAKt shadow');
   if (response.status === 401) refusal = { problem, until: Date.now() + 60000 };
+  // A controller may have this address by now, and the token would hide the password.
+  if (response.status === 401 && !problem.needsLink) setToken(null);
   throw problem;
 }
 

@@ -68,7 +68,8 @@ function judge(report, problem) {
       return unknown('No answer', `${report && !report.shadow ? `Controller ${report.nodeId}` : 'This node'} does not answer`,
         'The node is down, or this browser cannot reach it. The state of the cluster is unknown.');
     case 401:
-      return unknown('Not signed in', 'You are not signed in', 'The node rejected your user name or password.');
+      return unknown('Not signed in', 'You are not signed in',
+        problem.needsLink ? 'Open the link that this shadow has printed.' : 'The node rejected your user name or password.');
     case 403:
       return unknown('No permission', 'You are not authorized to see this cluster’s health', problem.message);
     default:
@@ -111,7 +112,7 @@ function showVerdict({ tone, word, title, text }, report, problem) {
 }
 
 function advice(report, problem) {
-  if (problem?.status === 401) return h('p', null, button('sign-in', 'Sign in'));
+  if (problem?.status === 401) return !problem.needsLink && h('p', null, button('sign-in', 'Sign in'));
   const links = report && (problem || report.stale) && elsewhere(report);
   return (problem || links) && h('p', null,
     problem && ['This page keeps trying', report && [', and shows the last answer, from ', time(answered)], '. '],
