@@ -112,8 +112,8 @@ var descriptions = map[IncidentKind]Description{
 		Apache: "Elected {apache} after the fencing of {failed}, which normally takes a session timeout.",
 		YAKt: "Would also have elected {yakt}. If the broker's process had ended and its port refused connections, " +
 			"YAKt would normally have done so without waiting for the session.",
-		Consequence: "After a crash of the process, the outage would have been shorter by up to one session timeout. The ISR would also " +
-			"have shrunk earlier, which can lose records if more brokers fail within seconds. A frozen or unreachable broker makes no difference.",
+		Consequence: "After a crash of the process, the outage would have been shorter by up to one session timeout. These " +
+			"partitions had two other replicas in sync. For any others, and for a frozen or unreachable broker, YAKt waits for the session too.",
 	},
 	Refused: {
 		Title:       "YAKt would have refused a request",

@@ -245,7 +245,7 @@ func (rp *replay) effectOfSameLeader(o outcomes, settings *plan.Settings) Incide
 	if !isUnclean(o.before, o.apache) {
 		b, registered := rp.before.Broker(rp.Broker)
 		unannounced := registered && b.Active() && (rp.Kind == Fencing || rp.Kind == Registration)
-		if unannounced && o.before.Leader == rp.Broker {
+		if unannounced && o.before.Leader == rp.Broker && plan.HasEnoughSuccessors(&o.before, rp.Broker) {
 			return BrokerFailed
 		}
 		if o.onNewDisk {

@@ -178,6 +178,16 @@ func TestFailureOfALeaderIsOneIncidentButItsShutdownIsNone(t *testing.T) {
 	}
 }
 
+// YAKt would have waited for the session too.
+func TestFailureOfALeaderWithOneSuccessorIsNoIncident(t *testing.T) {
+	c := newCluster(t, 2, 1, 2)
+	c.write(slices.Concat(changes(2, 2, 2), fence)...)
+	c.expect(Fencing, Counts{Same: 1})
+	if len(c.tally.Incidents) > 0 {
+		t.Errorf("got %+v", c.tally.Incidents)
+	}
+}
+
 func TestOutageOfTenThousandPartitionsIsOneIncident(t *testing.T) {
 	tier.Gate(t)
 	const n = 10_000
