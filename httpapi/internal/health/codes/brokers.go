@@ -15,8 +15,9 @@ var brokerCodes = []codeEntry{
 	},
 	{
 		code: "BROKER_CRASHED", severity: health.Warning, except: exception{health.Failure, "if it leads a partition"},
-		meaning: `A broker process has exited, but could not be [fenced early](reference/failures.md#when-a-broker-crashes). The
-			partitions that it leads are unavailable, but not counted as offline, until its session expires and it is fenced.`,
+		meaning: `A broker process has exited, but is not fenced yet. Usually some of its partitions lack two other live in-sync
+			replicas, so it [stays in their ISRs](reference/failures.md#when-a-broker-crashes) until its session expires. Until then they
+			acknowledge no write with {acks=all}. Those that it leads are unavailable, but not counted as offline.`,
 		action: `Find the cause in the broker or kernel log, and start the broker with its data.`,
 	},
 	{
