@@ -1,6 +1,7 @@
 package controller
 
-// This file has the periodic tasks that look after a min.insync.replicas which nobody has chosen (plan/defaults.go).
+// This file looks after the defaults that nobody has chosen (plan/defaults.go): it has the periodic tasks for min.insync.replicas, and
+// finds the brokers that bypass the replication factor.
 
 import (
 	"time"
@@ -31,4 +32,14 @@ func (c *Controller) minISRTasks() []*periodicTask {
 		needed:   func(time.Time) bool { return len(minisr.MarkedAsHeld(c.writer.Head())) > 0 },
 	}
 	return []*periodicTask{adopt, release}
+}
+
+// BrokersWithOwnDefaultFactor returns the brokers whose automatic topics get one replica, although this controller's default is
+// higher. Only the active controller keeps that up to date, and only with Config.AskConfigs.
+func (c *Controller) BrokersWithOwnDefaultFactor() []int32 {
+	img := c.Image()
+	if c.settings.DefaultReplicationFactor == 1 || img.NumBrokers() < 2 {
+		return nil
+	}
+	return c.brokerConfigs.cache.WithOwnDefaultFactor(img)
 }

@@ -248,7 +248,9 @@ func (s *Server) newTopicGuaranteeRisks(r *changeRequest, body createTopicBody, 
 	}
 	v := s.viewerOf(r.Request)
 	judge := guarantee.NewJudge(v.image, guarantee.Facts{}) // The metadata has all that the request can change.
-	return judge.RisksOfNewTopic(body.Name, body.Configs, int32(replicationFactor), v.seesConfigs(image.ConfigBroker, allBrokers))
+	seesDefaults := v.seesConfigs(image.ConfigBroker, allBrokers)
+	return slices.Concat(judge.RisksOfNewTopic(body.Name, body.Configs, int32(replicationFactor), seesDefaults),
+		judge.RisksOfNoSpare(body.Name, body.Configs, int32(replicationFactor), seesDefaults))
 }
 
 // moveGuaranteeRisks judges new lists of replicas for some partitions.

@@ -403,7 +403,7 @@ func TestEnablingELRNeverChangesMinISRUnannounced(t *testing.T) {
 		"higher controller":    {[]int{1}, nil, 3, "rises from 1 to 3"},
 		"equal":                {[]int{2}, nil, 2, ""},
 		"stored":               {[]int{0}, []records.Record{forAll("2")}, 1, ""},
-		"deleted overrides":    {[]int{0}, append(onAllBrokers("3"), forAll("2")), 1, "falls from 3 to 2"},
+		"deleted overrides":    {[]int{0}, append(onAllBrokers("3"), forAll("2")), 1, ""},
 		"one deleted override": {[]int{2}, append(onAllBrokers("3")[:1], forAll("2")), 1, "differ (2, 3)"},
 		"different files":      {[]int{1, 2}, nil, 1, "differ (1, 2)"},
 		"unknown files":        {[]int{0}, nil, 1, "are unknown"},

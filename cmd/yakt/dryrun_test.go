@@ -27,7 +27,7 @@ func TestEachCommandWithYesHasADryRun(t *testing.T) {
 
 func TestDryRunChangesNothingEvenWithYes(t *testing.T) {
 	c := cmdtest.NewCluster(t, 2)
-	c.Send("POST", "/v1/topics", `{"name": "orders", "numPartitions": 2}`)
+	c.Send("POST", "/v1/topics", `{"name": "orders", "numPartitions": 2, "replicationFactor": 1}`)
 	t.Chdir(t.TempDir())
 	execute := func(text string) error {
 		line, err := parse(newParser(), strings.Fields(text))

@@ -52,14 +52,13 @@ func awaitOutput(t *testing.T, server, line, text string) {
 	})
 }
 
-func TestProductionClusterIsCoveredAtEachController(t *testing.T) {
+func TestNewClusterIsCoveredAtEachController(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
-	const production = longTimeouts + "\ndefault.replication.factor=3\nmin.insync.replicas=2"
-	first, addr := cmdtest.RunNode(t, cmdtest.Settings(t, production, "-d", t.TempDir()))
+	first, addr := cmdtest.RunNode(t, cmdtest.Settings(t, longTimeouts, "-d", t.TempDir()))
 	nodes := []*node.Node{first}
 	for _, id := range []string{"2", "3"} {
-		standby, _ := cmdtest.RunNode(t, cmdtest.Settings(t, production, "-i", id, "-d", t.TempDir(), "-e", "1/"+addr))
+		standby, _ := cmdtest.RunNode(t, cmdtest.Settings(t, longTimeouts, "-i", id, "-d", t.TempDir(), "-e", "1/"+addr))
 		nodes = append(nodes, standby)
 	}
 	startAnsweringBrokers(t, first, 1)
@@ -104,16 +103,17 @@ func TestProductionClusterIsCoveredAtEachController(t *testing.T) {
 	}
 }
 
-func TestAdviceToEnableELRKeepsTheBrokersMinISR(t *testing.T) {
+func TestEnablingELRKeepsTheBrokersMinISR(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
 	s := startScene(t, "--metadata-version 4.0", "")
 	startAnsweringBrokers(t, s.first, 2)
 	s.run("yakt topics create orders -r 3")
 
-	const restore = "`yakt brokers alter --all --set min.insync.replicas=2 --yes`"
-	awaitOutput(t, s.first.Addr(), "yakt features set eligible.leader.replicas.version=1 --dry-run", restore)
-	s.follow("yakt status", "ELR_OFF")
+	// The controller refuses this until it has read the brokers' configs.
+	harness.Eventually(t, time.Minute, "ELR is enabled", func() error {
+		return runLine(t, s.first.Addr(), "yakt features set eligible.leader.replicas.version=1", io.Discard)
+	})
 	awaitOutput(t, s.first.Addr(), "yakt topics describe orders", "GUARANTEE covered.")
 }
 

@@ -99,7 +99,7 @@ func TestRemediesForFeaturesAndConfigsEndTheirChecks(t *testing.T) {
 		{status, "ELR_OFF", "--metadata-version 4.0", ""},
 		{status, "FEATURES_BEHIND", "--metadata-version 4.0 --feature group.version=0", ""},
 		{status, "FEATURES_BEHIND", "--feature eligible.leader.replicas.version=0 --feature share.version=0", ""},
-		{status, "SETTING_OVERRIDDEN", "", "--override min.insync.replicas=2"},
+		{status, "SETTING_OVERRIDDEN", "", "--override min.insync.replicas=3"},
 		{status, "SETTING_OVERRIDDEN", "--metadata-version 3.9", "--metadata-version 4.3"},
 		{status, "SETTING_OVERRIDDEN", "--metadata-version 4.0", "--feature eligible.leader.replicas.version=1"},
 		{"yakt can-stop 101", "MIN_ISR_UNKNOWN", "--metadata-version 3.9", ""},

@@ -31,9 +31,6 @@ func (v *View) defaultReplicationFactor() int {
 	return v.currentPool().automaticFactor()
 }
 
-// AutomaticReplicationFactor returns the factor that a new topic gets if neither its request nor default.replication.factor names one.
-func AutomaticReplicationFactor(img *image.Image) int { return newPlacementPool(img).automaticFactor() }
-
 // automaticFactor counts fenced brokers too, or a topic that is created during a restart would have too few replicas for good.
 func (pool *placementPool) automaticFactor() int {
 	return max(min(safeReplicationFactor, len(pool.brokers)), 1) // Without any broker, the placement refuses the topic.

@@ -8,6 +8,8 @@ const (
 	GuaranteeLost Code = "GUARANTEE_LOST"
 	// GuaranteeSuspended says that a cancellation leaves fewer copies of acknowledged messages than the guarantee needs.
 	GuaranteeSuspended Code = "GUARANTEE_SUSPENDED"
+	// NoSpareReplica says that a new topic rejects writes with acks=all while any of its replicas is down.
+	NoSpareReplica Code = "NO_SPARE_REPLICA"
 	// MinISRReplaced says that enabling eligible leader replicas changes the min.insync.replicas of brokers, or may.
 	MinISRReplaced Code = "MIN_ISR_REPLACED"
 )

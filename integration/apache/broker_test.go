@@ -75,7 +75,7 @@ func TestReplicaSurvivesALostBroker(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer direct.Close()
-	if _, err := kadm.NewClient(direct).CreateTopic(ctx, 4, 2, nil, "shared"); err != nil {
+	if _, err := kadm.NewClient(direct).CreateTopic(ctx, 4, 2, map[string]*string{"min.insync.replicas": new("1")}, "shared"); err != nil {
 		t.Fatal(err)
 	}
 	produce(t, ctx, client, "shared", 1000)

@@ -33,7 +33,7 @@ func TestBrokerTellsTheLastEpochOfALog(t *testing.T) {
 	if err := os.WriteFile(file, []byte(strings.Join(authorizer, "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	y := harness.StartYakt(t, "--config", file)
+	y := harness.StartYakt(t, harness.WithKafkasDefaults("--config", file)...)
 	properties := append(authorizer, "log.cleaner.backoff.ms=200", "log.retention.check.interval.ms=200", "log.initial.task.delay.ms=0")
 	asked := StartBroker(t, Current, 101, y, ByBootstrapServers(y), properties...)
 	other := StartBroker(t, Current, 102, y, ByBootstrapServers(y), properties...)

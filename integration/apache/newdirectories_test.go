@@ -24,7 +24,7 @@ func TestReimagedBrokerWipesNoReplica(t *testing.T) {
 	for name, level := range map[string]int{"WithELR": 1, "WithoutELR": 0} {
 		t.Run(name, func(t *testing.T) {
 			feature := fmt.Sprint("eligible.leader.replicas.version=", level)
-			reimageLastLeader(t, harness.StartQuorum(t, "--feature", feature, "--override", noRebalance))
+			reimageLastLeader(t, harness.StartQuorum(t, harness.WithKafkasDefaults("--feature", feature, "--override", noRebalance)...))
 		})
 	}
 }

@@ -91,7 +91,7 @@ func outsideAddr(t *testing.T, network *harness.Network) string {
 
 // startOutageCluster starts the controller with some arguments, but not the broker.
 func startOutageCluster(t *testing.T, network *harness.Network, args ...string) *outageCluster {
-	c := &outageCluster{network: network, controller: network.StartYakt(t, controllerHost, args...)}
+	c := &outageCluster{network: network, controller: network.StartYakt(t, controllerHost, harness.WithKafkasDefaults(args...)...)}
 
 	// Most consumers that join before their topic exists wait five minutes for it, wherever they have bootstrapped. So the
 	// broker must not create the groups' topic first. It cannot with two replicas.

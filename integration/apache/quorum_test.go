@@ -20,7 +20,7 @@ import (
 func TestBrokerOutlivesTheLeader(t *testing.T) {
 	tier.Gate(t)
 	needJava(t)
-	q := harness.StartQuorum(t)
+	q := harness.StartQuorum(t, harness.WithKafkasDefaults()...)
 	addrs := []string{q.Nodes[0].Addr, q.Nodes[1].Addr, q.Nodes[2].Addr}
 	b := StartBroker(t, Current, 101, q.Nodes[0], "controller.quorum.bootstrap.servers="+strings.Join(addrs, ","))
 	b.WaitRunning(t)

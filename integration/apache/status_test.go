@@ -18,7 +18,7 @@ import (
 func TestStatusExplainsFaults(t *testing.T) {
 	tier.Soak(t, "brokers")
 	needJava(t)
-	q := harness.StartQuorum(t)
+	q := harness.StartQuorum(t, harness.WithKafkasDefaults()...)
 	first := StartBroker(t, Current, 101, q.Nodes[0], ByBootstrapServers(q.Nodes...))
 	second := StartBroker(t, Current, 102, q.Nodes[0], ByBootstrapServers(q.Nodes...))
 	first.WaitUnfenced(t)

@@ -41,7 +41,7 @@ func TestToolsPrintTheSameAsWithApache(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	y := harness.StartYakt(t, "--metadata-version", latestLevel, "--config", propertiesFile(t, authorized...))
+	y := harness.StartYakt(t, harness.WithKafkasDefaults("--metadata-version", latestLevel, "--config", propertiesFile(t, authorized...))...)
 	c := startCluster(t, tools, y.ClusterID, y.Addr, y)
 	routes := []*route{
 		{name: throughBroker, cluster: c, broker: c.brokers[0].Addr},

@@ -74,7 +74,7 @@ func TestPossibleLossIsNamedFirst(t *testing.T) {
 	tier.Soak(t, "browser")
 	t.Parallel()
 	c := startChromium(t, profile{})
-	y := harness.StartYakt(t)
+	y := harness.StartYakt(t, harness.WithKafkasDefaults()...)
 	register(t, y, 101, "north")
 	register(t, y, 102, "east")
 	y.Send(t, "POST", "/v1/topics", `{"name":"orders","replicationFactor":2}`)

@@ -25,7 +25,7 @@ func TestPageShowsSizesAndEffectiveConfigsOfRealBrokers(t *testing.T) {
 	tier.Soak(t, "browser")
 	t.Parallel()
 	c := startChromium(t, profile{})
-	y := harness.StartYakt(t, "--override", "broker.session.timeout.ms=3600000")
+	y := harness.StartYakt(t, harness.WithKafkasDefaults("--override", "broker.session.timeout.ms=3600000")...)
 	first := apache.StartBroker(t, apache.Current, 101, y, apache.ByBootstrapServers(y),
 		"log.retention.ms=3600000", "ssl.key.password=secret")
 	second := apache.StartBroker(t, apache.Current, 102, y, apache.ByBootstrapServers(y))
@@ -78,7 +78,7 @@ func TestPageAsksTheBrokersOnlyForAnOpenView(t *testing.T) {
 	t.Parallel()
 	const markup = `<img src=x><b>&amp;</b>`
 	c := startChromium(t, profile{})
-	y := harness.StartYakt(t)
+	y := harness.StartYakt(t, harness.WithKafkasDefaults()...)
 	register(t, y, 101, "left")
 	register(t, y, 102, "right")
 	y.Send(t, "POST", "/v1/topics", `{"name":"orders","replicationFactor":2,"configs":{"retention.bytes":1073741824}}`)

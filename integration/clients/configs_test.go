@@ -48,7 +48,7 @@ func TestConfigsAreChangedAndDescribed(t *testing.T) {
 	got := configsOf(t, described, err, "orders")
 	for name, want := range map[string]string{
 		"retention.ms": "5", "cleanup.policy": "delete,compact", "segment.bytes": "2000000",
-		"min.insync.replicas": "1", "preallocate": "false",
+		"min.insync.replicas": "2", "preallocate": "false",
 	} {
 		if value := got[name]; value != want {
 			t.Errorf("%s is %q, want %q", name, value, want)

@@ -28,7 +28,7 @@ func TestBrokerAndClusterHaveTheirOwnConfigs(t *testing.T) {
 	expect(t, y, "DELETE", brokerConfigs+"/log.retention.ms", "", 200, `"deleted":{"log.retention.ms":"1000"}`)
 	expect(t, y, "DELETE", brokerConfigs+"/log.retention.ms", "", 200, `"deleted":{}`)
 	expect(t, y, "DELETE", clusterConfigs+"/log.retention.ms", "", 200, `"deleted":{"log.retention.ms":"86400000"}`)
-	expect(t, y, "GET", clusterConfigs, "", 200, `{"log.cleanup.policy":"compact,delete","min.insync.replicas":"1"}`)
+	expect(t, y, "GET", clusterConfigs, "", 200, `{"log.cleanup.policy":"compact,delete","min.insync.replicas":"2"}`)
 }
 
 func TestMistakesChangeNoConfig(t *testing.T) {

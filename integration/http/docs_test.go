@@ -66,7 +66,7 @@ func TestDocumentedCommandsAnswerAsDocumented(t *testing.T) {
 func TestSessionGetsTheRecordedResponses(t *testing.T) {
 	t.Parallel()
 	const file = "testdata/session.txt"
-	seen := runExamples(t, file)
+	seen := runExamples(t, file, harness.WithKafkasDefaults()...)
 	for _, r := range slices.Concat(originalRoutes, []string{"GET readyz", "GET v1", "POST v1", "PATCH v1", "DELETE v1"}) {
 		if !seen[r] {
 			t.Errorf("%s has no example of %s", file, r)
@@ -74,9 +74,9 @@ func TestSessionGetsTheRecordedResponses(t *testing.T) {
 	}
 }
 
-// runExamples runs the commands of a file on a new cluster, and compares the responses. It returns the methods and
-// routes that the commands have used, such as "GET v1".
-func runExamples(t *testing.T, file string) map[string]bool {
+// runExamples runs the commands of a file on a new cluster with further flags, and compares the responses. It returns the
+// methods and routes that the commands have used, such as "GET v1".
+func runExamples(t *testing.T, file string, flags ...string) map[string]bool {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -85,7 +85,7 @@ func runExamples(t *testing.T, file string) map[string]bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	y := startWithAuthorizer(t)
+	y := startWithAuthorizer(t, flags...)
 	c := comparison{learned: map[string]string{}}
 	_, port, err := net.SplitHostPort(y.Addr)
 	if err != nil {

@@ -96,8 +96,8 @@ func expect(t testing.TB, y *harness.Yakt, method, path, body string, status int
 }
 
 // startWithAuthorizer starts a controller that has ACLs, and lets the test do everything.
-func startWithAuthorizer(t testing.TB) *harness.Yakt {
+func startWithAuthorizer(t testing.TB, flags ...string) *harness.Yakt {
 	t.Helper()
-	return harness.StartYakt(t, "--config", propertiesFile(t,
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"))
+	file := propertiesFile(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
+	return harness.StartYakt(t, append(flags, "--config", file)...)
 }

@@ -148,7 +148,11 @@ func TestReleaseOpensTodaysDirectory(t *testing.T) {
 	dir := newDir(t)
 	metadata := store(t, todaysProgram(t), dir, false)
 	eachRelease(t, func(t *testing.T, commit string) {
-		opensWhole(t, programOf(t, commit), copyDir(t, dir, newDir(t)), metadata, byRestart)
+		mayChange := byRestart
+		if !isSince(commit, withBalancer) { // Such a release lists the controller's own state among the configs.
+			mayChange = regexp.MustCompile(byRestart.String() + `|^\.configs`)
+		}
+		opensWhole(t, programOf(t, commit), copyDir(t, dir, newDir(t)), metadata, mayChange)
 	})
 }
 

@@ -30,7 +30,7 @@ func TestOnlySettingsWithAnotherEffectDiffer(t *testing.T) {
 	img := startedWith(" min.insync.replicas 2")
 	for _, test := range []struct{ one, other, want string }{
 		{"", "unclean.leader.election.enable=true", "unclean.leader.election.enable"},
-		{"num.partitions=3", "default.replication.factor=3", "default.replication.factor num.partitions"},
+		{"num.partitions=3", "default.replication.factor=3", "default.replication.factor (revision 1) num.partitions"},
 		{"", "log.retention.hours=1", "log.retention.ms"},
 		{"", "group.consumer.max.session.timeout.ms=90000", "group.consumer.max.session.timeout.ms"},
 		{"", "delegation.token.secret.key=a", "delegation.token.secret.key"},

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"yakt/controller/configs"
 	"yakt/controller/plan"
 	"yakt/raftlog"
 )
@@ -247,6 +248,7 @@ func (s *Settings) derive() {
 		s.LeaderImbalanceInterval = 0 // This turns the check off.
 	}
 	s.EarlyLeaderReturn = s.Properties[imbalanceIntervalKey] == ""
+	s.MinISRUnset = s.Properties[configs.MinISR] == ""
 	s.MutationWindow = time.Duration(s.inputs.quotaWindowCount) * s.inputs.quotaWindow
 }
 

@@ -230,7 +230,8 @@ func newClusterSection(s *Settings) section {
 		{Flag: "--add-scram=ENTRY|@FILE", Value: repeated(&s.inputs.addScramFlags),
 			Meaning: "SCRAM user for a new cluster, as for Kafka's format tool, or a file with one user per line."},
 		{Key: "min.insync.replicas", Value: number(&s.MinISR, 1, maxInt), Default: "1",
-			Meaning: "A new cluster with ELR stores this value as the cluster-wide default, which overrides the brokers' static config."},
+			Meaning: "A new cluster with ELR stores this value as the cluster-wide default, which overrides the brokers' static config. " +
+				"If it is not set, the cluster [stores 2](configuration.md#defaults-of-a-new-cluster)."},
 	}}
 }
 
@@ -256,8 +257,8 @@ func brokerSection(s *Settings) section {
 			Meaning: "For tests: dummy brokers join the ISR after this time, such as 1s, unless a real broker is registered."},
 		{Key: "num.partitions", Common: true, Value: number(&s.NumPartitions, 1, maxInt), Default: "1",
 			Meaning: "Default number of partitions for a new topic."},
-		{Key: "default.replication.factor", Common: true, Value: number(&s.DefaultReplicationFactor, 1, math.MaxInt16),
-			Default: "1", Meaning: "Default replication factor for a new topic."},
+		{Key: "default.replication.factor", Common: true, Revision: 1, Value: number(&s.DefaultReplicationFactor, 1, math.MaxInt16),
+			DefaultNote: "3, or the number of brokers if that is lower", Meaning: "Default replication factor for a new topic."},
 		{Key: "unclean.leader.election.enable", Value: boolean(&s.UncleanElection), Default: "false",
 			Meaning: "Elect a replica outside the ISR if no in-sync replica is alive."},
 		{Key: configs.PropertyDeleteTopics, Common: true, Value: boolean(new(bool)), Default: "true",

@@ -35,7 +35,7 @@ func TestEachSupportedKeyChangesItsSetting(t *testing.T) {
 		"node.id=17":                                        func(s *S) { s.NodeID = 17 },
 		"num.partitions=12":                                 func(s *S) { s.NumPartitions = 12 },
 		"default.replication.factor=3":                      func(s *S) { s.DefaultReplicationFactor = 3 },
-		"min.insync.replicas=2":                             func(s *S) { s.MinISR = 2 },
+		"min.insync.replicas=2":                             func(s *S) { s.MinISR, s.MinISRUnset = 2, false },
 		"unclean.leader.election.enable=TRUE":               func(s *S) { s.UncleanElection = true },
 		"auto.leader.rebalance.enable=false":                func(s *S) { s.LeaderImbalanceInterval = 0 },
 		"replica.lag.time.max.ms=10000":                     func(s *S) { s.ReplicaLagTime = 10 * second },

@@ -69,7 +69,6 @@ var leftUnset = map[string]string{
 	"plan.Settings.ClusterID":     "the controller takes it from the log",
 	"plan.Settings.ControllerIDs": "the controller takes them from the voters",
 	"plan.Settings.StepRecords":   onlyForTests,
-	"plan.Settings.MinISRUnset":   noSetting,
 
 	"raftlog.Config.FS":           onlyForTests,
 	"raftlog.Config.MinFreeBytes": noSetting,

@@ -208,6 +208,7 @@ func (n *Node) addActiveControllerFacts(facts *httpapi.NodeFacts) {
 	facts.BrokersWithoutACL = n.refusals.BrokersWithoutACL(n.settings.Authorizer)
 	facts.AuthorizingBrokers = n.controller.AuthorizingBrokers()
 	facts.BrokersWithoutAuthorizer = n.controller.BrokersWithoutAuthorizer()
+	facts.BrokersWithOwnDefaultFactor = n.controller.BrokersWithOwnDefaultFactor()
 	facts.BrokerMinISRs = n.controller.BrokerMinISRs()
 	facts.BrokerOverrides = brokerOverrides(n.controller.Image(), facts.BrokerMinISRs)
 	facts.BrokerCertificates = n.brokerCertificates.Expiries()

@@ -23,7 +23,7 @@ func TestBannerExplainsOnlyTheFirstBroker(t *testing.T) {
 	dir := t.TempDir()
 	n := cmdtest.RunFixedNode(t, dir)
 	check(n, "kafka-storage.sh format", true)
-	check(n, "cluster-wide min.insync.replicas=1 ", true)
+	check(n, "cluster-wide min.insync.replicas=2 ", true)
 	cmdtest.StopNode(t, n)
 
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(dir))

@@ -35,8 +35,7 @@ func (n *Node) addSettings(facts *httpapi.NodeFacts) {
 	}
 }
 
-// brokerOverrides returns the brokers whose properties file has a higher min.insync.replicas than the stored default. A new
-// cluster stores its controller's value as that default (KIP-966), which is 1 unless the operator has thought of it. A lower
+// brokerOverrides returns the brokers whose properties file has a higher min.insync.replicas than the stored default. A lower
 // value is no finding, because a file without the key gives 1.
 func brokerOverrides(img *image.Image, brokers map[int32]query.BrokerMinISR) map[int32]httpapi.OverrideFacts {
 	text, _ := img.Config(image.ConfigBroker, "", configs.MinISR)
@@ -83,6 +82,7 @@ func (n *Node) visibleFacts(from access.Caller) httpapi.NodeFacts {
 		facts.Elections = nil
 		facts.Overridden = nil
 		facts.BrokerOverrides = nil
+		facts.BrokersWithOwnDefaultFactor = nil
 
 		// The findings stay without their values, so that the verdict does not depend on the caller.
 		if len(facts.BrokersWithoutAuthorizer) > 0 {

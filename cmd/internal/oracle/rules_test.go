@@ -389,7 +389,7 @@ func TestEachRuleHasAnExampleAndARowInTheManual(t *testing.T) {
 
 	page, err := os.ReadFile("../../../docs/reference/coverage.md")
 	must(t, err)
-	for _, name := range append(names, ruleSpelling, ruleElectsAtOnce, ruleUncleanAtOnce) {
+	for _, name := range append(names, ruleSpelling, ruleELROn, ruleAutomaticMinISR, ruleElectsAtOnce, ruleUncleanAtOnce) {
 		if !strings.Contains(string(page), "\n| "+name+" |") {
 			t.Errorf("docs/reference/coverage.md has no row %q", name)
 		}

@@ -16,6 +16,7 @@ import (
 	"yakt/cmd/internal/shadow/judge"
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/httpapi"
 	"yakt/wire"
@@ -93,6 +94,9 @@ func (s *shadow) reportJSON() json.RawMessage {
 	facts := httpapi.Facts{SuccessorElections: current.elections()}
 	facts.LeaderID = current.Leader
 	report.Guarantee = facts.GuaranteeOutlook(s.Image())
+	if !current.isYAKt {
+		report.Defaults = plan.DefaultFactorOutlook(s.Image(), current.properties)
+	}
 
 	text, _ := json.Marshal(report) // Plain data cannot fail to encode.
 	return text

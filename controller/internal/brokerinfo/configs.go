@@ -26,15 +26,15 @@ type Configs struct {
 	LacksAuthorizer bool
 }
 
-// ConfigNames returns the broker configs to ask for: those from which topics and groups inherit, the thread counts and the
-// authorizer.
+// ConfigNames returns the broker configs to ask for: those from which topics and groups inherit, the thread counts, the
+// authorizer, and those for automatic topics.
 func ConfigNames() []string {
 	definitions := slices.Collect(configs.Groups())
 	for _, ofTopics := range configs.EffectiveTopic(configs.Layers{Kafka44: true}) {
 		definitions = append(definitions, ofTopics.Def)
 	}
 
-	names := append(slices.Sorted(maps.Keys(configs.ThreadPools())), authorizerKey)
+	names := append(slices.Sorted(maps.Keys(configs.ThreadPools())), authorizerKey, autoCreateKey, defaultFactorKey)
 	for _, def := range definitions {
 		for _, synonym := range def.Synonyms {
 			names = append(names, synonym.Name)

@@ -105,6 +105,18 @@ func (j *Judge) RisksOfNewTopic(name string, set map[string]string, replicationF
 		"topic %s is outside the durability guarantee, so one failure can lose acknowledged messages: %s", name, requested.Because())}}
 }
 
+// RisksOfNoSpare warns if a new topic needs each of several replicas for its min.insync.replicas. It reveals no default to a caller
+// that may not read it.
+func (j *Judge) RisksOfNoSpare(name string, set map[string]string, replicationFactor int32, seesDefaults bool) []risks.Risk {
+	own := Configs{MinISR: set[configs.MinISR]}
+	minISR := j.decide(own, nowhere).MinISR
+	if minISR < LowestMinISR || minISR != int(replicationFactor) || (own.MinISR == "" && !seesDefaults) {
+		return nil
+	}
+	return []risks.Risk{{Code: risks.NoSpareReplica, Message: fmt.Sprintf("topic %s has %d replicas and min.insync.replicas=%[2]d, "+
+		"so it rejects writes with acks=all while any replica is down, also for a restart; give it %d replicas", name, minISR, minISR+1)}}
+}
+
 // RisksOfCancelling warns of the partitions whose ISR falls below min.insync.replicas when their reassignments are cancelled.
 // The removed replicas delete their logs, so fewer copies of the acknowledged messages remain than the guarantee needs.
 func (j *Judge) RisksOfCancelling(places []image.Place) []risks.Risk {

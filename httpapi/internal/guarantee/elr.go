@@ -1,8 +1,8 @@
 package guarantee
 
 // This file is about the step that gives a migrated cluster the guarantee. With ELR, all brokers have one min.insync.replicas.
-// So enabling it deletes the values of single brokers, and stores the controller's own setting unless a value for all brokers
-// is stored. That overrides the brokers' files, whose value may be higher.
+// So enabling it deletes the values of single brokers, and stores one for all, which overrides their files. That changes nothing if
+// YAKt knows that all use the same. Apache's controller and earlier releases store their own setting, which may be lower.
 
 import (
 	"cmp"
@@ -66,16 +66,16 @@ func (m MinISRs) whyNotCommon() string {
 }
 
 // AdviceBeforeELR returns the sentences on what to do before ELR is enabled, or "" if there is nothing. storeCommand returns the
-// command that stores a value for all brokers.
-func AdviceBeforeELR(img *image.Image, facts Facts, storeCommand func(value int) string) string {
+// command that stores a value, or a placeholder, for all brokers.
+func AdviceBeforeELR(img *image.Image, facts Facts, storeCommand func(value string) string) string {
 	const effect = "Enabling ELR gives all brokers one min.insync.replicas, which overrides their own"
 	switch inUse := MinISRsInUse(img, facts); {
 	case inUse.areKeptBy(img):
 		return ""
 	case inUse.Common() == 0:
-		return effect + ", and " + inUse.whyNotCommon() + ". So first choose a value, and store it for all brokers."
+		return effect + ", and " + inUse.whyNotCommon() + ". So first choose a value N, and store it: `" + storeCommand("N") + "`."
 	default:
-		return effect + ". So first store the value that they use today: `" + storeCommand(inUse.Common()) + "`."
+		return effect + ". So first store the value that they use today: `" + storeCommand(strconv.Itoa(inUse.Common())) + "`."
 	}
 }
 

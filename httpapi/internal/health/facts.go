@@ -189,6 +189,8 @@ type Node struct {
 	AuthorizingBrokers map[int32]string `json:"authorizingBrokers,omitempty"`
 	// BrokersWithoutAuthorizer has the sorted ids of the brokers that are known to have none, or only query.UnnamedBroker.
 	BrokersWithoutAuthorizer []int32 `json:"brokersWithoutAuthorizer,omitempty"`
+	// BrokersWithOwnDefaultFactor has the brokers before Kafka 4.3 that give automatic topics one replica by default.
+	BrokersWithOwnDefaultFactor []int32 `json:"brokersWithOwnDefaultFactor,omitempty"`
 	// BrokerOverrides has the brokers whose own min.insync.replicas is higher than the stored one.
 	BrokerOverrides map[int32]Override `json:"brokerOverrides"`
 	// BrokerMinISRs compares the min.insync.replicas of the brokers with the stored one. An earlier release has none.

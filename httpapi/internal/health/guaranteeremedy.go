@@ -131,7 +131,7 @@ func (c *cluster) addStepsToReplicate(fix *remedy, topics []namedAnswer) {
 	for _, t := range topics {
 		// Brokers lower the minimum to the number of replicas. A new replica would raise it again before it is in sync.
 		factor := int(t.Placement.FewestReplicas)
-		if t.MinISR > factor {
+		if t.MinISR > factor && !query.HoldsMinISRForMove(c.img, t.topic, factor) {
 			fix.addCommand(ReplicateTopics, c.setConfigsCommand(t.topic, []string{fmt.Sprint(configs.MinISR, "=", factor)}))
 		}
 		if factor < restartProofReplicas {
@@ -159,7 +159,7 @@ func (c *cluster) addStepsToRaiseMinISR(fix *remedy, repairs *guaranteeRepairs) 
 
 	// The default also applies to the topics that the caller cannot see.
 	if repairs.defaultIsTooLow && !repairs.defaultMustWait && c.seesAllConfigs() {
-		fix.addCommand(RaiseMinISR, c.storeMinISRCommand(guarantee.LowestMinISR))
+		fix.addCommand(RaiseMinISR, c.storeMinISRCommand(fmt.Sprint(guarantee.LowestMinISR)))
 		return
 	}
 	for _, t := range repairs.toRaise {
@@ -217,8 +217,8 @@ func (c *cluster) setDefaultCommand(config string) string {
 	return query.Command("brokers alter", nil, "--all", "--set="+config, "--yes")
 }
 
-func (c *cluster) storeMinISRCommand(value int) string {
-	return c.setDefaultCommand(fmt.Sprint(configs.MinISR, "=", value))
+func (c *cluster) storeMinISRCommand(value string) string {
+	return c.setDefaultCommand(configs.MinISR + "=" + value)
 }
 
 // remedyForELR says how to enable eligible leader replicas.

@@ -50,6 +50,7 @@ const (
 	FixAdvertised    Action = "fix-advertised"
 	ForgetAddress    Action = "forget-address"
 	FitReplicas      Action = "fit-replicas"
+	SetDefaultFactor Action = "set-default-factor"
 	AlignSettings    Action = "align-settings"
 	StoreSetting     Action = "store-setting"
 	AuthorizeBrokers Action = "authorize-brokers"
@@ -202,6 +203,8 @@ var sentences = []struct {
 	{ForgetAddress, "Then restart NODES if the problem remains, because a broker can keep using the old address."},
 	{FitReplicas, "Start more brokers, or lower the replication factor. An auto-created topic uses default.replication.factor " +
 		"from the broker's static config, or else from the active controller."},
+	{SetDefaultFactor, "In the properties file of NODES, set default.replication.factor=3, or 2 if there are only two brokers, " +
+		"or else set auto.create.topics.enable=false. Then restart one broker at a time."},
 	{SetAuthorizer, "On NODES, set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer, and list the " +
 		"principals of all brokers, controllers and administrators in super.users; a broker that is denied shuts down. " +
 		"Then restart one controller at a time."},
@@ -279,8 +282,8 @@ var sentences = []struct {
 		"`yakt brokers alter --all --set min.insync.replicas=N --yes`."},
 	{ApplyMinISR, "In the properties file of NODES, set min.insync.replicas to the dynamic cluster default, " +
 		"and restart one broker at a time."},
-	{ReplicateTopics, "Give each topic at least three replicas, and add brokers first if there are too few. If its min.insync.replicas " +
-		"exceeds its replication factor, first lower it to that factor, or writes with acks=all would stop during the move."},
+	{ReplicateTopics, "Give each topic at least three replicas, and add brokers first if there are too few. If somebody has set " +
+		"min.insync.replicas above its replication factor, first lower it to that factor, or writes with acks=all would stop during the move."},
 	{RaiseMinISR, "Raise min.insync.replicas to 2, but only for topics whose partitions all have three replicas in sync. " +
 		"With two, the restart of one broker would stop writes with acks=all."},
 	{DisableUnclean, "Unless availability matters more than the messages, disable unclean leader elections."},

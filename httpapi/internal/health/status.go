@@ -166,6 +166,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkBrokersWithoutACL(&checks)
 	c.checkIneffectiveRules(&checks)
 	c.checkLegacyConfigs(&checks)
+	c.checkAutomaticTopics(&checks)
 	c.checkGuarantee(&checks, &partitions.guarantee)
 
 	// How are the brokers' disks, the policies and the balancer?

@@ -62,6 +62,9 @@ public final class Launch {
         }
         file.computeIfPresent("controller.quorum.voters", (k, v) -> v.toString().replaceAll(":0$", ":" + port()));
         replacePlugIns();
+        // Kafka's tests expect Kafka's defaults.
+        file.putIfAbsent("default.replication.factor", "1");
+        file.putIfAbsent("min.insync.replicas", "1");
 
         String dir = server.config().metadataLogDir();
         Format format = FORMATS.getOrDefault(dir, new Format(List.of(), List.of()));

@@ -36,7 +36,7 @@ type cluster struct{ *cmdtest.Cluster }
 
 func newCluster(t *testing.T, nodes ...*node.Node) *cluster {
 	c := &cluster{cmdtest.NewCluster(t, 3, nodes...)}
-	c.Send("POST", "/v1/topics", `{"name":"orders","numPartitions":6,"replicationFactor":2}`)
+	c.Send("POST", "/v1/topics", `{"name":"orders","numPartitions":6,"replicationFactor":2,"configs":{"min.insync.replicas":1}}`)
 	return c
 }
 

@@ -25,7 +25,7 @@ import (
 type cluster struct{ *cmdtest.Cluster }
 
 func newCluster(t *testing.T, partitions int) *cluster {
-	settings := cmdtest.SettingsIn(t.TempDir())
+	settings := cmdtest.Settings(t, "", harness.WithKafkasDefaults("-d", t.TempDir())...)
 	settings.LeaderImbalanceInterval = 0
 	n, addr := cmdtest.RunNode(t, settings)
 	c := &cluster{cmdtest.NewCluster(t, 2, n)}

@@ -158,7 +158,7 @@ func TestCreationCanBeValidatedAndRepeated(t *testing.T) {
 
 	c.wantRows("topics create orders")
 	c.wantRefusal("topics create orders", "exists")
-	c.wantRows("topics create orders returns --if-not-exists", "orders exists - -", "returns created 1 1")
+	c.wantRows("topics create orders returns --if-not-exists", "orders exists - -", "returns created 1 3")
 	c.wantRefusal("topics create a/b --if-not-exists", "topic a/b:")
 }
 

@@ -74,8 +74,11 @@ func (c *cluster) fenceBroker(id int32) {
 func TestNewTopicThatCannotWorkIsCreatedWithAWarning(t *testing.T) {
 	c := newCluster(t, config.Default())
 	for line, want := range map[string][]risks.Code{
-		"topics create a -r 2 -c min.insync.replicas=2 -c max.message.bytes=1KiB -c retention.ms=7d": nil,
-		"topics create b -r 2 -c min.insync.replicas=3 -c max.message.bytes=10":                      {risks.MessageLimitLowered, risks.MinISRTooHigh},
+		"topics create a -r 3 -c min.insync.replicas=2 -c max.message.bytes=1KiB -c retention.ms=7d": nil,
+		"topics create b -r 2 -c min.insync.replicas=3 -c max.message.bytes=10": {
+			risks.MessageLimitLowered, risks.MinISRTooHigh, risks.GuaranteeLost,
+		},
+		"topics create c -r 2": {risks.NoSpareReplica},
 	} {
 		var result findings
 		if c.decode(line, &result); !slices.Equal(result.RiskCodes, want) {

@@ -193,7 +193,7 @@ func TestCommandsLogInToASecuredCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.flags = []string{"--server", "https://" + c.addr, "--command-config", file}
-	c.wantRows("topics create orders", "orders created 1 1")
+	c.wantRows("topics create orders", "orders created 1 3")
 	c.wantRows("topics list", "orders 1 1 ok")
 	c.wantRows("brokers")
 	c.wantRows("topics delete orders --yes", "orders deleted")
@@ -213,7 +213,7 @@ func TestChangeIsRepeatedOnlyIfItHadNoEffect(t *testing.T) {
 		http.Error(w, `{"detail": "There is no leader."}`, http.StatusServiceUnavailable)
 	})
 	c.flags = []string{"--server", harness.FreeAddr(t) + "," + withoutLeader + "," + c.addr}
-	c.wantRows("topics create a b", "a created 1 1", "b created 1 1")
+	c.wantRows("topics create a b", "a created 1 3", "b created 1 3")
 
 	// This server closes each connection as soon as a request begins to arrive.
 	crashing := httptest.NewUnstartedServer(nil)

@@ -22,7 +22,7 @@ type CreateTopics struct {
 	cli.Format
 	Topics      []string `arg:"" sep:"none" name:"TOPIC" help:"The names of the new topics."`
 	Partitions  *int32   `short:"p" placeholder:"N" help:"The number of partitions (default: the controller's num.partitions)."`
-	Replicas    *int32   `short:"r" aliases:"replication-factor" placeholder:"N" help:"The replication factor (default: the controller's default.replication.factor)."`
+	Replicas    *int32   `short:"r" aliases:"replication-factor" placeholder:"N" help:"The replication factor (default: the controller's default.replication.factor, or else up to 3)."`
 	TopicConfig []string `short:"c" aliases:"config" sep:"none" placeholder:"KEY=VALUE" help:"A topic config, such as retention.ms=7d. Can be repeated."`
 	IfNotExists bool     `help:"Succeed if a topic exists already, and leave it as it is."`
 	DryRun      bool     `aliases:"dry" help:"Have the controller check the topics, and create nothing."`

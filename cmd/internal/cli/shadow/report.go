@@ -130,6 +130,9 @@ func (r report) Text(w io.Writer) {
 	if r.Guarantee != "" {
 		cli.Line(w, "\n%s", r.Guarantee)
 	}
+	if r.Defaults != "" {
+		cli.Line(w, "\n%s", r.Defaults)
+	}
 
 	r.printCounts(w)
 	printReasons(w, "Not judged, because:", r.Doubts)

@@ -19,10 +19,10 @@ func TestSettingOfAStandbyIsNamedUntilItIsCorrected(t *testing.T) {
 	startAt(t, t.TempDir(), first, "-i", "1")
 	startAt(t, t.TempDir(), harness.FreeAddr(t), "-i", "2", "-e", "1/"+first)
 	_, stop := startAt(t, dir, third, "-i", "3", "-e", "1/"+first,
-		"--override", "unclean.leader.election.enable=true", "--override", "min.insync.replicas=2")
+		"--override", "unclean.leader.election.enable=true", "--override", "min.insync.replicas=3")
 
 	expect(t, &Status{Flags: at(first)}, 0, "false on controllers 1 and 2; true on controller 3",
-		"2 on controller 3, but the cluster stores 1", " on 1, 2, 3\n")
+		"3 on controller 3, but the cluster stores 2", " on 1, 2, 3\n")
 	expect(t, &CanStop{Flags: at(first), IDs: []string{"3"}}, 0, "YES: ")
 
 	stop()

@@ -34,3 +34,28 @@ func TestCheckCountsTheTopicsOutsideTheGuarantee(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckSaysIfNewTopicsWillGetMoreReplicas(t *testing.T) {
+	for _, test := range []struct {
+		brokers        int32
+		setting, wants string
+	}{
+		{1, "", ""},
+		{2, "", "gets 2 replicas instead of 1"},
+		{5, "", "gets 3 replicas instead of 1"},
+		{5, "1", ""},
+	} {
+		edit := new(image.Image).Edit()
+		for id := range test.brokers {
+			edit.Replay(&records.RegisterBroker{BrokerID: id, IncarnationID: records.UUID{1}}, int64(id))
+		}
+		settings := config.Default()
+		settings.Properties["default.replication.factor"] = test.setting
+
+		r := &Report{quorum: new(client.Quorum), image: edit.Image(), settings: Accepted(settings)}
+		r.checkGuarantee()
+		if notes := strings.Join(r.Notes, " "); !strings.Contains(notes, test.wants) || (notes == "") != (test.wants == "") {
+			t.Errorf("%+v: got the notes %q", test, notes)
+		}
+	}
+}

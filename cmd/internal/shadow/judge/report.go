@@ -226,6 +226,8 @@ type Report struct {
 	Warnings []string `json:"warnings"`
 	// Guarantee says how many topics would be outside the guarantee after a migration. Only a running shadow fills it.
 	Guarantee string `json:"guarantee,omitempty"`
+	// Defaults says how new topics would differ after a migration, if they would. Only a running shadow fills it.
+	Defaults string `json:"defaults,omitempty"`
 }
 
 // Report returns a copy of the tally. None of its lists and maps is nil.

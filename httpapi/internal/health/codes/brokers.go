@@ -208,7 +208,7 @@ var brokerCodes = []codeEntry{
 	{
 		code: "TOPICS_OUTSIDE_GUARANTEE", severity: health.Note,
 		meaning: `The listed topics lack a [condition of the guarantee](reference/failures.md#conditions-of-the-guarantee), so the loss
-			of one replica's data can lose acknowledged messages. With default settings, that is true of all topics. The check lists
+			of one replica's data can lose acknowledged messages. That is often true of migrated topics. The check lists
 			only the topics whose configs you may describe. A shadow counts the topics that would be outside after a migration.`,
 		action: `Ignore the note for topics whose messages you can afford to lose. Otherwise follow the remedy, and check again until
 			the note clears. It begins with ELR, then adds replicas, and then raises {min.insync.replicas}.
@@ -290,6 +290,14 @@ var clientCodes = []codeEntry{
 			auto-creation time out. The note clears when the topic exists, or a minute after the last refusal.`,
 		action: `Start more brokers, or lower {default.replication.factor}. The broker's value takes precedence over the active
 			controller's.`,
+	},
+	{
+		code: "AUTO_TOPICS_UNREPLICATED", severity: health.Note,
+		meaning: `Before Kafka 4.3, a broker creates automatic topics with its own {default.replication.factor}, which is 1 unless you set
+			it. Such topics are outside [the guarantee](../README.md#the-guarantee). A broker whose configs the controller cannot read is
+			listed too.`,
+		action: `Set {default.replication.factor=3} or {auto.create.topics.enable=false} in the brokers' static config, and restart them
+			one at a time. Existing topics keep their replicas.`,
 	},
 	{
 		code: "BROKERS_MIXED", severity: health.Warning,
