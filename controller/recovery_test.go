@@ -121,9 +121,7 @@ func (o *blackout) wait(seconds time.Duration) {
 // kill ends brokers one after the other, so that the last one is the last leader.
 func (o *blackout) kill(brokers ...int32) {
 	for _, id := range brokers {
-		o.change(func() { delete(o.ends, id) })
-		o.running = slices.DeleteFunc(o.running, func(b *brokerProcess) bool { return b.id == id })
-		o.brokers[id].crash()
+		o.crash(id)
 		o.wait(10)
 	}
 }
@@ -478,7 +476,9 @@ func TestMovedReplicaLeadsOnlyOnceNoOtherHasMore(t *testing.T) {
 
 func TestNoTimeoutElectsAMovedReplica(t *testing.T) {
 	inBlackout(t, withMinISR1, func(o *blackout) {
-		o.kill(13, 12, 11)
+		o.kill(13, 12)
+		o.wait(20) // Broker 12 is no longer required.
+		o.kill(11)
 		o.bootOnNewDisk(12, 90)
 		o.boot(11, 80)
 		o.wantLeaderAfter(61, 11)

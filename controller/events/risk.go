@@ -18,8 +18,8 @@ import (
 // acks=all, or "". p is the partition before the change. The history makes a PartitionsUnclean event of
 // each such change.
 //
-// restarted reports whether a broker has registered after an unclean shutdown, and has not been
-// fenced or begun to stop since. No record says that.
+// restarted reports whether a broker has registered after an unclean shutdown, and may not have
+// led since.
 func RiskOf(p *image.Partition, r *records.PartitionChange, restarted func(broker int32) bool) Cause {
 	if !p.HasLeader() && replacesDirectory(p, r) {
 		return DirectoryReplaced

@@ -137,7 +137,8 @@ func stoppedCleanly(req *kmsg.BrokerRegistrationRequest, old *image.Broker) bool
 }
 
 // removeIncarnation returns the records that take the previous process of a broker out of the ISRs. Unless that process
-// has stopped cleanly, it may have lost records, and so it leaves the ELRs too (lastknownelr.go).
+// has stopped cleanly, it may have lost records, and so it leaves the ELRs too (lastknownelr.go). Without ELR, it is
+// marked if it has to stay in an ISR (recentisr.go).
 //
 // The search for partitions begins at from. next is the place where another step has to continue. It is nil if the
 // work is complete, and the operation still has room for the registration.
@@ -152,6 +153,9 @@ func (v *View) removeIncarnation(
 	}
 
 	recs, next = v.appendTransition(nil, v.stepRecords(), transition, v.partitionsFrom(from, broker, filter))
+	if next == nil && !v.Image.ELREnabled() && !clean {
+		recs = v.appendCrashMark(recs, broker)
+	}
 	if next == nil && len(recs) >= maxRecords {
 		next = &from // There is no room for the registration, so it takes one more step.
 	}

@@ -19,8 +19,9 @@ package plan
 //     crashed lasts (crashes.go). A new replica comes last.
 //   - The last two rules can lose records, so they only name a default candidate. A replica with a provably better log
 //     displaces it (uncleanrecovery.go). The ISR then shrinks to the new leader, and the partition counts as recovering (KIP-704).
-//   - Without ELR, the last member never leaves the ISR, because only that replica may lead again. With ELR, the ISR
-//     may become empty. Replicas that leave it below min.insync.replicas stay eligible.
+//   - Without ELR, the last member never leaves the ISR, because only that replica may lead again. After a crash, it is
+//     only a default candidate too (recentisr.go). With ELR, the ISR may become empty.
+//     Replicas that leave it below min.insync.replicas stay eligible.
 
 import (
 	"math"
@@ -123,7 +124,7 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 	if c.view.Departing != nil && c.view.Departing(leader) {
 		return records.NoLeader, false
 	}
-	return leader, leader != records.NoLeader
+	return leader, leader != records.NoLeader && !c.hasCleanClaim(leader)
 }
 
 // defaultCandidate returns the broker that the metadata alone would elect if there is no clean leader, or NoLeader.
@@ -212,6 +213,11 @@ func (c *partitionChange) uncleanCandidates() []int32 {
 
 // eligible reports whether the broker can lead and has every acknowledged record.
 func (c *partitionChange) eligible(broker int32) bool {
+	return c.hasCleanClaim(broker) && !c.mayHaveLostRecords(broker)
+}
+
+// hasCleanClaim reports whether the broker can lead, and the partition's state says that it has every acknowledged record.
+func (c *partitionChange) hasCleanClaim(broker int32) bool {
 	haveAllRecords := c.isr
 	if len(c.isr) == 0 {
 		haveAllRecords = c.elr

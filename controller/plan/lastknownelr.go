@@ -14,7 +14,7 @@ import (
 )
 
 // needsLastKnownELR reports whether a partition with this ISR depends on the replicas that have left it. A full ISR has
-// enough copies without them. With a minimum of 1, a single loss of power is beyond the guarantee anyway.
+// enough copies without them. With a minimum of 1, a replica that has left lacks all later records (recentisr.go).
 func (rules topicRules) needsLastKnownELR(isr []int32) bool {
 	return rules.minISR > 1 && len(isr) < rules.minISR
 }

@@ -53,7 +53,7 @@ func AlterPartition(v *View, req *kmsg.AlterPartitionRequest) Result {
 		}
 	}
 	a.appendDemotion()
-	return Result{Response: resp, Records: a.recs}
+	return Result{Response: resp, Records: v.appendDepartures(a.recs, a.left)}
 }
 
 // alteration has what the partitions of one AlterPartition request share.
@@ -63,6 +63,8 @@ type alteration struct {
 	// recs has the records so far, and changed has their partitions.
 	recs    []records.Record
 	changed map[image.PartitionKey]bool
+	// left has the followers that the sender has taken out of ISRs (recentisr.go).
+	left departures
 	// demotesSender says that the sender has lost a partition, because its followers cannot reach it (demotions.go).
 	demotesSender bool
 
@@ -162,6 +164,7 @@ func (a *alteration) alterPartition(
 	}
 	c.repeatDirectories = slices.ContainsFunc(c.isr, c.joinsUnassigned)
 	r := c.buildRecord()
+	a.left.addChange(c)
 
 	// A demotion or the end of a reassignment may replace the sender. The change is valid,
 	// but the sender gets an error, because it must wait for the new metadata.

@@ -156,11 +156,12 @@ const minRecordsGrowth = 64
 // Any iteration over an image with these records finds the remaining partitions again. One that starts at next finds
 // them soonest.
 //
-// The marks of the brokers that enter a last known ELR follow those records, beyond the limit.
+// The marks of the brokers that leave ISRs or enter a last known ELR follow those records, beyond the limit.
 func (v *View) appendTransition(
 	recs []records.Record, limit int, transition transition, partitions partitionIterator,
 ) (_ []records.Record, next *image.Place) {
 	var lost lostClaims
+	var left departures
 	v.eachChange(transition, partitions, func(t *image.Topic, c *partitionChange) bool {
 		r := c.buildRecord()
 		if r == nil {
@@ -178,9 +179,11 @@ func (v *View) appendTransition(
 		}
 		recs = append(recs, r)
 		lost.addChange(c)
+		left.addChange(c)
 		return true
 	})
-	return v.appendMarks(recs, lost), next
+	recs = v.appendMarks(recs, lost)
+	return v.appendDepartures(recs, left), next
 }
 
 // reportLeaving calls OnLeave if a broker leaves in the transition.

@@ -47,10 +47,9 @@ func (c *partitionChange) newLogElection(candidate int32) *bestlog.Election {
 	}
 
 	mayWin := c.uncleanCandidates()
-	awaitsLastKnownELR := !e.Unclean && c.rules.needsLastKnownELR(c.isr)
+	isLastMember := c.hasCleanClaim(candidate)
 	for _, id := range c.replicas {
-		// The image lacks the mark of a broker whose unclean restart this change is about.
-		required := awaitsLastKnownELR && (c.view.isMarked(id) || id == c.transition.lost)
+		required := !e.Unclean && (id == candidate || c.mayHaveOnlyCopy(id))
 
 		// An unregistered broker may return with its logs, so it stays required, just as it would stay in the ELR.
 		r := bestlog.Replica{Broker: id, Expected: required}
@@ -62,6 +61,11 @@ func (c *partitionChange) newLogElection(candidate int32) *bestlog.Election {
 		}
 		r.Required = required
 
+		// The crash of a last member alone must not cost a wait for replicas that have been down for long.
+		if isLastMember && !required && !r.Runs {
+			r.Expected = false
+		}
+
 		// A new replica that has once joined the ISR may have acknowledged records, even if its move is not over.
 		r.Copying = !slices.Contains(mayWin, id) && slices.Contains(c.old.Adding, id)
 		r.HasClaim = slices.Contains(claimants, id)
@@ -69,6 +73,17 @@ func (c *partitionChange) newLogElection(candidate int32) *bestlog.Election {
 	}
 	e.Stage = evidence.StageFor(e.Epochs)
 	return e
+}
+
+// mayHaveOnlyCopy reports whether a replica was in sync so lately that it may have acknowledged records which the default
+// candidate has lost.
+func (c *partitionChange) mayHaveOnlyCopy(broker int32) bool {
+	// The image lacks the mark of a broker whose unclean restart this change is about.
+	hasRestarted := c.view.isMarked(broker) || broker == c.transition.lost
+	inLastKnownELR := hasRestarted && c.rules.needsLastKnownELR(c.isr)
+
+	// A departure counts in any topic, so that neither enabling ELR nor raising the minimum ends a wait.
+	return inLastKnownELR || c.view.hasMark(lastknown.Left, broker)
 }
 
 // describeReplica describes a replica by its broker's state and answer.

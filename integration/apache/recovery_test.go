@@ -93,6 +93,54 @@ func crashAllBrokers(t *testing.T, c *Controllers, order []int32, want int64) {
 	waitRecords(t, slices.Collect(maps.Values(brokers)), topics, want)
 }
 
+// TestBestLogLeadsWithoutELR kills the brokers of a cluster like most migrated ones. The last member of the ISR loses records,
+// and is back first.
+func TestBestLogLeadsWithoutELR(t *testing.T) {
+	tier.Soak(t, "crashes")
+	needJava(t)
+	t.Parallel()
+	y := harness.StartYakt(t, "--metadata-version", "4.0-IV3")
+	replicas, topics := []int32{101, 102, 103}, []string{"orders"}
+	brokers := map[int32]*Broker{}
+	for _, id := range replicas {
+		brokers[id] = StartBroker(t, Current, id, y, ByVoters(y), patientRegistration)
+	}
+	for _, b := range brokers {
+		waitStarted(t, b.Process())
+	}
+	client := brokers[101].Client(t)
+	createAssigned(t, client, "orders", replicas, "min.insync.replicas=1")
+	waitISRSize(t, brokers[101], topics, 3)
+	for range 3 {
+		produceAt(t, client, "orders", 100, time.Now())
+	}
+	waitRecords(t, slices.Collect(maps.Values(brokers)), topics, 300)
+
+	for _, b := range brokers {
+		b.Kill()
+	}
+	var lastMember int32
+	harness.Eventually(t, runningTimeout, "the partition is offline", func() error {
+		p := y.MustMetadata(t).Topics[0].Partitions[0]
+		if p.Leader >= 0 {
+			return fmt.Errorf("broker %d leads", p.Leader)
+		}
+		lastMember = p.ISR[0]
+		return nil
+	})
+	brokers[lastMember].loseTail(t, "orders", 100)
+	brokers[lastMember].Start(t)
+	waitStarted(t, brokers[lastMember].Process())
+
+	for id, b := range brokers {
+		if id != lastMember {
+			b.Start(t)
+		}
+	}
+	waitISRSize(t, brokers[lastMember], topics, 3)
+	waitRecords(t, slices.Collect(maps.Values(brokers)), topics, 300)
+}
+
 // waitRecords waits until each broker has so many records in the only partition of each topic.
 func waitRecords(t *testing.T, brokers []*Broker, topics []string, want int64) {
 	t.Helper()

@@ -36,7 +36,8 @@ func startOutage(t *testing.T, properties ...string) outage {
 
 	// No replica of the second topic is required, so its election shows when the ordinary timeout has expired.
 	y.Send(t, "POST", "/v1/topics", `{"name": "orders", "replicationFactor": 3, "configs": {"min.insync.replicas": 2}}`)
-	y.Send(t, "POST", "/v1/topics", `{"name": "scratch", "replicationFactor": 3, "configs": {"min.insync.replicas": 1}}`)
+	y.Send(t, "POST", "/v1/topics", `{"name": "scratch", "replicationFactor": 3, "configs":
+		{"min.insync.replicas": 2, "unclean.leader.election.enable": true}}`)
 
 	// A fake broker never reports a clean shutdown. The controller's restart ends the sessions of the old processes.
 	for _, id := range []int32{103, 102, 101} {

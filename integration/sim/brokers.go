@@ -35,6 +35,7 @@ type broker struct {
 	restarted       bool          // see events.RiskOf
 	unfencedAt      time.Duration // 0: it is fenced
 	markJustifiedAt time.Duration // the latest round in which it had no mark, or a reason for one
+	departure       departureWatch
 
 	// cannotLoadLogs keeps each process from asking to be unfenced. It still registers and sends heartbeats.
 	cannotLoadLogs bool

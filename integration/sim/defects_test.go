@@ -277,6 +277,24 @@ var defects = []struct {
 		New:  "if b, ok := v.Image.Broker(id); ok && b.Fenced { delete(unneeded, id) }",
 	}, "surviving-records-are-found"},
 	{harness.Defect{
+		Name: "skip-silent-replicas", // a required replica whose route is late gets only the timeout
+		File: "controller/internal/bestlog/election.go",
+		Old:  "(r.WasRead && ",
+		New:  "(false && ",
+	}, "surviving-records-are-found"},
+	{harness.Defect{
+		Name: "forget-departures", // with a minimum of 1, a replica that has crashed with the leader gets only the timeout
+		File: "controller/plan/recentisr.go",
+		Old:  "registered && !b.Manual()",
+		New:  "registered && b.Manual()",
+	}, "recent-replicas-are-awaited"},
+	{harness.Defect{
+		Name: "trust-the-last-member", // without ELR, it leads again after a crash, and no logs are compared
+		File: "controller/plan/recentisr.go",
+		Old:  "return append(recs, lastknown.Crashed.Set(broker))",
+		New:  "return recs",
+	}, "recent-replicas-are-awaited"},
+	{harness.Defect{
 		Name: "cover-unclean-topics", // a topic is reported as covered although the controller's file allows unclean elections
 		File: "httpapi/internal/guarantee/judge.go",
 		Old:  " && f.Settings[controller].UncleanElection",
@@ -399,6 +417,7 @@ var testOf = map[string]string{
 	"due-elections-happen": tests[Slowness], "handovers-are-independent": tests[Slowness],
 	"late-answers-lose-no-records": tests[Slowness], "restarted-brokers-lead-early": tests[Slowness],
 	"hung-disks-block-few-handlers": tests[Slowness], "verdicts-match-the-conditions": tests[Outages],
+	"recent-replicas-are-awaited":     tests[Elections],
 	"early-fencing-leaves-two-copies": tests[KillAndPowerLoss], "three-replicas-fail-over-early": tests[KillAndPowerLoss],
 }
 

@@ -163,11 +163,14 @@
 //   - no-worse-log-wins: By its last epoch and its length, the winner's log is at least as good as that of the replica which
 //     the metadata alone would elect. A log without records is worse than any log that ends later. Only yakt elect may guess
 //     if an epoch is hidden.
-//   - waits-for-logs-end: Once the default candidate and the marked brokers are back with their disks, a partition gets a
-//     leader within one timeout. A failover, a change of the partition, an unfencing and an answer may each restart it.
+//   - waits-for-logs-end: Once the default candidate and the marked brokers are back with their disks and can answer, a partition
+//     gets a leader within one timeout. A failover, a change of the partition, an unfencing and an answer may each restart it.
 //   - starting-brokers-are-awaited: For one timeout, unclean.leader.election.enable loses no record that a broker is
 //     recovering while it sends heartbeats. A failover starts that timeout again.
 //   - marks-are-cleared: The mark of a broker goes within seconds once none of its partitions is below min.insync.replicas.
+//     That of a departure from an ISR goes after two sessions without an outage.
+//   - recent-replicas-are-awaited: Without ELR or with a minimum of 1, an election loses no record of a replica that has left
+//     the ISR within two sessions before the outage.
 //   - fetching-brokers-are-not-down: The status never tells the operator to start a broker that recovers its logs without
 //     heartbeats, as long as its fetches arrive.
 //   - operators-end-any-wait: A request for unclean elections gives each partition a leader, although a broker stays down or

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"yakt/controller/image"
 )
@@ -48,6 +49,8 @@ type exposure struct {
 	// elrCleared says that a change of min.insync.replicas has emptied the ELR under a leader. It lasts as long. Only
 	// their logs then show that those replicas have all records.
 	elrCleared bool
+	// leftAt says when each replica has last left the ISR. It is only set while no last known ELR would remember that.
+	leftAt map[int32]time.Duration
 	// explained has the lost records that have a cause.
 	explained map[acknowledged]bool
 }
@@ -79,6 +82,11 @@ func (c *changeCheck) noteExposure(now *image.Image, clean bool) {
 		past.lastInSync = c.before.ISR
 	}
 	past.lastInSync = slices.Concat(without(past.lastInSync, c.before.ISR), c.before.ISR)
+
+	if !c.before.HasLeader() && c.record.Leader >= 0 {
+		c.checkRecentReplicasAreAwaited()
+	}
+	c.noteDepartures(now)
 
 	switch {
 	case !clean && c.uncleanRequested():

@@ -201,8 +201,9 @@ func (o *oracle) checkPartition(t *image.Topic, id int32, p *image.Partition) {
 	if !p.HasLeader() {
 		eligible := cleanCandidates(p)
 		online := func(id int32) bool { return replicaOnline(o.head, p, id) }
-		inSteps := o.w.settings.StepRecords > 0 // elections then follow in later operations
-		if !inSteps && !o.mayLackLeader[partitionKey{t.ID, id}] && slices.ContainsFunc(eligible, online) {
+		inSteps := o.w.settings.StepRecords > 0   // elections then follow in later operations
+		awaitsLogs := hasCrashedMember(o.head, p) // waits.go checks that this wait ends
+		if !inSteps && !awaitsLogs && !o.mayLackLeader[partitionKey{t.ID, id}] && slices.ContainsFunc(eligible, online) {
 			fail("leaderless-only-without-candidate", "a leader, because a replica with every record is online")
 		}
 		return

@@ -41,6 +41,9 @@ func (n *node) checkIdle() {
 		all := candidates(img, p, rules)
 		if n.w.recoveryTimeout > 0 && len(p.Replicas) > 1 { // Only clean elections wait for no logs.
 			all = cleanCandidates(p)
+			if hasCrashedMember(img, p) {
+				return true
+			}
 		}
 		if move, ours := img.Config(image.ConfigBroker, "2147483647", fmt.Sprintf("yakt.balance.move.%v.%d", t.ID, id)); ours {
 			var added int32 // only an operator elects the balancer's new replica uncleanly

@@ -6,6 +6,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
+	"yakt/controller/query"
 	"yakt/records"
 )
 
@@ -61,10 +62,10 @@ func (w *world) noteBrokerChange(r records.Record, by author) {
 }
 
 // notePast notes a change of a partition with records.
-func (c *changeCheck) notePast() {
+func (c *changeCheck) notePast(now *image.Image) {
 	w := c.o.w
 	past := w.pastOf(c.key())
-	restarted := func(id int32) bool { return w.broker(id).restarted }
+	restarted := func(id int32) bool { return w.broker(id).restarted || query.IsCrashedLastMember(now, id) }
 	if events.RiskOf(&c.before, c.record, restarted) != "" {
 		w.count("unclean events")
 		past.warned = c.before.LeaderEpoch + 1

@@ -93,7 +93,7 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 	c.checkOrderOfDeaths(now)
 	if o.w.ledger != nil {
 		c.checkOrderOfExpiries(now)
-		c.notePast()
+		c.notePast(now)
 		c.noteExposure(now, clean)
 		c.checkHeirsAreHeard()
 	}
@@ -157,10 +157,11 @@ func (c *changeCheck) checkLeader(now *image.Image) (clean bool) {
 	return clean
 }
 
-// displacesLastKnownLeader reports whether an election by the logs takes the place of that of the last known leader.
+// displacesLastKnownLeader reports whether an election by the logs takes the place of that of the last known leader,
+// or of a last member of the ISR that has crashed.
 func (c *changeCheck) displacesLastKnownLeader(now *image.Image) bool {
 	goesByLogs := c.api == recoveryAPI || c.uncleanRequested()
-	noClaims := len(c.before.ISR)+len(c.before.ELR) == 0
+	noClaims := len(c.before.ISR)+len(c.before.ELR) == 0 || hasCrashedMember(now, &c.before)
 	return goesByLogs && noClaims && leaderByMetadata(now, &c.before, topicRules{}) != records.NoLeader
 }
 
@@ -190,7 +191,7 @@ func (c *changeCheck) checkPreferredLeader(clean bool) {
 func (c *changeCheck) cleanElection() bool {
 	leader := c.record.Leader
 	switch {
-	case c.api == recoveryAPI:
+	case c.api == recoveryAPI && !slices.Contains(cleanCandidates(&c.before), leader):
 		return false
 	case c.record.LeaderRecoveryState == image.Recovering:
 		return false // the ISR counts before the ELR, even if none of its members can lead

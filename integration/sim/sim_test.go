@@ -315,7 +315,7 @@ var mustHappen = map[Scenario][]string{
 	Disks: {"starts with other disks", "assignments deferred", "deferred assignments acknowledged", "elections of the best logs"},
 	Elections: {
 		"elections by the logs", "leaders displaced by better logs", "waits that ran out", "starts with moved files",
-		"changes of min.insync.replicas", "deferred assignments acknowledged", "pings answered",
+		"changes of min.insync.replicas", "deferred assignments acknowledged", "pings answered", "elections after a recent departure",
 		"blackouts", "slow log recoveries", "slow answers", "questions timed out", "logins rejected",
 		"log recoveries without heartbeats", "clean restarts during a wait", "unclean restarts during a wait",
 		"waits of over two timeouts", "statuses during a start without heartbeats",

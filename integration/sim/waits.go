@@ -69,11 +69,13 @@ func (w *world) workingController() *node {
 func (w *world) checkWait(img *image.Image, key partitionKey, p *image.Partition, rules topicRules) {
 	wait := &w.pastOf(key).wait
 	n := w.workingController()
-	requiresReplicas := !rules.unclean && rules.minISR > 1
+	requiresReplicas := !rules.unclean
+	hasLastKnownELR := rules.minISR > 1
 
 	// Unclean elections also wait for a broker that seems to have crashed, and pass over copies of the balancer.
 	rules.unclean = rules.unclean && n != nil && n.guesses.awaitsUntil == 0 && w.moves == nil
-	due := leaderByMetadata(img, p, rules) != records.NoLeader
+	candidate := leaderByMetadata(img, p, rules)
+	due := candidate != records.NoLeader
 	if due {
 		wait.firstDue = cmp.Or(wait.firstDue, w.now)
 	}
@@ -93,8 +95,10 @@ func (w *world) checkWait(img *image.Image, key partitionKey, p *image.Partition
 		b := w.broker(id)
 		wait.timeoutStart = max(wait.timeoutStart, b.unfencedAt, b.answers.latest())
 		isBackWithDisk := b.isBack(img) && !lacksDirectory(img, p, id)
-		owesAnswer := wasRead(img, id) && !b.couldHaveAnswered(key)
-		if requiresReplicas && withinStartupTimeout && isMarked(img, id) && (!isBackWithDisk || owesAnswer) {
+		hasAnswered := b.answers.latestAbout(key) >= max(wait.dueSince-round, b.unfencedAt)
+		owesAnswer := wasRead(img, id) && !hasAnswered && !b.couldHaveAnswered(key)
+		isRequired := (hasLastKnownELR && isMarked(img, id)) || hasLeft(img, id) || id == candidate
+		if requiresReplicas && withinStartupTimeout && isRequired && (!isBackWithDisk || owesAnswer) {
 			wait.timeoutStart = w.now
 		}
 	}

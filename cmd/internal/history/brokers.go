@@ -10,6 +10,7 @@ import (
 	"yakt/cmd/internal/collections"
 	"yakt/controller/events"
 	"yakt/controller/image"
+	"yakt/controller/query"
 	"yakt/records"
 )
 
@@ -162,7 +163,8 @@ func (op *operation) wasTakenForCrashed(broker int32) bool {
 }
 
 // restarted reports whether a broker has registered after an unclean shutdown, and has not been fenced or begun to stop
-// since. Such a broker may have lost records although it is still in an ISR, which events.RiskOf needs to know.
+// since, or has awaited its election all that time. Such a broker may have lost records although it is still in an ISR,
+// which events.RiskOf needs to know.
 func (op *operation) restarted(broker int32) bool {
 	if unclean, cached := op.restarts[broker]; cached {
 		return unclean
@@ -176,6 +178,7 @@ func (op *operation) restarted(broker int32) bool {
 			break
 		}
 	}
+	unclean = unclean || query.IsCrashedLastMember(op.before(), broker)
 	collections.Put(&op.restarts, broker, unclean)
 	return unclean
 }

@@ -183,6 +183,23 @@ func TestLastReplicaInSyncReturnsFromAnUncleanShutdown(t *testing.T) {
 	})
 }
 
+func TestFencingDuringTheWaitForLogsDoesNotHideAnUncleanShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := open(t, t.TempDir(), new(image.Image))
+		l.createReplicated(1, 1)
+		l.by("BrokerSessionExpiry", "", setISR("t0", records.NoLeader, 1), fencing(1, 1))
+		mark := &records.Config{
+			ResourceType: image.ConfigBroker, ResourceName: "2147483647", Name: "yakt.balance.policy.recovery.crashed.1", Value: new("true"),
+		}
+		l.by("BrokerRegistration", `,"unclean":true`, mark, &records.RegisterBroker{BrokerID: 1, IncarnationID: records.UUID{2}, Fenced: true})
+		for _, fenced := range []int8{-1, 1, -1} {
+			l.by("BrokerHeartbeat", "", fencing(1, fenced))
+		}
+		l.by("UncleanRecovery", "", setISR("t0", 1))
+		l.want(onlyUnclean, "t0")
+	})
+}
+
 func TestWrongGuessOfACrashIsCorrected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := open(t, t.TempDir(), new(image.Image))

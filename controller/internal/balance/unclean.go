@@ -427,9 +427,10 @@ func lastKnownLeader(p *image.Partition, all []candidate) (broker int32, found b
 }
 
 // hasLedLast reports whether a candidate is the last known leader, which the partition keeps as its last known ELR
-// (KIP-966).
+// (KIP-966). Without ELR, that broker is the last member of the ISR.
 func hasLedLast(p *image.Partition, c candidate) bool {
-	return slices.Equal(p.LastKnownELR, []int32{c.broker})
+	alone := []int32{c.broker}
+	return slices.Equal(p.LastKnownELR, alone) || (len(p.LastKnownELR) == 0 && slices.Equal(p.ISR, alone))
 }
 
 // describe gives the figures of each log, and names the logs that the election gives up unseen.

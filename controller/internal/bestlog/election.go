@@ -68,8 +68,8 @@ type Replica struct {
 	Runs bool
 	// Expected says that it may yet describe its log, or become able to lead. There is no point in waiting for any other.
 	Expected bool
-	// Required says that it may have the only copy of acknowledged records, as a member of the last known ELR. That has
-	// no effect unless it is Expected.
+	// Required says that it may have the only copy of acknowledged records, for example as a member of the last known ELR.
+	// That has no effect unless it is Expected.
 	Required bool
 	// WasRead says that the controllers have read its broker before, so its silence is not that of a permanent firewall.
 	WasRead bool

@@ -10,6 +10,8 @@
 //
 //	yakt.balance.policy.recovery.restarted.BROKER   true
 //	yakt.balance.policy.recovery.read.BROKER        true
+//	yakt.balance.policy.recovery.left.BROKER        the offset of the operation that has last renewed the mark
+//	yakt.balance.policy.recovery.crashed.BROKER     true
 package lastknown
 
 import (
@@ -31,10 +33,14 @@ const (
 	Restarted Kind = iota
 	// Read says that a controller has read a log of the broker, so no permanent firewall is in the way.
 	Read
+	// Left says that the broker has lately left an ISR for which no last known ELR is kept, or did so just before an outage.
+	Left
+	// Crashed says that the broker has restarted uncleanly as the last member of an ISR, and has kept its place there.
+	Crashed
 )
 
 // names has the part of a key that stands for each Kind.
-var names = []string{Restarted: "restarted", Read: "read"}
+var names = []string{Restarted: "restarted", Read: "read", Left: "left", Crashed: "crashed"}
 
 // Set returns the record that marks a broker.
 func (k Kind) Set(broker int32) *records.Config { return ownstate.Record(k.key(broker), new("true")) }
@@ -86,4 +92,23 @@ func (all Marks) Brokers(kind Kind) (ids []int32) {
 	}
 	slices.Sort(ids)
 	return ids
+}
+
+// Departure is a mark of the kind Left. It differs from each earlier one of its broker.
+type Departure struct {
+	Broker int32
+	offset string
+}
+
+// MarkDeparture returns the record that sets or renews that mark, in the operation at an offset.
+func MarkDeparture(broker int32, offset int64) *records.Config {
+	return ownstate.Record(Left.key(broker), new(strconv.FormatInt(offset, 10)))
+}
+
+// Departures returns the marks of the kind Left, in the order of their brokers.
+func (all Marks) Departures() (departures []Departure) {
+	for _, id := range all.Brokers(Left) {
+		departures = append(departures, Departure{Broker: id, offset: all[mark{Left, id}]})
+	}
+	return departures
 }

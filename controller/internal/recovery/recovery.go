@@ -7,7 +7,8 @@
 //	recovery.go      the rounds
 //	brokers.go       whether an election waits for a broker; access.go gathers the evidence
 //	readbrokers.go   stores which brokers have been read
-//	timeout.go       how long it waits
+//	departures.go    how long a broker counts as having just left an ISR
+//	timeout.go       how long an election waits
 //	logrequests.go   asks the brokers, and asks again
 //	electleaders.go  holds an unclean ElectLeaders request until the replicas have answered
 //	report.go        tells operators what the elections wait for
@@ -16,12 +17,14 @@ package recovery
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/bestlog"
 	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/lastknown"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"
@@ -58,6 +61,8 @@ type Recovery struct {
 	waits map[image.PartitionKey]*wait
 	// asking has the processes whose last reply is outstanding.
 	asking map[process]bool
+	// departures says since when the rounds have seen each mark of a broker that has left an ISR.
+	departures map[lastknown.Departure]uptime
 	// rounds counts the calls of Round, and lastRound is the time of the latest.
 	rounds    int
 	lastRound time.Time
@@ -138,6 +143,7 @@ func (r *Recovery) eachElection(v *plan.View, requested func(image.Place) bool, 
 func (r *Recovery) Round(v *plan.View) func(*plan.View) plan.Result {
 	r.advanceClock(v.Now)
 	r.observeBrokers(v.Image, v.Now)
+	r.observeDepartures(v)
 	r.readReplies(v.Now)
 
 	due := dueRequests{}
@@ -147,7 +153,8 @@ func (r *Recovery) Round(v *plan.View) func(*plan.View) plan.Result {
 	r.forgetEndedWaits(v.Image)
 
 	r.obsoleteGone = r.obsoleteGone || len(deleteObsolete(v.Image)) == 0
-	needsCleanUp := !r.obsoleteGone || len(plan.PruneLastKnownELR(v).Records) > 0
+	expired := r.expiredDepartures(v)
+	needsCleanUp := !r.obsoleteGone || len(pruneMarks(v, expired)) > 0
 	readMarks := r.changesOfReadMarks(v.Image)
 	if len(winners) == 0 && !needsCleanUp && len(readMarks) == 0 {
 		return nil
@@ -158,16 +165,16 @@ func (r *Recovery) Round(v *plan.View) func(*plan.View) plan.Result {
 		result.Records = append(result.Records, readMarks...)
 		if needsCleanUp {
 			// A partition may have fallen below its minimum since this round, so only the head shows which marks can go.
-			result.Records = append(result.Records, cleanUp(head)...)
+			result.Records = slices.Concat(result.Records, pruneMarks(head, expired), deleteObsolete(head.Image))
 		}
 		return result
 	}
 	return informed(elections, evidence)
 }
 
-// cleanUp returns the records that delete the stored state which no election needs any more.
-func cleanUp(v *plan.View) []records.Record {
-	return append(plan.PruneLastKnownELR(v).Records, deleteObsolete(v.Image)...)
+// pruneMarks returns the records that delete the marks which no election needs any more.
+func pruneMarks(v *plan.View, expired []lastknown.Departure) []records.Record {
+	return append(plan.PruneLastKnownELR(v).Records, plan.PruneRecentISR(v, expired).Records...)
 }
 
 // forgetEndedWaits drops the waits whose outage is over.

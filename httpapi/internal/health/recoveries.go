@@ -71,9 +71,7 @@ func (c *cluster) recoveryOf(p *partition) recovery {
 	var r recovery
 	mayBeSilent := func(broker int32) bool { return !runs(broker) || c.isUnaskable(broker) }
 	r.Awaited = filter(p.Replicas, func(broker int32) bool { return c.recoveries.awaited[broker] && mayBeSilent(broker) })
-	if p.replicasNeeded() > 1 {
-		r.Required = filter(r.Awaited, func(broker int32) bool { return c.active.Recoveries.Required[broker] > 0 })
-	}
+	r.Required = filter(r.Awaited, func(broker int32) bool { return c.active.Recoveries.Required[broker] > 0 })
 	r.ForStartup = len(r.Required) > 0 && c.active.Recoveries.Limited
 	r.hasUnknownDeadline = len(r.Required) == 0 || r.ForStartup
 	return r
@@ -115,7 +113,7 @@ func (c *cluster) explainRecovery(p *partition, r recovery) string {
 	text := fmt.Sprintf("No replica is known to have all acknowledged records. Unclean recovery %s, to compare the logs: %s.",
 		describeWait(r), joined(clauses, "and"))
 	if len(r.Required) > 0 {
-		text += " The controller tracks unclean restarts by broker, so it cannot tell whether " + nameAny(kindBroker, r.Required) +
+		text += " The controller tracks restarts and departures from ISRs by broker, so it cannot tell whether " + nameAny(kindBroker, r.Required) +
 			" was last in sync in this partition. If so, it may have the only copy of some records."
 	}
 	if r.ForStartup {
@@ -166,7 +164,7 @@ func (c *cluster) runsOnlyIneligibleReplicas(p *partition) bool {
 // mayCompareLogs reports whether the return of the replicas that may lead can begin an election by the logs. The controller
 // learns only then whether they have stopped cleanly.
 func (c *cluster) mayCompareLogs(p *partition, candidates []int32) bool {
-	if c.active.Recoveries == nil || len(p.ISR) > 0 || len(candidates) == 0 {
+	if c.active.Recoveries == nil || len(p.ISR) > 1 || len(candidates) == 0 {
 		return false
 	}
 	isAskable := func(broker int32) bool { return !c.isUnaskable(broker) }
@@ -212,9 +210,7 @@ func (c *cluster) announceRecovery(p *partition, candidates []int32) string {
 	const risk = " A broker that has crashed may have lost records."
 	const advice = " Copy the other replicas' log directories before you start their brokers."
 	switch unaskable := filter(p.Replicas, c.isUnaskable); {
-	case !c.img.ELREnabled():
-		return risk + " ELR is off, so the last in-sync replica is elected without a comparison of the logs (ELR_OFF)." + advice
-	case len(p.ISR) > 0:
+	case len(p.ISR) > 1:
 		return ""
 	case c.active.RecoveryOff:
 		return risk + " Unclean recovery is off, so the election compares no logs (BROKER_LOGS_UNCHECKED)." + advice
@@ -297,7 +293,8 @@ func (c *cluster) checkELROff(checks *checkList) {
 	var found finding
 	found.add("feature", "eligible.leader.replicas.version", "its level is 0")
 	checks.add("ELR_OFF", Note, found, "Eligible leader replicas (ELR) are off, so YAKt's durability guarantee does not apply: "+
-		"the last in-sync replica leads again after a crash, even if it has lost acknowledged records.", c.remedyForELR())
+		"if the last in-sync replica loses records, its election does not wait for a replica that left the ISR long before.",
+		c.remedyForELR())
 }
 
 // checkLogsUnchecked notes that the active controller does not compare logs, or the brokers that some voter cannot ask for them.

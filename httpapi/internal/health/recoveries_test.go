@@ -94,14 +94,15 @@ func TestStatusSaysHowToEndTheWaitForAnEligibleLeader(t *testing.T) {
 func TestNoComparisonIsPromisedThatCannotHappen(t *testing.T) {
 	unaskable := &query.Recoveries{Unaskable: map[int32]string{101: "no listener", 102: "no listener", 103: "no listener"}}
 	for name, test := range map[string]struct {
-		elr  bool
-		node Node
-		note string
+		elr      bool
+		node     Node
+		note     string
+		compares bool
 	}{
-		"all is well":     {true, Node{Recoveries: new(query.Recoveries)}, ""},
-		"no credentials":  {true, Node{Recoveries: unaskable}, "BROKER_LOGS_UNCHECKED"},
-		"recovery is off": {true, Node{RecoveryOff: true}, "BROKER_LOGS_UNCHECKED"},
-		"ELR is off":      {false, Node{Recoveries: new(query.Recoveries)}, "ELR_OFF"},
+		"all is well":     {true, Node{Recoveries: new(query.Recoveries)}, "", true},
+		"no credentials":  {true, Node{Recoveries: unaskable}, "BROKER_LOGS_UNCHECKED", false},
+		"recovery is off": {true, Node{RecoveryOff: true}, "BROKER_LOGS_UNCHECKED", false},
+		"ELR is off":      {false, Node{Recoveries: new(query.Recoveries)}, "ELR_OFF", true},
 	} {
 		w := newWorld(test.elr)
 		w.add(allThree, allThree)
@@ -117,7 +118,7 @@ func TestNoComparisonIsPromisedThatCannotHappen(t *testing.T) {
 		w.fence(true, allThree...)
 		why := w.why()
 		promises := strings.Contains(why.Reason, "then compares") || strings.Contains(why.Remedy, "can be compared")
-		if promises != (test.note == "") || !strings.Contains(why.Reason, test.note) {
+		if promises != test.compares || (!test.compares && !strings.Contains(why.Reason, test.note)) {
 			t.Errorf("%s: %s %s", name, why.Reason, why.Remedy)
 		}
 		if found := codes(w.Status(w.img).Checks); !strings.Contains(found, test.note) {

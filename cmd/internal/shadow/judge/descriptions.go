@@ -52,6 +52,15 @@ var descriptions = map[IncidentKind]Description{
 		Consequence: "If the leader lost records in a crash, the other replicas delete those records too, and YAKt could have kept them. " +
 			"If it lost none, YAKt's wait would only have made the outage longer.",
 	},
+	LastMemberTrusted: {
+		Title:  "The last in-sync replica was trusted after a restart without a controlled shutdown",
+		Scope:  "election",
+		Apache: "Kept {apache} in the ISR as its last member, and so as the next leader.",
+		YAKt: "Would first have compared the replicas' logs, unless the broker had stopped cleanly. By default, YAKt waits with no " +
+			"time limit for a replica that left the ISR just before the outage.",
+		Consequence: "If the leader lost records in a crash, the other replicas delete those records too, and YAKt could have kept them. " +
+			"If it lost none, YAKt's wait would only have made the outage longer.",
+	},
 	UncleanElection: {
 		Title:  "An unclean election did not compare the logs",
 		Scope:  "election",

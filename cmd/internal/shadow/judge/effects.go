@@ -95,11 +95,36 @@ func (rp *replay) withEffects(c comparison, settings *plan.Settings) Decision {
 	}
 
 	d := resultOf(c.differences)
-	d.effects = effects
-	if len(effects) == 0 {
+	d.effects = append(effects, rp.trustInLastMember()...)
+	if len(d.effects) == 0 {
 		d.effects = rp.refusals(c.differences)
 	}
 	return d
+}
+
+// trustInLastMember returns an effect for each partition that a broker will lead unasked after a crash, because the cluster has
+// no ELR. Only its registration shows that: the election will look like any other.
+func (rp *replay) trustInLastMember() (effects []effect) {
+	if rp.Kind != Registration || rp.after.ELREnabled() {
+		return nil
+	}
+	old, known := rp.before.Broker(rp.Broker)
+	restarted, _ := rp.after.Broker(rp.Broker)
+	if !known || old.InControlledShutdown || old.IncarnationID == restarted.IncarnationID {
+		return nil
+	}
+
+	rp.after.EachLeaderlessOfBroker(rp.Broker, func(t *image.Topic, _ int32, p *image.Partition) bool {
+		others := collections.Without(p.Replicas, rp.Broker)
+		isOnNewDisk := oracle.LacksDirectory(rp.after, *p, rp.Broker) // Its election is an incident of its own.
+		if slices.Equal(p.ISR, list(rp.Broker)) && len(others) > 0 && !isOnNewDisk {
+			effects = append(effects, effect{
+				kind: LastMemberTrusted, topic: t.Name, apache: rp.Broker, yakt: records.NoLeader, broker: noBroker, others: others,
+			})
+		}
+		return true
+	})
+	return effects
 }
 
 // failsLastDirectory reports whether the broker has lost all its disks. It then stops, although the metadata would let it lead.

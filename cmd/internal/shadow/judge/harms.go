@@ -23,7 +23,7 @@ type harm struct {
 // harms has the worst first. Unless it names YAKt, a harm has occurred under Apache's controller.
 var harms = []harm{
 	{"possible-data-loss", "possible data loss", "possible data losses", []IncidentKind{
-		NewDiskElected, NewDiskPreferred, LastLeaderElected, UncleanElection, SameUncleanElection, ReassignmentContinued,
+		NewDiskElected, NewDiskPreferred, LastLeaderElected, LastMemberTrusted, UncleanElection, SameUncleanElection, ReassignmentContinued,
 	}},
 	{"possible-data-loss-with-yakt", "possible data loss only with YAKt", "possible data losses only with YAKt", list(EarlierUncleanElection)},
 	{"longer-outage-with-yakt", "longer outage with YAKt", "longer outages with YAKt", list(KeptOffline)},

@@ -24,6 +24,7 @@ const (
 	NewDiskElected         IncidentKind = "new-disk-elected"
 	NewDiskPreferred       IncidentKind = "new-disk-preferred"
 	LastLeaderElected      IncidentKind = "last-known-leader-elected"
+	LastMemberTrusted      IncidentKind = "last-isr-member-trusted"
 	UncleanElection        IncidentKind = "unclean-election"
 	SameUncleanElection    IncidentKind = "same-unclean-election"
 	EarlierUncleanElection IncidentKind = "earlier-unclean-election"

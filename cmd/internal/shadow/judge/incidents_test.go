@@ -163,6 +163,19 @@ func TestElectionAfterCrashesIsJudged(t *testing.T) {
 	c.expectIncident(LastLeaderElected, 1, []int32{1}, []int32{1})
 }
 
+func TestReturnOfTheLastMemberIsAnIncidentOnlyAfterACrash(t *testing.T) {
+	c := stoppedCluster(t, 2)
+	c.restart(1, records.UUID{1})
+	if len(c.tally.Incidents) > 0 {
+		t.Errorf("after a controlled shutdown, got %+v", c.tally.Incidents)
+	}
+
+	c.restart(1, records.UUID{1})
+	if got := c.expectIncident(LastMemberTrusted, 2, []int32{1}, nil); !slices.Equal(got.OtherReplicas.First, []int32{2, 3}) {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestFailureOfALeaderIsOneIncidentButItsShutdownIsNone(t *testing.T) {
 	const n = 10_000
 	c := newCluster(t, n, 1, 2, 3)
