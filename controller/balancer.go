@@ -186,6 +186,7 @@ func (c *Controller) viewForWriter(head *image.Image, now time.Time) plan.View {
 func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {
 	v := c.brokers.View(head, now)
 	v.Inquiry = c.recovering.inquiry(now)
+	v.Continuity = c.continuity(head, now)
 	v.StaticMinISR = c.brokerConfigs.staticMinISRs(head)
 	if balancer := c.balancing.balancer.Load(); balancer != nil {
 		v.Filling = balancer.Filling()

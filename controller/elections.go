@@ -46,9 +46,21 @@ func (c *Controller) elect(
 	ctx context.Context, from access.Caller, name string, req *kmsg.ElectLeadersRequest,
 	choices balance.Choices, dryRun bool,
 ) (Elections, error) {
+	held, err := c.runElections(ctx, from, name, req, dryRun, func(v *plan.View) plan.Result {
+		return plan.ElectChosen(v, req, choices.Leaders)
+	})
+	held.Findings = choices.Findings
+	return held, err
+}
+
+// runElections runs a plan that answers a request, as the operation with a name. A dry run writes nothing.
+func (c *Controller) runElections(
+	ctx context.Context, from access.Caller, name string, req *kmsg.ElectLeadersRequest, dryRun bool,
+	elections func(*plan.View) plan.Result,
+) (Elections, error) {
 	var planned plan.Result
 	outcome, err := c.runManual(ctx, from, name, func(v *plan.View) (plan.ManualResponse, plan.Result) {
-		planned = plan.ElectChosen(v, req, choices.Leaders)
+		planned = elections(v)
 		if dryRun {
 			return plan.ManualResponse{}, plan.Result{}
 		}
@@ -62,5 +74,5 @@ func (c *Controller) elect(
 	}
 
 	resp, _ := planned.Response.(*kmsg.ElectLeadersResponse)
-	return Elections{Response: resp, Records: planned.Records, Findings: choices.Findings}, nil
+	return Elections{Response: resp, Records: planned.Records}, nil
 }

@@ -7,6 +7,8 @@ package httpapi
 //   - An unclean election gives a partition without a leader any running replica, even one that lacks acknowledged
 //     records. Those are then lost, so the request is only a dry run unless it accepts the loss.
 //
+// A third kind ends the wait of partitions for their replicas' logs after a restore. It can lose records too.
+//
 // The code here finds the partitions that need an election, and sums up the outcome. The controller picks the leaders.
 
 import (
@@ -32,7 +34,7 @@ func (s *Server) electionRoutes() []route {
 	return []route{{
 		method:      "POST",
 		pattern:     "/v1/elections",
-		summary:     "Run preferred or unclean leader elections",
+		summary:     "Run preferred or unclean leader elections, or those after a restore",
 		description: "It needs the permission Alter on the cluster. The status is 200 even if some elections fail.",
 		change:      changeOrPreviewBy(s.elect),
 	}}
@@ -43,13 +45,18 @@ type electBody struct {
 	Topic      *string `json:"topic,omitempty" doc:"The topic whose leaders to elect. The default is all topics."`
 	Partition  *int32  `json:"partition,omitempty" doc:"One partition of that topic. The default is all its partitions."`
 	Unclean    *bool   `json:"unclean,omitempty" doc:"Run unclean elections for offline partitions. They can lose records."`
-	AcceptLoss *bool   `json:"acceptLoss,omitempty" doc:"Unless this is true, unclean elections are only a dry run."`
+	AcceptLoss *bool   `json:"acceptLoss,omitempty" doc:"Unless this is true, the elections of unclean or restored are only a dry run."`
 	Broker     *int32  `json:"broker,omitempty" doc:"The broker to elect in unclean elections. The default is the replica with the highest epoch, and then the longest log."`
+
+	Restored     *bool `json:"restored,omitempty" doc:"Elect the backup's leaders for the partitions that wait after a restore. That can lose records."`
+	IncludeEmpty *bool `json:"includeEmpty,omitempty" doc:"With restored: also elect in partitions whose logs are empty, and which may have moved."`
 }
 
 // isPreview reports whether the request is a dry run. An unclean election loses records for good, so the caller must accept
 // that in so many words.
-func (body electBody) isPreview() bool { return isTrue(body.Unclean) && !isTrue(body.AcceptLoss) }
+func (body electBody) isPreview() bool {
+	return (isTrue(body.Unclean) || isTrue(body.Restored)) && !isTrue(body.AcceptLoss)
+}
 
 // electionsJSON is the response.
 type electionsJSON struct {
@@ -73,7 +80,7 @@ type electionJSON struct {
 	Detail    string `json:"detail" doc:"What is at risk, or why the election has failed."`
 }
 
-// The following two interfaces are not part of Controller. Other programs may implement that one, and a further method
+// The following interfaces are not part of Controller. Other programs may implement that one, and a further method
 // would break them.
 
 // electionHolder is a controller that asks the brokers about their logs before it elects. The last two arguments are
@@ -88,7 +95,14 @@ type electionPlanner interface {
 		*kmsg.ElectLeadersResponse, []records.Record, error)
 }
 
+// restoredElector is a controller that can end the waits after a restore. The last two arguments say whether to include the
+// partitions that may have moved, and whether this is a dry run.
+type restoredElector interface {
+	ElectRestored(context.Context, access.Caller, *kmsg.ElectLeadersRequest, bool, bool) (controller.Elections, error)
+}
+
 var (
+	_ restoredElector = (*controller.Controller)(nil)
 	_ electionPlanner = (*controller.Controller)(nil)
 	_ electionHolder  = (*controller.Controller)(nil)
 )
@@ -116,6 +130,15 @@ func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) 
 			"to move leadership off a broker, use `yakt demote ID --yes`.")
 	}
 
+	restored := isTrue(body.Restored)
+	if restored && unclean {
+		return electionsJSON{}, badRequest("The elections after a restore and unclean elections follow different rules; request only one kind.")
+	}
+	if isTrue(body.IncludeEmpty) && !restored {
+		return electionsJSON{}, badRequest("Empty partitions can be included only in the elections after a restore; " +
+			"`yakt elect --restored --include-empty` previews those.")
+	}
+
 	run := electionRun{
 		server:  s,
 		request: r,
@@ -123,7 +146,11 @@ func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) 
 		unclean: unclean,
 		winner:  body.Broker,
 		result:  electionsJSON{DryRun: body.isPreview(), Partitions: []electionJSON{}},
+
+		restored:     restored,
+		includeEmpty: isTrue(body.IncludeEmpty),
 	}
+	run.restore = run.before.image.Restore()
 
 	due, p := run.duePartitions(body)
 	if p != nil {
@@ -149,6 +176,10 @@ type electionRun struct {
 	unclean bool
 	// winner is the broker that is to win the unclean elections. If it is nil, the controller chooses.
 	winner *int32
+	// restored says that the request ends the waits after a restore, and includeEmpty that it covers those of empty partitions.
+	restored, includeEmpty bool
+	// restore is that of the metadata in before. It may be nil.
+	restore *image.Restore
 
 	// result is the response, as far as the elections have got.
 	result electionsJSON
@@ -206,6 +237,9 @@ func (e *electionRun) duePartitions(body electBody) ([]image.Place, *problem) {
 // needsElection reports whether a partition needs the request's kind of election. demoted has the brokers that an
 // operator has told to lead only where no other can.
 func (e *electionRun) needsElection(p *image.Partition, demoted map[int32]bool) bool {
+	if e.restored {
+		return e.restore.AwaitsLogs(p)
+	}
 	if !p.HasLeader() {
 		return true
 	}
@@ -263,6 +297,14 @@ func (e *electionRun) electLeadersRequest(partitions []image.Place) *kmsg.ElectL
 
 // send has the controller hold the elections, or only plan them in a dry run.
 func (e *electionRun) send(req *kmsg.ElectLeadersRequest) (controller.Elections, error) {
+	if e.restored {
+		elector, ok := e.server.config.Controller.(restoredElector)
+		if !ok {
+			return controller.Elections{}, lacksMethod("ElectRestored")
+		}
+		return elector.ElectRestored(e.request.ctx, e.request.caller, req, e.includeEmpty, e.result.DryRun)
+	}
+
 	holder, ok := e.server.config.Controller.(electionHolder)
 	if !ok {
 		return e.sendWithoutAskingBrokers(req)
@@ -319,7 +361,11 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 					planned = planned[1:]
 				}
 				outcome.Elected = true
-				outcome.Detail = describeRisk(partitionAt(e.before.image, at), outcome.Leader)
+				before := partitionAt(e.before.image, at)
+				if e.restore.AwaitsLogs(&before) {
+					before.ISR = nil // It only names the backup's leader.
+				}
+				outcome.Detail = describeRisk(before, outcome.Leader)
 			}
 
 			outcome.Detail = strings.TrimSpace(outcome.Detail + " " + finding.Text)

@@ -1,7 +1,7 @@
 package image
 
 // This file turns an image back into records: all of it, as for a checkpoint, and the few records with which other
-// controllers continue its log after a migration or a loss.
+// controllers continue its log after a migration. restore.go has those after a loss.
 
 import (
 	"iter"
@@ -94,17 +94,21 @@ func (i *Image) walkTopics(level records.MetadataVersion, reuse bool, put func(r
 				record = new(records.Partition)
 			}
 			view.fillRecord(record, t.ID, id)
-
-			if !level.HasDirectories() {
-				record.Directories = noDirs
-			}
-			if !level.HasELR() {
-				record.EligibleLeaderReplicas = nil
-				record.LastKnownELR = nil
-			}
+			dropNewerFields(record, level)
 			return put(record)
 		})
 	})
+}
+
+// dropNewerFields clears the fields of a record that a metadata.version does not have.
+func dropNewerFields(r *records.Partition, level records.MetadataVersion) {
+	if !level.HasDirectories() {
+		r.Directories = noDirs
+	}
+	if !level.HasELR() {
+		r.EligibleLeaderReplicas = nil
+		r.LastKnownELR = nil
+	}
 }
 
 // walkConfigs puts a record for each config, resource by resource.
@@ -133,9 +137,6 @@ func (i *Image) walkQuotas(put func(records.Record) bool) {
 	})
 }
 
-// skippedEpochs is more epochs than a partition uses up between a backup and the loss of the log.
-const skippedEpochs = 1_000_000
-
 // AfterMigration returns the records with which other controllers continue the image.
 func (i *Image) AfterMigration(now time.Time) records.Restoration {
 	r := records.Restoration{Time: now, Level: i.MetadataVersion()}
@@ -145,28 +146,4 @@ func (i *Image) AfterMigration(now time.Time) records.Restoration {
 		r.NextProducerID = &next
 	}
 	return r
-}
-
-// AfterLoss is AfterMigration if later records of the log are lost.
-//
-// The lost records may have given out epochs of partitions. Brokers would take their second use for
-// the first one, so a replica could keep wrong messages. The new records skip these epochs.
-func (i *Image) AfterLoss(now time.Time) records.Restoration {
-	r := i.AfterMigration(now)
-	r.Records = i.skipEpochs
-	return r
-}
-
-// skipEpochs calls yield with a record for each partition that raises both of its epochs by skippedEpochs, and changes
-// nothing else. A record is valid only until yield returns.
-func (i *Image) skipEpochs(yield func(records.Record) bool) {
-	i.walk(reusePartitionRecord, func(r records.Record) bool {
-		p, ok := r.(*records.Partition)
-		if !ok {
-			return true
-		}
-		p.LeaderEpoch += skippedEpochs
-		p.PartitionEpoch += skippedEpochs
-		return yield(p)
-	})
 }

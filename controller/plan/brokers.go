@@ -63,6 +63,11 @@ func registerBroker(v *View, req *kmsg.BrokerRegistrationRequest, from image.Pla
 		return Result{Response: resp, Records: []records.Record{registration}}
 	}
 
+	if refusal := v.checkReviewed(req.BrokerID); refusal != nil {
+		resp.ErrorCode = refusal.Err.Code
+		return Result{Response: resp, Refusal: refusal}
+	}
+
 	// This is a new process. Partitions can name even a broker that is not registered, so they are searched in any case.
 	clean := false
 	var session *SessionChange

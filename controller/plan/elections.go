@@ -148,6 +148,7 @@ func (c *partitionChange) defaultCandidate() int32 {
 func (c *partitionChange) requestUnclean() {
 	c.election = electUnclean
 	c.uncleanRequested = true
+	c.overrideRestore()
 }
 
 // cleanLeader returns the winner among the replicas that have every acknowledged record, or NoLeader.

@@ -39,6 +39,8 @@ type partitionChange struct {
 	uncleanRequested bool
 	// operatorDecides says that `yakt elect` has compared the logs for this unclean election, so it waits for nothing.
 	operatorDecides bool
+	// overridesRestore says that an operator's unclean election ends the partition's wait after a restore.
+	overridesRestore bool
 	// chosenLeader wins the election if its kind admits that broker. It is NoLeader if nobody has chosen one.
 	chosenLeader int32
 	// isrProposed says that the partition's leader has asked for the wanted ISR.
@@ -112,6 +114,10 @@ func (c *partitionChange) reset(t *image.Topic, partition int32, p *image.Partit
 // buildRecord holds the election and returns the record that leads to the wanted state, or nil if nothing changes.
 // It updates the wanted state on the way, so it must be called only once.
 func (c *partitionChange) buildRecord() *records.PartitionChange {
+	if c.isInDoubt() {
+		return c.buildRecordInDoubt()
+	}
+
 	r := records.NewPartitionChange(c.topic, c.partition)
 	c.completeReassignment()
 	c.updateELR()

@@ -216,6 +216,8 @@ func (v *View) checkAlterPartition(
 		return kerr.InvalidRequest
 	case proposal.PartitionEpoch < p.PartitionEpoch:
 		return kerr.InvalidUpdateVersion
+	case v.restore().IsUnreviewed(p):
+		return kerr.OperationNotAttempted // The sender may have been deposed in the records that are lost.
 	}
 
 	if !isValidISR(p, isr) || !isValidRecoveryState(p, proposal.LeaderRecoveryState, len(isr)) {

@@ -113,6 +113,9 @@ type View struct {
 	// With nil, they go by the metadata alone.
 	Inquiry *bestlog.Inquiry
 
+	// Continuity says what a broker has shown since a loss of metadata (restorereview.go). Nil means that none has shown anything.
+	Continuity func(*image.Broker) Continuity
+
 	// Filling has the brokers whose disks are filling up. The placement of new replicas avoids them.
 	Filling map[int32]bool
 	// FreePercent has how much of each broker's fullest disk is free, as far as that is known. A broker in Filling gets
@@ -142,6 +145,8 @@ type View struct {
 	deferred imageCache[deferredByBroker]
 	// marks remembers the marks of unclean recovery, once a plan has asked.
 	marks imageCache[lastknown.Marks]
+	// storedRestore remembers the latest loss of metadata, once a plan has asked.
+	storedRestore imageCache[*image.Restore]
 	// pool has the brokers that can take new replicas. It is nil until the plan places a partition.
 	pool *placementPool
 	// topicDefaults remembers the configs of a new topic that sets none.

@@ -103,6 +103,9 @@ func (v *View) reassign(
 		return unknownPartition(t, wanted.Partition)
 	}
 	c := v.newPartitionChange(t, wanted.Partition, &p, rules)
+	if c.isInDoubt() {
+		return errAwaitsRestore
+	}
 
 	if wanted.Replicas == nil {
 		if refusal := c.cancelReassignment(); refusal != nil {

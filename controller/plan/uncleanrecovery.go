@@ -140,17 +140,25 @@ func EachContest(v *View, requested func(image.Place) bool, yield func(bestlog.P
 			c.requestUnclean()
 		}
 
-		c.completeReassignment()
-		c.updateELR()
-		if c.cleanLeader() != records.NoLeader {
-			return true
-		}
-		if e := c.newLogElection(c.defaultCandidate()); e != nil {
-			at := image.PartitionKey{Topic: t.ID, ID: c.partition}
-			yield(bestlog.PendingElection{At: at, Topic: t, State: c.old, Election: e})
+		if e := c.pendingElection(); e != nil {
+			yield(bestlog.PendingElection{At: c.key(), Topic: t, State: c.old, Election: e})
 		}
 		return true
 	})
+}
+
+// pendingElection returns the election of a partition without a leader, or nil if the logs have no say in it.
+func (c *partitionChange) pendingElection() *bestlog.Election {
+	if c.isInDoubt() {
+		return c.restoredElection()
+	}
+
+	c.completeReassignment()
+	c.updateELR()
+	if c.cleanLeader() != records.NoLeader {
+		return nil
+	}
+	return c.newLogElection(c.defaultCandidate())
 }
 
 // eachLeaderlessWithActiveReplica leaves out the partitions whose brokers are all down. That check is much quicker than an

@@ -28,6 +28,18 @@ type Recoveries struct {
 	Unaskable map[int32]string `json:"unaskable,omitempty"`
 	// Unconfirmed has the brokers that have not yet shown this controller that they do.
 	Unconfirmed []int32 `json:"unconfirmed,omitempty"`
+	// Restored counts those of Total that wait after a restore.
+	Restored RestoreWaits `json:"restored,omitzero"`
+}
+
+// RestoreWaits says why partitions whose metadata may be out of date have no leader yet (decision 44).
+type RestoreWaits struct {
+	// Awaited counts for each broker the partitions that wait for its log.
+	Awaited map[int32]int `json:"awaited,omitempty"`
+	// MayHaveMoved counts the partitions whose logs are known, and are empty as after a reassignment.
+	MayHaveMoved int `json:"mayHaveMoved,omitzero"`
+	// Incomparable counts those whose logs are known, but not precisely enough to prove one the best.
+	Incomparable int `json:"incomparable,omitzero"`
 }
 
 // Recovery is the state of one such election.
@@ -47,6 +59,8 @@ type Recovery struct {
 	Best *int32 `json:"best,omitempty"`
 	// Skipped has the brokers whose logs are unknown, and for which it does not wait.
 	Skipped []int32 `json:"skipped,omitempty"`
+	// MayHaveMoved says that the partition waits after a restore, and that its logs are empty as after a reassignment.
+	MayHaveMoved bool `json:"mayHaveMoved,omitzero"`
 	// Logs describes the log of each replica, as a part of a sentence.
 	Logs string `json:"logs"`
 }

@@ -109,9 +109,12 @@ func TestRestoreElectsNobody(t *testing.T) {
 
 		var restoration []records.Record
 		for r := range l.image.Load().AfterLoss(time.Now()).Records {
-			partition := *r.(*records.Partition)
-			partition.Directories = nil // The fake log writes version 0.
-			restoration = append(restoration, &partition)
+			if reused, isPartition := r.(*records.Partition); isPartition {
+				partition := *reused
+				partition.Directories = nil // The fake log writes version 0.
+				r = &partition
+			}
+			restoration = append(restoration, r)
 		}
 		l.by("", "", restoration...)
 		l.want(onlyUnclean, "t0", "t1")

@@ -25,6 +25,8 @@ type Election struct {
 	Epochs Epochs
 	// Stage says how far the wait has come.
 	Stage WaitStage
+	// Restored is nil unless the partition's metadata may be out of date. Such an election has its own rule (restored.go).
+	Restored *Restored
 }
 
 // Epochs changes with each event that voids the answer of a required replica.
@@ -126,6 +128,9 @@ func waitFor(replicas []Replica, atLeast WaitStage) Outcome {
 
 // Decide returns the outcome on what is known so far.
 func (e *Election) Decide() Outcome {
+	if e.Restored != nil {
+		return e.decideRestored()
+	}
 	if slices.ContainsFunc(e.Replicas, e.mayTellMore) {
 		e = e.withoutUnfinishedLogs()
 	}

@@ -51,6 +51,8 @@ type Evidence struct {
 	FirstCandidate *int32
 	// Answers has at most one answer for each broker.
 	Answers []Answer
+	// InPlace has the brokers that still had their replicas by the metadata that a restore has lost.
+	InPlace []int32
 }
 
 // Answer is what one process of a broker has said about its replica, in one state of the partition.

@@ -35,6 +35,8 @@ type LogAnswer struct {
 	Refused bool
 	// NoLog is set if the broker has answered that it has no such log, or that its disk has failed.
 	NoLog bool
+	// OtherMetadata is that of Position.
+	OtherMetadata bool
 	// Unfinished is set if Err has only interrupted the search for the epoch. Log is true, but another attempt may narrow it.
 	Unfinished bool
 }
@@ -266,7 +268,7 @@ func (q *inquiry) positions(what int64, subjects []Subject) ([]Position, error) 
 
 // unknownLog returns the answer for a log about which a response has an error.
 func unknownLog(p Position) LogAnswer {
-	return LogAnswer{Err: p.Err, Refused: p.Unreachable, NoLog: p.NoLog}
+	return LogAnswer{Err: p.Err, Refused: p.Unreachable, NoLog: p.NoLog, OtherMetadata: p.OtherMetadata}
 }
 
 // contradiction returns the answer for a log about which two responses disagree. A follower may still append what it

@@ -53,6 +53,8 @@ type Position struct {
 	Responded bool
 	// NoLog is set if the broker has answered that it has no such log, or that its disk has failed.
 	NoLog bool
+	// OtherMetadata is set if the broker has the replica in another leader epoch, or does not know the partition at all.
+	OtherMetadata bool
 }
 
 // offsetsCall says how one broker is asked for offsets.
@@ -193,10 +195,12 @@ func positionOf(broker int32, what int64, p kmsg.ListOffsetsResponseTopicPartiti
 
 // failedPosition returns the position of a log about which a broker answers with an error code.
 func failedPosition(broker int32, code int16) Position {
+	hasOtherEpoch := code == kerr.UnknownLeaderEpoch.Code || code == kerr.FencedLeaderEpoch.Code
 	return Position{
-		Responded: true,
-		NoLog:     code == kerr.KafkaStorageError.Code || code == kerr.NotLeaderForPartition.Code,
-		Err:       fmt.Errorf("broker %d answers %s", broker, kerr.TypedErrorForCode(code).Message),
+		Responded:     true,
+		NoLog:         code == kerr.KafkaStorageError.Code || code == kerr.NotLeaderForPartition.Code,
+		OtherMetadata: hasOtherEpoch || code == kerr.UnknownTopicOrPartition.Code,
+		Err:           fmt.Errorf("broker %d answers %s", broker, kerr.TypedErrorForCode(code).Message),
 	}
 }
 

@@ -65,6 +65,7 @@ func (s *Server) Fetch(
 		}
 	}
 
+	s.noteOwnLog(replica, from, asked)
 	at := place{offset: asked.FetchOffset}
 	limit := s.sizes.noteRequest(replica, at, s.clock())
 	partitions := s.awaitResponse(ctx, from, req, min(max(int(req.MaxBytes), 1), limit))

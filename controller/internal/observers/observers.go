@@ -13,6 +13,7 @@
 //	restored.go        recognizes a broker whose log has committed records that this log lacks
 //	waiting.go         remembers such brokers, which get empty responses so that they do not halt
 //	ahead.go           remembers the brokers that any node sees ahead of its log, for the health checks
+//	ownlog.go          remembers the brokers that have followed a restored log from their own
 //	oldcontrollers.go  Vote, which keeps forgotten Apache controllers in their epoch; nodes of an older cluster
 //
 // The tests here use a fixed log. Those that need commits or registered brokers are in package controller.
@@ -107,6 +108,8 @@ type Server struct {
 	waiting *waiting
 	// ahead knows the brokers that have records which this node lacks.
 	ahead sightings
+	// ownLogs knows the brokers that have kept their metadata logs through a restore.
+	ownLogs ownLogs
 	// catchUp knows how far the unfenced brokers have fetched.
 	catchUp *catchUp
 	// sizes limits the responses to observers with slow links.
@@ -132,6 +135,7 @@ func New(cfg Config) *Server {
 		olderCluster:    cfg.OlderCluster,
 		waiting:         newWaiting(cfg),
 		ahead:           sightings{byBroker: map[int32]sighting{}},
+		ownLogs:         ownLogs{kept: map[int32]bool{}},
 		catchUp:         newCatchUp(),
 		sizes:           responseSizes{latest: map[int32]largeResponse{}},
 		observers:       map[records.ReplicaKey]*observer{},

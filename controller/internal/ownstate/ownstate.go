@@ -4,7 +4,7 @@
 // Several packages share these configs, and each describes the format of its keys:
 //
 //	deferred    the keys that begin with DeferredPrefix
-//	lastknown   the keys that begin with RecoveryPrefix
+//	lastknown   the keys that begin with RecoveryPrefix, except image.RestoreKey
 //	suspension  the keys that begin with SuspensionPrefix
 //	minisr      the keys that begin with MinISRPrefix
 //	goals       all other keys that begin with Prefix
@@ -22,7 +22,7 @@ const (
 	// BrokerID is the id of the broker whose configs hold the state. No such broker exists.
 	BrokerID = math.MaxInt32
 	// Resource is BrokerID as the name of a config resource.
-	Resource = "2147483647"
+	Resource = image.OwnResource
 )
 
 const (

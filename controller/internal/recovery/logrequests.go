@@ -195,11 +195,13 @@ func (r *Recovery) queryFor(img *image.Image, b *image.Broker, subjects []subjec
 	}
 	query.Timeout += r.cfg.Collector.ReachabilityIn(img, b.ID).Allowance()
 
+	restore := img.Restore()
 	query.Progress = func(indexes []int, answers []brokerinfo.LogAnswer) {
 		r.deliver(func(now time.Time) {
 			describesLog := false
 			for _, i := range indexes {
 				subjects[i].read(b, &answers[i], now)
+				subjects[i].wait.noteInPlace(b, &answers[i], restore)
 				describesLog = describesLog || answers[i].Err == nil
 			}
 			if describesLog {

@@ -11,6 +11,7 @@
 //	timeout.go       how long an election waits
 //	logrequests.go   asks the brokers, and asks again
 //	electleaders.go  holds an unclean ElectLeaders request until the replicas have answered
+//	restored.go      what is added for the partitions that wait after a restore
 //	report.go        tells operators what the elections wait for
 //	obsolete.go      deletes what older releases have stored
 package recovery
@@ -214,6 +215,7 @@ func (r *Recovery) judge(v *plan.View, due dueRequests) (winners []image.Place, 
 		}
 		r.collectRequests(v, w, p, maxBackoff, due)
 		undecided.add(p, outcome, deadline)
+		undecided.restored.add(p, outcome, w.evidence)
 	})
 
 	r.mu.Lock()

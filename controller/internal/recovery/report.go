@@ -22,6 +22,7 @@ type undecidedElections struct {
 	listed []undecidedElection
 	// required counts for each broker the elections that wait for its return.
 	required map[int32]int
+	restored restoredElections
 }
 
 type undecidedElection struct {
@@ -53,6 +54,7 @@ func (r *Recovery) Report(img *image.Image) *query.Recoveries {
 
 	report := &query.Recoveries{Total: undecided.total, Required: undecided.required, Limited: r.cfg.Limit > 0, Unaskable: unaskable}
 	report.Unconfirmed = unconfirmed
+	report.Restored = undecided.restored.report
 	for _, u := range undecided.listed {
 		report.Partitions = append(report.Partitions, u.describe())
 	}
@@ -84,6 +86,7 @@ func (u undecidedElection) describe() query.Recovery {
 		ForStartup: u.outcome.EndsAt == bestlog.LimitReached && !u.deadline.IsZero(),
 		Logs:       u.election.DescribeLogs(),
 	}
+	described.MayHaveMoved = u.election.Restored != nil && u.election.MayHaveMoved()
 	if best := u.election.LeaderWithoutWait(); best != records.NoLeader {
 		described.Best = &best
 	}

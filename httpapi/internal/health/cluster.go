@@ -24,6 +24,8 @@ type cluster struct {
 	active Node
 	// recoveries has the elections in that report that go by the replicas' logs.
 	recoveries recoveryIndex
+	// restore is the latest loss of metadata, or nil if no partition is in doubt.
+	restore *image.Restore
 	// racks is nil unless the cluster has several racks.
 	racks query.Racks
 	// marginOf returns the in-sync replicas of a partition that are on usable brokers, and how many it needs. The
@@ -129,6 +131,7 @@ func newCluster(img *image.Image, facts Facts, sight Sight) *cluster {
 		throttledTopics:      map[*image.Topic]*throttledTopic{},
 	}
 	c.facts.Offset = img.EndOffset()
+	c.restore = img.Restore()
 
 	// A leader that has lost its majority may not have noticed that yet, but it can commit nothing.
 	reachable := c.countVoters(func(m Member) bool { return m.Reachable || m.isUnknown() })

@@ -79,6 +79,10 @@ func (c *cluster) addStepsToCatchUp(fix *remedy, p *partition, follower int32) {
 // registers again, and only then does the controller learn of the crash. So the partition could stay offline after
 // the start of a single candidate.
 func (c *cluster) addStepsToElect(fix *remedy, p *partition, candidates []int32) {
+	if c.awaitsRestore(p) {
+		c.addStepsAfterRestore(fix, p)
+		return
+	}
 	if recovery := c.recoveryOf(p); len(recovery.Awaited) > 0 {
 		c.addStepsToRecover(fix, p, recovery)
 		return

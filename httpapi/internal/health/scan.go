@@ -105,7 +105,11 @@ func (c *cluster) addToGroup(group *stateGroup, p *partition, count int) {
 		group.hintNamesPartition = !c.isBalancerMove(p) && c.visible(p.topic)
 	}
 
-	if p.state == Offline && group.remedy.hint == "" && c.visible(p.topic) {
+	switch {
+	case p.state != Offline || group.remedy.hint != "":
+	case c.awaitsRestore(p):
+		group.remedy.hint = "For the partitions that wait after a restore, follow RESTORE_AWAITS_LOGS."
+	case c.visible(p.topic):
 		group.remedy.hint = c.earlyElectionHint(p)
 	}
 

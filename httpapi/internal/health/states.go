@@ -199,6 +199,9 @@ func (c *cluster) waitsFor(p *partition, scratch []int32) []int32 {
 	brokers := scratch[:0]
 	switch p.state {
 	case Offline:
+		if c.awaitsRestore(p) {
+			return append(brokers, c.awaitedAfterRestore(p)...)
+		}
 		if awaited := c.recoveryOf(p).Awaited; len(awaited) > 0 {
 			return append(brokers, awaited...)
 		}

@@ -104,6 +104,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	// Has anything been lost?
 	c.checkUncleanElections(&checks)
 	c.checkLostMetadata(&checks)
+	c.checkRestoreWaits(&checks)
 
 	// Do the controllers keep refusing something? That is the cause if the same broker does not serve, so it comes first.
 	c.checkBrokerLoginsFail(&checks)

@@ -247,7 +247,9 @@ func (c *cluster) explain(p *partition) Partition {
 	if p.state == Stuck && !c.isEndless(p) {
 		fix.hint = c.cancelHint(p)
 	}
-	if p.state == Offline {
+	if c.awaitsRestore(p) {
+		fix.hint = c.restoreHint(fix)
+	} else if p.state == Offline {
 		fix.hint = c.otherReplicasHint(p, awaited, fix)
 	}
 
@@ -298,6 +300,9 @@ func (c *cluster) describeDoubts(p *partition) string {
 // explainOffline says why a partition has no leader, and what an unclean election would risk. candidates has the
 // replicas that it would elect without one.
 func (c *cluster) explainOffline(p *partition, candidates []int32) (reason, uncleanElection string) {
+	if c.awaitsRestore(p) {
+		return c.explainRestore(p), forcedElection
+	}
 	if recovery := c.recoveryOf(p); len(recovery.Awaited) > 0 {
 		reason = c.explainRecovery(p, recovery) + c.describeNewReplicas(p) + c.describeLogs(p)
 		return reason, c.describeEarlyElection(p, recovery)

@@ -114,8 +114,7 @@ func (c *Recover) Run(_ context.Context, screen io.Writer) (_ cli.Result, err er
 		return result, nil
 	}
 
-	// Lost records may have given out epochs of partitions. The records of AfterLoss skip those epochs, because a broker
-	// would take their second use for the first one, and a replica could then keep wrong messages.
+	// Lost records may have replaced any leader, and given out epochs. The records of AfterLoss put the partitions in doubt.
 	if err := stopped.Recover(img.AfterLoss(time.Now())); err != nil {
 		return nil, err
 	}
@@ -203,7 +202,8 @@ func (r *recovery) printLoss(w io.Writer) {
 	fmt.Fprintf(w, `
 The other controllers may have committed %s. These records will be lost.
 A broker that already has any of them keeps serving clients, but gets no metadata updates. Once this node
-runs, it logs the id of each affected broker and what to do about it.
+runs, it logs the id of each affected broker and what to do about it. Partitions whose leaders may have changed
+then wait for the logs of all their replicas.
 `, lost)
 }
 

@@ -209,8 +209,7 @@ func realBrokers(img *image.Image) []string {
 
 // write copies the log into the data directory, and ends it with records that protect the data on the brokers.
 func (c *Restore) write(log *migrate.Apache, img *image.Image, steps *progress.Reporter) error {
-	// Changes after the backup may have given out epochs of partitions. These records skip those epochs, because a broker
-	// would take their second use for the first one, and a replica could then keep wrong messages.
+	// Changes after the backup may have replaced any leader, and given out epochs. These records put the partitions in doubt.
 	restoration := img.AfterLoss(time.Now())
 
 	showProgress := func(offset int64) { steps.Offset("copied", offset, log.End) }
@@ -295,13 +294,12 @@ later changes; see "Rebuild the quorum from a broker" in docs/recovery.md.
 
 Restoring loses all changes made after the backup:
 - Brokers do not serve topics and partitions that are newer. They keep the data in folders named *-stray.
-- A partition can lose its newest messages if its ISR has changed since.
-- A partition that has been moved since can lose ALL its messages, because its old, empty broker leads again.
+- Partitions return to the brokers of the backup. If one has moved since, you have to copy its folder back.
 - Deleted users and permissions are valid again.
 
 Afterwards, "yakt status" lists each broker whose metadata log is ahead of the backup. Such a broker serves clients, but
-gets no metadata updates until it discards that log. This needs an outage of all these brokers, and can delete messages,
-so follow %[6]s.
+gets no metadata updates until it discards that log. This needs an outage of all these brokers,
+so follow %[6]s. Each partition then waits for the logs of all its replicas, and the best one leads.
 Brokers in the backup: %[7]s. More may have been added since.
 
 Nothing has changed. To write %[1]s, add --yes.

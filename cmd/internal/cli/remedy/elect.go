@@ -29,8 +29,8 @@ const (
 )
 
 // Elect is `yakt elect`, the counterpart of Kafka's kafka-leader-election. It elects the leaders of partitions in one of
-// two ways. By default the preferred leader takes over. An unclean election gives an offline partition a leader that
-// may lack acknowledged records, so it is a dry run until the operator accepts that with --yes.
+// three ways. By default the preferred leader takes over. --unclean and --restored give an offline partition a leader that
+// may lack acknowledged records, so they are a dry run until the operator accepts that with --yes.
 type Elect struct {
 	client.Flags
 	cli.Format
@@ -39,18 +39,22 @@ type Elect struct {
 	Partition *int32  `arg:"" optional:"" name:"PARTITION" help:"The partition number (default: all partitions)."`
 	Unclean   bool    `help:"Elect the live replica with the highest leader epoch, then the longest log. May lose records."`
 	Broker    *int32  `placeholder:"ID" help:"With --unclean: elect this broker, even if another replica cannot be queried."`
-	Yes       bool    `help:"Accept the data loss. Without this flag, --unclean only shows what is at risk."`
+
+	Restored     bool `help:"Elect the backup's leaders for the partitions that wait after a restore. May lose records."`
+	IncludeEmpty bool `help:"With --restored: include the partitions whose logs are empty, and which may have moved."`
+	Yes          bool `help:"Accept the data loss. Without this flag, --unclean and --restored only show what is at risk."`
 }
 
 // Help implements kong.HelpProvider.
 func (*Elect) Help() string {
 	return "The preferred leader of a partition is its first replica. It is elected once it has caught up with the current leader. The " +
-		"exit code is 0 only if each partition ends up with its preferred leader, or with any leader if you pass --unclean."
+		"exit code is 0 only if each partition ends up with its preferred leader, or with any leader if you pass --unclean " +
+		"or --restored."
 }
 
 // Run implements cli.Command.
 func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	if c.DryRun && !c.Unclean {
+	if c.DryRun && !c.Unclean && !c.Restored {
 		return nil, errors.New("only an unclean election has a preview, so nothing has changed; leave out --dry-run")
 	}
 	c.Yes = c.Confirms(c.Yes)
@@ -68,6 +72,8 @@ func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	}
 
 	switch {
+	case result.DryRun && result.Elected > 0 && !c.DryRun && c.Restored:
+		return result, errors.New("nothing has changed; to keep all records, follow `yakt status`; to accept the risk instead, add --yes")
 	case result.DryRun && result.Elected > 0 && !c.DryRun:
 		return result, errors.New("nothing has changed; to keep the records, bring back a broker that has them, " +
 			"on its original disk if that still exists; to accept the loss instead, add --yes")
@@ -87,11 +93,15 @@ func (c *Elect) electWithRetries(ctx context.Context, screen io.Writer) (*electi
 		AcceptLoss: &c.Yes,
 		Broker:     c.Broker,
 	}
+	// An older controller refuses these fields.
+	if c.Restored || c.IncludeEmpty {
+		request.Restored, request.IncludeEmpty = &c.Restored, &c.IncludeEmpty
+	}
 
 	earlier := new(elections)
 	began := time.Now()
 	for attempts := 0; ; {
-		result := &elections{unclean: c.Unclean}
+		result := &elections{unclean: c.Unclean, restored: c.Restored}
 		if err := sendChange(ctx, c.Flags, "POST", "/v1/elections", request, result); err != nil {
 			// The error may say that nothing was changed, which is only true of this attempt.
 			if earlier.Elected > 0 && !earlier.DryRun {
@@ -149,6 +159,8 @@ type elections struct {
 
 	// unclean says that the operator has asked for unclean elections.
 	unclean bool
+	// restored says that the operator has asked to end the waits after a restore.
+	restored bool
 }
 
 // addEarlier adds the elections that have succeeded in earlier attempts, which a later response no longer mentions.
@@ -210,7 +222,7 @@ func (e *elections) printTotals(w io.Writer) {
 	if e.Elected > 0 {
 		fmt.Fprintf(w, "%s %s.\n", cli.Amount(e.Elected, "partition"), success)
 	}
-	if e.Elected > 0 && e.unclean && !e.DryRun {
+	if e.Elected > 0 && (e.unclean || e.restored) && !e.DryRun {
 		fmt.Fprintln(w, "Before you start a broker that is down, copy its log directories: it deletes the records that the new leaders lack.")
 	}
 	if e.Failed > 0 {
@@ -220,9 +232,12 @@ func (e *elections) printTotals(w io.Writer) {
 		return
 	}
 
-	if e.unclean {
+	switch {
+	case e.restored:
+		fmt.Fprintln(w, "None of these partitions is waiting after a restore.")
+	case e.unclean:
 		fmt.Fprintln(w, "These partitions have leaders, so none needs an unclean election.")
-	} else {
+	default:
 		fmt.Fprintln(w, "Each of these partitions has its preferred leader already, unless that broker is demoted.")
 	}
 }

@@ -12,6 +12,13 @@ var partitionCodes = []codeEntry{
 		action: `Start **all** brokers in the remedy, with their data, and see [Recover an offline partition](offline-partitions.md).`,
 	},
 	{
+		code: "RESTORE_AWAITS_LOGS", severity: health.Failure,
+		meaning: `After a restore or a recovery of the quorum, the leaders and ISRs of these partitions may be out of date. They stay
+			offline until the logs of all their replicas show which one has all acknowledged messages. No timer ends that.`,
+		action: `Bring back all their brokers, and [give the controllers access](security.md#connect-the-controllers-to-the-brokers) to them.
+			For empty logs, or a broker that is lost, see [Partitions that wait after a restore](recovery.md#partitions-that-wait-after-a-restore).`,
+	},
+	{
 		code: "PARTITIONS_BELOW_MIN_ISR", severity: health.Failure,
 		meaning: `Partitions have fewer in-sync replicas than {min.insync.replicas}. Producers with {acks=all} fail, and consumers see
 			no new messages.`,

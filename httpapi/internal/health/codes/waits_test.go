@@ -43,6 +43,7 @@ var waits = []wait{
 	{"Responses to the heartbeats", limited, liveness, "TestOnlyStartingBrokersTakeTurnsForTheirResponses"},
 	{"Metadata for a new broker", limited, "raftlog", "TestSnapshotHidesTheAddressesThatVotersHaveLeft"},
 	{"Metadata for a broker whose log is ahead", unlimited, "controller", "TestBrokerWaitsOnAnOlderDirectory"},
+	{"The registration of a broker", limited, "controller/plan", "TestUnreviewedPartitionDoesNotChange"},
 	{"Trust in a broker", unlimited, "controller", "TestNewActiveControllerKnowsNoBrokerUntilItFollows"},
 	{"[Queries]", unlimited, "controller", "TestLostResponsesSuspendQueriesUntilAnOperatorResumesThem"},
 
@@ -51,6 +52,7 @@ var waits = []wait{
 	{"A leader, while a slow broker", limited, "controller", "TestSlowBrokerThatAlwaysFailsDoesNotKeepAPartitionOffline"},
 	{"A leader, while a replica", unlimited, "controller", "TestEachWayOutOfTheWaitWorks"},
 	{"A leader, if the eligible replica", unlimited, "controller", "TestUncleanElectionFollowsTheReportOfANewReplica"},
+	{"A leader [after a restore]", unlimited, "controller/plan", "TestOnlyTheLogsOrAnOperatorEndTheWaitAfterARestore"},
 	{"The response to an unclean ElectLeaders", limited, recovery, "TestHeldRequestElectsOnceWithTheAnswersOrAfterItsTime"},
 	{"Leadership or a place in the ISR", unlimited, "controller", "TestUnassignedLeaderIsReplacedAfterADiskFailure"},
 	{"The end or the cancellation", unlimited, "controller/plan", "TestCancellationWaitsForALostDiskOnlyWhileItsReplicaIsTheLastInSync"},

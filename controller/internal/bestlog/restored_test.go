@@ -1,0 +1,91 @@
+package bestlog
+
+import (
+	"slices"
+	"testing"
+
+	"yakt/records"
+)
+
+// restoredWith returns the election among running brokers 1, 2, … with some logs. Broker 1 is the backup's leader.
+func restoredWith(logs ...*Log) *Election {
+	e := &Election{DefaultCandidate: records.NoLeader, LastLedEpoch: 1_000_000, Restored: &Restored{Leader: 1, MinISR: 2}}
+	for i, log := range logs {
+		e.Replicas = append(e.Replicas, Replica{Broker: int32(i + 1), Log: log, CanLead: true, Runs: true, Unfenced: true, Expected: true})
+	}
+	return e
+}
+
+func TestRestoredPartitionElectsOnlyAProvablyBestLog(t *testing.T) {
+	const none = records.NoLeader
+	exact := func(epoch int32, end int64) *Log { return &Log{End: end, MinEpoch: epoch, MaxEpoch: epoch} }
+	vague := func(end int64) *Log { return &Log{End: end, MaxEpoch: 1_000_000} }
+	deleted := func(end int64) *Log { return &Log{End: end, MinEpoch: NoEpoch, MaxEpoch: 1_000_000, AllDeleted: true} }
+	empty := exact(NoEpoch, 0)
+	inPlace := func(brokers ...int32) func(*Election) {
+		return func(e *Election) { e.Restored.InPlace = brokers }
+	}
+
+	for name, test := range map[string]struct {
+		logs           []*Log
+		change         func(*Election)
+		leader, forced int32
+		awaited        []int32
+		moved          bool
+	}{
+		"the longest of one epoch": {logs: []*Log{exact(0, 100), exact(0, 300), exact(0, 200)}, leader: 2, forced: 2},
+		"an unreplicated tail":     {logs: []*Log{exact(0, 400), exact(1, 300), exact(1, 300)}, leader: 2, forced: 2},
+		"a tie": {
+			logs: []*Log{exact(0, 9), exact(0, 9), exact(0, 9)}, change: func(e *Election) { e.Restored.Leader = 2 }, leader: 2, forced: 2,
+		},
+		"an unknown log": {logs: []*Log{exact(0, 9), exact(0, 9), nil}, leader: none, forced: 1, awaited: []int32{3}},
+		"no known log":   {logs: []*Log{nil, nil}, leader: none, forced: 1, awaited: []int32{1, 2}},
+		"an unfinished answer": {
+			logs: []*Log{exact(0, 9), exact(0, 9)}, change: func(e *Election) { e.Replicas[1].Unfinished = true },
+			leader: none, forced: 1, awaited: []int32{2},
+		},
+		"the best replica has died": {
+			logs: []*Log{exact(0, 5), exact(0, 9)}, change: func(e *Election) { e.Replicas[1].Runs = false },
+			leader: none, forced: 1, awaited: []int32{2},
+		},
+		"the backup's leader is gone": {
+			logs: []*Log{nil, exact(0, 5), exact(0, 9)}, change: func(e *Election) { e.Replicas[0].CanLead = false },
+			leader: none, forced: 3, awaited: []int32{1},
+		},
+		"unknown epochs":               {logs: []*Log{vague(400), vague(300)}, leader: none, forced: 1},
+		"unknown epochs in one log":    {logs: []*Log{empty, vague(300)}, leader: 2, forced: 2},
+		"deleted records":              {logs: []*Log{deleted(200), exact(0, 300)}, leader: 2, forced: 2},
+		"deleted records beyond a log": {logs: []*Log{exact(0, 300), deleted(400)}, leader: none, forced: 1},
+
+		"one drained replica": {logs: []*Log{empty, exact(0, 9), exact(0, 9)}, leader: 2, forced: 2},
+		"one drained replica, a minimum of 1": {
+			logs: []*Log{empty, exact(0, 9)}, change: func(e *Election) { e.Restored.MinISR = 1 }, leader: 2, forced: 2,
+		},
+		"two drained replicas": {logs: []*Log{empty, empty, exact(0, 9)}, leader: none, forced: 3, moved: true},
+		"two drained replicas, a minimum of 3": {
+			logs: []*Log{empty, empty, exact(0, 9)}, change: func(e *Election) { e.Restored.MinISR = 3 }, leader: 3, forced: 3,
+		},
+		"the backup's own move has ended": {
+			logs: []*Log{empty, empty, exact(0, 9), exact(0, 9)}, change: func(e *Election) { e.Restored.Surplus = 2 }, leader: 3, forced: 3,
+		},
+		"only empty logs":             {logs: []*Log{empty, empty}, change: inPlace(1), leader: none, forced: 1, moved: true},
+		"empty logs that never moved": {logs: []*Log{empty, empty}, change: inPlace(1, 2), leader: 1, forced: 1},
+		"a single unknown log":        {logs: []*Log{nil}, leader: none, forced: 1, awaited: []int32{1}},
+		"the same, never moved":       {logs: []*Log{nil}, change: inPlace(1), leader: 1, forced: 1},
+	} {
+		e := restoredWith(test.logs...)
+		if test.change != nil {
+			test.change(e)
+		}
+		e.Stage = LimitReached // No timer ends the wait.
+
+		outcome := e.Decide()
+		if outcome.Leader != test.leader || !slices.Equal(outcome.Awaited, test.awaited) {
+			t.Errorf("%s: the outcome is %+v, expected the leader %d and a wait for %v", name, outcome, test.leader, test.awaited)
+		}
+		if e.ForcedLeader() != test.forced || e.MayHaveMoved() != test.moved {
+			t.Errorf("%s: an operator elects %d, and moved is %v; expected %d and %v",
+				name, e.ForcedLeader(), e.MayHaveMoved(), test.forced, test.moved)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package observers
+
+// This file tells a broker that has followed a restored log from its own metadata log, from one that has discarded that. Only
+// the former shows that it knew none of the lost records.
+
+import (
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+)
+
+// ownLogs says for each registered broker whether all its Fetches from before the restore came from its own metadata log.
+type ownLogs struct {
+	mu   sync.Mutex
+	kept map[int32]bool
+}
+
+// noteOwnLog takes the position of any Fetch. A broker that replays the log from its start passes through the same positions
+// as one that has kept its log, so a verdict against a broker is final.
+func (s *Server) noteOwnLog(replica int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition) {
+	img := s.node.Image()
+	startsAfresh := asked.FetchOffset == 0
+	if !startsAfresh && img.ContinuationAfter(asked.LastFetchedEpoch) == nil {
+		return
+	}
+	if _, registered := img.Broker(replica); !registered || !IsKafkaNode(from) {
+		return
+	}
+	isOwn := !startsAfresh && s.treatmentOf(replica, from, asked) == serveNormally
+
+	s.ownLogs.mu.Lock()
+	defer s.ownLogs.mu.Unlock()
+	if kept, seen := s.ownLogs.kept[replica]; kept || !seen {
+		s.ownLogs.kept[replica] = isOwn
+	}
+}
+
+// HasKeptOwnLog reports whether this process has seen a broker continue from its own metadata log, which had no lost record.
+func (s *Server) HasKeptOwnLog(id int32) bool {
+	s.ownLogs.mu.Lock()
+	defer s.ownLogs.mu.Unlock()
+	return s.ownLogs.kept[id]
+}
+
+// AnyWaits reports whether some broker, registered or not, has records that the log lacks.
+func (s *Server) AnyWaits(now time.Time) bool {
+	s.waiting.mu.Lock()
+	defer s.waiting.mu.Unlock()
+	for _, b := range s.waiting.brokers {
+		if s.waiting.isRecent(b.lastFetch, now) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,122 @@
+package health
+
+// This file is about the partitions that wait for the logs of their replicas after a restore, because their metadata may be
+// out of date. See docs/decisions/0044-a-restore-trusts-no-isr.md.
+
+import (
+	"slices"
+	"strings"
+
+	"yakt/controller/image"
+	"yakt/controller/query"
+)
+
+const (
+	restoreGuide = `"Partitions that wait after a restore" in docs/recovery.md`
+	// forcedElection is the way out of each such wait.
+	forcedElection = "`yakt elect --restored` previews the election of the backup's leaders, which can lose acknowledged records."
+)
+
+// awaitsRestore reports whether a partition has no leader because its metadata may be out of date.
+func (c *cluster) awaitsRestore(p *partition) bool { return c.restore.AwaitsLogs(p.Partition) }
+
+// awaitedAfterRestore returns the brokers whose logs such a partition lacks, as far as that is known.
+func (c *cluster) awaitedAfterRestore(p *partition) []int32 {
+	awaited := c.restoreWaits().Awaited
+	if r, listed := c.recoveries.listed[image.PartitionKey{Topic: p.topic.ID, ID: p.id}]; listed {
+		return r.Awaited
+	}
+	return filter(p.Replicas, func(broker int32) bool {
+		return !c.isDummy(broker) && (!c.canServe(p, broker) || awaited[broker] > 0 || c.active.RecoveryOff)
+	})
+}
+
+// restoreWaits returns the active controller's report on such partitions, or the zero value.
+func (c *cluster) restoreWaits() query.RestoreWaits {
+	if c.active.Recoveries == nil {
+		return query.RestoreWaits{}
+	}
+	return c.active.Recoveries.Restored
+}
+
+// addStepsAfterRestore adds to a remedy what the awaited brokers need in order to describe their logs.
+func (c *cluster) addStepsAfterRestore(fix *remedy, p *partition) {
+	for _, broker := range c.awaitedAfterRestore(p) {
+		switch {
+		case c.knowsLostRecords(broker):
+			fix.add(ResetMetadata, kindBroker, broker)
+		case !c.isRegistered(broker):
+			fix.add(Start, kindBroker, broker)
+		case !c.canServe(p, broker):
+			c.addBrokerStep(fix, c.actionForReplica(p, broker), broker)
+		case c.active.RecoveryOff:
+			fix.add(EnableRecovery, noNode)
+		case c.isUnaskable(broker):
+			fix.add(AllowSizes, noNode)
+		default:
+			fix.add(Wait, kindBroker, broker)
+		}
+	}
+}
+
+// explainRestore says why such a partition is offline.
+func (c *cluster) explainRestore(p *partition) string {
+	const cause = "Its metadata may be out of date after a restore, so the logs of its replicas decide. "
+	r, listed := c.recoveries.listed[image.PartitionKey{Topic: p.topic.ID, ID: p.id}]
+	switch awaited := c.awaitedAfterRestore(p); {
+	case len(awaited) > 0:
+		return cause + "The election is waiting for " + nameAll(kindBroker, awaited) + " with no time limit." + c.describeLogs(p)
+	case r.MayHaveMoved:
+		return cause + "Its logs are empty, so it may have moved to other brokers." + c.describeLogs(p)
+	case listed:
+		return cause + "No log is provably the best, because their leader epochs are unknown." + c.describeLogs(p)
+	}
+	return cause + "They have not shown a winner."
+}
+
+// checkRestoreWaits fails while partitions wait for the logs of their replicas after a restore.
+func (c *cluster) checkRestoreWaits(checks *checkList) {
+	if c.restore == nil {
+		return
+	}
+
+	var found finding
+	var fix remedy
+	c.img.EachLeaderless(func(topic *image.Topic, id int32, stored *image.Partition) bool {
+		p := &partition{topic: topic, id: id, Partition: stored}
+		if !c.awaitsRestore(p) {
+			return true
+		}
+		found.total++
+		c.addStepsAfterRestore(&fix, p)
+		if len(found.objects) < MaxListed && c.visible(topic) {
+			found.objects = append(found.objects, partitionObject(topic.Name, id, c.explainRestore(p)))
+		}
+		return true
+	})
+
+	summary := "After a restore, " + counted(found.total, "partition") + " " + plural(found.total, "is", "are") +
+		" offline until the logs of the replicas show which one has all records."
+	checks.add("RESTORE_AWAITS_LOGS", Failure, found, summary, fix.withHint(c.restoreHint(fix)))
+}
+
+// restoreHint ends the remedy of checkRestoreWaits. The ways that lose nothing come first.
+func (c *cluster) restoreHint(fix remedy) string {
+	waits := c.restoreWaits()
+	awaitsAnswer := fix.has(func(t task) bool { return slices.Contains([]Action{Wait, AllowSizes}, t.action) })
+
+	var sentences []string
+	if awaitsAnswer || waits.Incomparable > 0 {
+		sentences = append(sentences, "If the brokers are running and the wait lasts, give the controllers access to them, "+
+			`with Describe and Read on all topics; see "Connect the controllers to the brokers" in docs/security.md.`)
+	}
+	if waits.MayHaveMoved > 0 {
+		sentences = append(sentences, "The logs of "+counted(waits.MayHaveMoved, "partition")+" are empty. "+
+			"If any broker has a folder *-stray of such a partition, it has moved; copy that folder as in "+restoreGuide+". "+
+			"For the others, `yakt elect --restored --include-empty` previews the election.")
+	}
+	if len(fix.tasks) > 0 || waits.MayHaveMoved == 0 || waits.Incomparable > 0 {
+		sentences = append(sentences, "As a last resort, "+forcedElection)
+	}
+	return strings.Join(sentences, " ")
+}
