@@ -161,7 +161,7 @@ func listenerSection(s *Settings) section {
 		{Key: "yakt.http.host.names", Value: optional(list(&s.inputs.hostNames, "host names", parseHostName)),
 			Meaning: "Additional host names that browsers may use for this node, such as a proxy's or an Ingress's."},
 		{Key: HealthKey, Flag: "--health=HOST:PORT|off", Value: parsed(&s.Health, "HOST:PORT or off", parseHealth),
-			DefaultNote: "on 127.0.0.1 if clients need certificates",
+			DefaultNote: "only the probes, on 127.0.0.1, if clients need certificates",
 			Meaning:     "Separate address for /livez, /readyz and /metrics, without authentication."},
 		{Flag: "--list-controller=BOOL", Value: listing(&s.ListController),
 			DefaultNote: "only for a client that cannot use any broker",
