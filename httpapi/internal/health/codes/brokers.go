@@ -200,8 +200,8 @@ var brokerCodes = []codeEntry{
 	{
 		code: "ELR_OFF", severity: health.Note,
 		meaning: `[Eligible leader replicas](reference/configuration.md#eligible-leader-replicas) (ELR) are disabled, so
-			[the guarantee](../README.md#the-guarantee) does not apply. After a crash, the last in-sync replica leads again even if it
-			has lost acknowledged messages.`,
+			[the guarantee](../README.md#the-guarantee) does not apply. If the last in-sync replica loses acknowledged messages, its election
+			[does not wait](reference/failures.md#how-long-an-election-waits) for a replica that left the ISR long before.`,
 		action: `Once all brokers support ELR, store the {min.insync.replicas} that they use, and then
 			[enable the feature](reference/configuration.md#eligible-leader-replicas). The remedy has the commands.`,
 	},
