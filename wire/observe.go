@@ -53,6 +53,8 @@ const (
 	describeClusterVersion = 1
 	// controllerEndpoints is the endpoint type with which DescribeCluster asks for controllers, not for brokers.
 	controllerEndpoints = 2
+	// brokerEndpoints is the other type.
+	brokerEndpoints = 1
 )
 
 // Quorum is a leader with its voters.
@@ -249,6 +251,13 @@ func (o *observation) learnCluster(ctx context.Context, conn net.Conn) error {
 	}
 
 	resp := answer.(*kmsg.DescribeClusterResponse)
+	if resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
+		// That request needs ALTER. YAKt also answers the one for brokers, which needs no permission. Apache's controller does not.
+		req.EndpointType = brokerEndpoints
+		if answer, err := o.ask(ctx, conn, req); err == nil && answer.(*kmsg.DescribeClusterResponse).ErrorCode == 0 {
+			resp = answer.(*kmsg.DescribeClusterResponse)
+		}
+	}
 	if resp.ClusterID == "" {
 		refusal := kerr.ErrorForCode(resp.ErrorCode)
 		if refusal == nil {

@@ -145,15 +145,21 @@ func (s securedSetup) controller(t *testing.T) (properties, addUsers []string) {
 
 // joiner returns the properties of a node that tries to join with a caller's credentials. Its operator has entitled it to everything.
 func (s securedSetup) joiner(t *testing.T, name string) []string {
-	properties := s.listener(t, name, slices.Compact([]string{name, theController})...)
+	users := []string{theAdmin, theController, name}
+	slices.Sort(users)
+	return append(s.listener(t, name, slices.Compact(users)...), s.listWith(name))
+}
+
+// listWith returns the property that makes a caller a controller, beside the one under test. It is empty without authentication.
+func (s securedSetup) listWith(name string) string {
 	_, subject := s.certificateOf(name)
 	switch {
 	case s.hasTLS():
-		return append(properties, "yakt.controller.principals="+certificatePrincipal(subject)+";"+certificatePrincipal(theController))
+		return "yakt.controller.principals=" + certificatePrincipal(subject) + ";" + certificatePrincipal(theController)
 	case s.hasSASL():
-		return append(properties, "yakt.controller.principals="+s.principal(name)+";"+s.principal(theController))
+		return "yakt.controller.principals=" + s.principal(name) + ";" + s.principal(theController)
 	}
-	return properties
+	return ""
 }
 
 // clientCredentials are one way in which a caller connects.

@@ -48,9 +48,12 @@ func TestNoCallerMayDoMoreThanAtApachesController(t *testing.T) {
 
 				p.setACLs(t, theBroker, aclOnCluster(kmsg.ACLOperationClusterAction, kmsg.ACLPermissionTypeAllow),
 					aclOnCluster(kmsg.ACLOperationDescribe, kmsg.ACLPermissionTypeAllow))
-				p.compare(t, theBroker)
+				if _, atYakt := p.compare(t, theBroker); !atYakt.backUp {
+					t.Error("the permissions that the manual names are not enough for a backup")
+				}
 
 				p.setACLs(t, theRemoved, everything)
+				p.joinAndRemove(t, theRemoved)
 				p.addAndRemove(t, theRemoved)
 				p.setACLs(t, theRemoved, aclOnCluster(kmsg.ACLOperationAll, kmsg.ACLPermissionTypeDeny))
 				p.compare(t, theRemoved)
@@ -313,6 +316,21 @@ func (p *securedPair) mustJoin(t *testing.T, name string) {
 	p.remove(t, id)
 }
 
+// joinAndRemove makes a caller's node a member for a while. YAKt lists it as a controller for only that long.
+func (p *securedPair) joinAndRemove(t *testing.T, name string) {
+	restartWith := func(args []string) {
+		p.yakt.Stop(t)
+		p.yakt.Args = args
+		p.yakt.Start(t)
+	}
+	usualArgs := p.yakt.Args
+	if list := p.listWith(name); list != "" {
+		restartWith(append([]string{"--override", list}, usualArgs...))
+		defer restartWith(usualArgs)
+	}
+	p.mustJoin(t, name)
+}
+
 // triesToJoin reports whether YAKt's quorum admits a node with the credentials of a caller.
 func (p *securedPair) triesToJoin(t *testing.T, name string) bool {
 	y, id := p.launchJoiner(t, name)
@@ -336,15 +354,20 @@ func (p *securedPair) triesToJoin(t *testing.T, name string) bool {
 	return true
 }
 
-// addAndRemove lets the administrator add a caller's node as a voter, and remove it again. YAKt may refuse the first step, which has
-// still shown it the caller's credentials at the address of a controller.
+// addAndRemove lets the administrator add a caller's node as a voter, and remove it again. Without the list YAKt may refuse the first
+// step. It may then still have seen the caller's credentials at the address of a controller.
 func (p *securedPair) addAndRemove(t *testing.T, name string) {
 	y, id := p.launchJoiner(t, name, "--wait")
 	defer y.Kill()
 	y.Login = p.admin.login
-	harness.Eventually(t, time.Minute, "the node listens", func() error {
-		_, err := y.Get("/livez")
-		return err
+	harness.Eventually(t, time.Minute, "the node listens, or has been refused", func() error {
+		select {
+		case <-y.Process().Exited():
+			return nil
+		default:
+			_, err := y.Get("/livez")
+			return err
+		}
 	})
 
 	if err := p.command(t, p.admin.file, "quorum", "add", id+"/"+y.Addr); err != nil {
