@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"path/filepath"
 	"reflect"
@@ -442,6 +443,14 @@ func httpPaths(t *testing.T) (all []path) {
 				return tryHTTP(ctx, y, c, method, route.url, route.body)
 			},
 		})
+		if !route.public && tier.Size(name == "GET /v1/users" || name == "PUT /v1/users/{name}", true) {
+			all = append(all, path{
+				name: name + " after SASL", own: route.own,
+				try: func(ctx context.Context, y *harness.Yakt, c credential) result {
+					return tryHTTPAfterSASL(ctx, y, c, method, route.url, route.body)
+				},
+			})
+		}
 	}
 	return all
 }
@@ -478,7 +487,43 @@ func tryHTTP(ctx context.Context, y *harness.Yakt, c credential, method, url, bo
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: c.tls}
-	resp, err := transport.RoundTrip(req)
+	return resultOfHTTP(transport.RoundTrip(req))
+}
+
+// tryHTTPAfterSASL is tryHTTP as the commands do it for SCRAM: the connection logs in, and the request has no credentials.
+func tryHTTPAfterSASL(ctx context.Context, y *harness.Yakt, c credential, method, url, body string) result {
+	conn, err := connectAfterSASL(ctx, y, c)
+	if err != nil {
+		return nothing
+	}
+	defer conn.Close()
+
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+y.Addr+url, strings.NewReader(body))
+	if err != nil {
+		panic(err) // a constant is wrong
+	}
+	dial := func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: dial}
+	return resultOfHTTP(transport.RoundTrip(req))
+}
+
+// connectAfterSASL opens a connection for raft or HTTP, and logs in if the credential is one for SASL.
+func connectAfterSASL(ctx context.Context, y *harness.Yakt, c credential) (*harness.Conn, error) {
+	conn, err := harness.Login{TLS: c.tls}.Connect(ctx, y.Addr, "paths")
+	if err != nil || c.user+c.token == "" {
+		return conn, err
+	}
+	if _, err = io.WriteString(conn, "YAKtsasl"); err == nil {
+		err = logIn(ctx, conn, c)
+	}
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+func resultOfHTTP(resp *http.Response, err error) result {
 	if err != nil {
 		return nothing
 	}
@@ -494,16 +539,11 @@ func tryHTTP(ctx context.Context, y *harness.Yakt, c credential, method, url, bo
 }
 
 func tryRaft(ctx context.Context, y *harness.Yakt, c credential) result {
-	conn, err := harness.Login{TLS: c.tls}.Connect(ctx, y.Addr, "paths")
+	conn, err := connectAfterSASL(ctx, y, c)
 	if err != nil {
 		return nothing
 	}
 	defer conn.Close()
-	if c.user+c.token != "" {
-		if _, err := io.WriteString(conn, "YAKtsasl"); err != nil || logIn(ctx, conn, c) != nil {
-			return nothing
-		}
-	}
 	refusal, err := y.AskForRaft(conn)
 	switch {
 	case err != nil:

@@ -4,6 +4,7 @@ package quorum
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -47,6 +48,10 @@ func TestEachNodeTakesTheChangeOfASCRAMUserWithThatUsersRights(t *testing.T) {
 		}
 		return nil
 	})
+	out, err := runAs(t, "stranger", q.Nodes[0].Addr, "backup", filepath.Join(t.TempDir(), "backup"), "--timeout", "2s")
+	if err == nil || !strings.Contains(out, "has not accepted the login") {
+		t.Errorf("the stranger's backup: %v: %s", err, out)
+	}
 	if out, err := runAs(t, "admin", q.Nodes[0].Addr, "quorum", "status"); !strings.Contains(out, q.Nodes[1].Addr) {
 		t.Errorf("admin without a leader: %v: %s", err, out)
 	}

@@ -30,6 +30,9 @@ var ErrMismatch = errors.New("the client's settings do not fit the server")
 // errLoginRequired says that a listener with SASL has closed the connection of a client without a login.
 var errLoginRequired = errors.New("the listener requires a login")
 
+// errLoginUnconfirmed says that a node which serves requests has closed the connection during a login.
+var errLoginUnconfirmed = errors.New("the node cannot confirm the login")
+
 // connectionError is a failed connection whose cause is known.
 type connectionError struct {
 	// text has the cause. For a mismatch, it also has the remedy.
@@ -103,6 +106,9 @@ func (c *Client) explain(addr string, err error) error {
 	case errors.Is(err, kerr.SaslAuthenticationFailed), isUnauthorized:
 		return mismatch(fmt.Sprintf("%s refused the credentials in %s (%s)", addr, c.origin(), reasonOf(err)),
 			"correct sasl.jaas.config there")
+	case errors.Is(err, errLoginUnconfirmed):
+		return mismatch(addr+" has not accepted the login, and its users may be out of date, as they are without an active controller",
+			"check sasl.jaas.config in "+c.origin()+", or ask another controller")
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
 		return mismatch(fmt.Sprintf("%s refused the login (%s)", addr, reasonOf(err)), c.adviseSetting("sasl.mechanism to one of them"))
 	case errors.Is(err, kerr.IllegalSaslState):

@@ -132,6 +132,9 @@ func (c *Client) checkLogin(ctx context.Context, addr string) error {
 		return err
 	}
 	err := request()
+	if c.Login != nil && DialFailed(err) && wire.HungUp(err) {
+		return errLoginUnconfirmed // Such a node disconnects instead of refusing a password (decision 26).
+	}
 	if c.Login != nil || !wire.HungUp(err) {
 		return err
 	}
