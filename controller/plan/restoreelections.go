@@ -20,7 +20,7 @@ var (
 	errAwaitsRestore = refuse(kerr.LeaderNotAvailable,
 		"The partition's state may be out of date after a restore, so its replicas cannot change yet; see `yakt status`.")
 	errMayHaveMoved = refuse(kerr.EligibleLeadersNotAvailable,
-		"Its logs are empty, so it may have moved to other brokers, which keep the records in folders named *-stray. "+
+		"Its empty logs suggest that it has moved to other brokers, which keep the records in folders named *-stray. "+
 			`Copy those as in "Partitions that wait after a restore" in docs/recovery.md, or add --include-empty if there are none.`)
 	errNoRestoredLeader = refuse(kerr.EligibleLeadersNotAvailable,
 		"The backup's leader is not running, and no running replica's log is known; "+
@@ -89,7 +89,12 @@ func (c *partitionChange) restoredElection() *bestlog.Election {
 	if v.Inquiry != nil {
 		evidence = v.Inquiry.EvidenceFor(c.key(), p)
 	}
-	restored := &bestlog.Restored{Leader: records.NoLeader, Surplus: max(len(p.Adding), len(p.Removing)), MinISR: c.rules.minISR}
+	t, _ := v.Image.Topic(c.topic)
+	restored := &bestlog.Restored{
+		Leader:  records.NoLeader,
+		Surplus: max(len(p.Adding), len(p.Removing)),
+		MinISR:  v.acknowledgingReplicas(t.Name, p),
+	}
 	if len(p.ISR) > 0 {
 		restored.Leader = p.ISR[0]
 	}
@@ -120,8 +125,7 @@ func (c *partitionChange) excuseReplicas(e *bestlog.Election) {
 		}
 	}
 
-	t, _ := v.Image.Topic(c.topic)
-	if down == 0 || v.restore().SawLoss || down >= v.acknowledgingReplicas(t.Name, c.old) {
+	if v.restore().SawLoss || down >= e.Restored.MinISR {
 		return
 	}
 	for i := range e.Replicas {

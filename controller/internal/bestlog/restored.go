@@ -81,8 +81,8 @@ func (e *Election) MayHaveMoved() bool {
 		return emptied > 0
 	}
 
-	// The successors of so many replicas can have acknowledged records among themselves. A single one is what each drain leaves.
-	return emptied-e.Restored.Surplus >= max(e.Restored.MinISR, 2)
+	// The successors of so many replicas can have acknowledged records among themselves.
+	return emptied-e.Restored.Surplus >= e.Restored.MinISR
 }
 
 // ForcedLeader returns the winner if an operator ends the wait of a restored partition, or records.NoLeader. That is the

@@ -59,7 +59,7 @@ func TestRestoredPartitionElectsOnlyAProvablyBestLog(t *testing.T) {
 
 		"one drained replica": {logs: []*Log{empty, exact(0, 9), exact(0, 9)}, leader: 2, forced: 2},
 		"one drained replica, a minimum of 1": {
-			logs: []*Log{empty, exact(0, 9)}, change: func(e *Election) { e.Restored.MinISR = 1 }, leader: 2, forced: 2,
+			logs: []*Log{empty, exact(0, 9)}, change: func(e *Election) { e.Restored.MinISR = 1 }, leader: none, forced: 2, moved: true,
 		},
 		"two drained replicas": {logs: []*Log{empty, empty, exact(0, 9)}, leader: none, forced: 3, moved: true},
 		"two drained replicas, a minimum of 3": {

@@ -67,7 +67,7 @@ func (c *cluster) explainRestore(p *partition) string {
 	case len(awaited) > 0:
 		return cause + "The election is waiting for " + nameAll(kindBroker, awaited) + " with no time limit." + c.describeLogs(p)
 	case r.MayHaveMoved:
-		return cause + "Its logs are empty, so it may have moved to other brokers." + c.describeLogs(p)
+		return cause + "Its empty logs suggest that it has moved to other brokers." + c.describeLogs(p)
 	case listed:
 		return cause + "No log is provably the best, because their leader epochs are unknown." + c.describeLogs(p)
 	}
@@ -111,8 +111,8 @@ func (c *cluster) restoreHint(fix remedy) string {
 			`with Describe and Read on all topics; see "Connect the controllers to the brokers" in docs/security.md.`)
 	}
 	if waits.MayHaveMoved > 0 {
-		sentences = append(sentences, "The logs of "+counted(waits.MayHaveMoved, "partition")+" are empty. "+
-			"If any broker has a folder *-stray of such a partition, it has moved; copy that folder as in "+restoreGuide+". "+
+		sentences = append(sentences, "Empty logs suggest that "+counted(waits.MayHaveMoved, "partition")+" may have moved. "+
+			"If any broker has a folder *-stray of such a partition, copy that folder as in "+restoreGuide+". "+
 			"For the others, `yakt elect --restored --include-empty` previews the election.")
 	}
 	if len(fix.tasks) > 0 || waits.MayHaveMoved == 0 || waits.Incomparable > 0 {
