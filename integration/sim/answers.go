@@ -197,6 +197,8 @@ func (b *broker) askedReplica(key partitionKey, leaderEpoch int32) (*replica, in
 	switch {
 	case b.w.refusesQuestions():
 		return nil, kerr.TopicAuthorizationFailed.Code
+	case r == nil && b.follower.stranded != 0: // Its metadata has the partition, on other brokers.
+		return nil, kerr.NotLeaderForPartition.Code
 	case r == nil || r.state.LeaderEpoch < leaderEpoch:
 		return nil, kerr.UnknownLeaderEpoch.Code
 	case r.state.LeaderEpoch > leaderEpoch:

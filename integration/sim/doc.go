@@ -46,6 +46,7 @@
 //	restarts.go    the scenario Restarts: shutdowns that the policy max.shutdown.delay holds back
 //	sickbrokers.go the scenario Sickness, for the policy demote.after; sickness.go has its faults
 //	slowness.go    the scenario Slowness: slow, throttled and hung brokers; slowprogress.go has its invariants
+//	restores.go    the scenario Restores: backups that are restored after moves and outages
 //	demotions.go   which broker may be demoted, and for how long
 //	hardships.go   slow starts, late returns, slow answers and crashing controllers, for Outages and Elections
 //	guarantee.go   when no acknowledged record may be lost
@@ -220,6 +221,16 @@
 //
 // In all scenarios, the controller's own code sends the requests, limits them and sets their timeouts. The simulator runs that
 // code in coroutines, and suspends them until a response or a timeout is due in simulated time.
+//
+// # Invariants of restores
+//
+// TestRestores takes a backup of five brokers, moves partitions, causes faults, and restores the backup.
+//
+//   - restores-lose-nothing: The first leader afterwards has each acknowledged record that a surviving replica has. The exceptions
+//     are unclean elections, an operator's election, and records that only new replicas have after a move that no log shows.
+//   - partitions-in-doubt-stay: Until then, only the directories of a partition change.
+//   - restore-waits-end, restore-waits-name-their-step: Once all brokers are back, a partition waits only if its logs are empty or
+//     hide their epochs, and the status names the command that ends that.
 //
 // # Invariants of slow brokers
 //

@@ -21,6 +21,9 @@ func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start i
 	}
 	switch r := r.(type) {
 	case *records.Partition:
+		if o.checkRestoredPartition(now, r, by) {
+			return
+		}
 		o.createdAt[partitionKey{r.TopicID, r.PartitionID}] = o.w.now
 		if r.LeaderEpoch != 0 || r.PartitionEpoch != 0 {
 			violate("leader-epoch-rule",
@@ -161,8 +164,11 @@ func (o *oracle) checkPartitions() {
 			}
 		}
 	}
+	restore := o.head.Restore()
 	o.head.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
-		o.checkPartition(t, id, p)
+		if !restore.Doubts(p) { // Such a partition does not follow the states of its brokers.
+			o.checkPartition(t, id, p)
+		}
 		return true
 	})
 }

@@ -33,7 +33,7 @@ func (n *node) checkIdle() {
 	}
 	n.w.count("idle with offline partitions")
 	img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
-		if p.HasLeader() {
+		if p.HasLeader() || img.Restore().Doubts(p) {
 			return true
 		}
 		rules := n.w.oracle.rulesOf(img, t.Name)

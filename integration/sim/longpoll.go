@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -25,6 +26,11 @@ func (b *broker) fetchAndWait() {
 		b.after(w.pace.fetch/5, b.fetchAndWait)
 		return
 	}
+	if f.snapshot != nil { // The operator has emptied its copy of the log.
+		b.fetchSnapshot(n)
+		b.after(2*b.latency(), b.fetchAndWait)
+		return
+	}
 	if b.connection != nil && b.connection.to != (processKey{n.id, n.incarnation}) {
 		b.disconnect()
 	}
@@ -38,17 +44,23 @@ func (b *broker) fetchAndWait() {
 		}
 	})
 	incarnation := b.incarnation
-	receive := func(resp *kmsg.FetchResponse) {
+	receive := func(resp *kmsg.FetchResponse, refusedRightly bool) {
 		if over || b.incarnation != incarnation || b.starved && hasRecords(resp) {
 			return
 		}
 		over = true
 		pause := time.Duration(0)
-		if ctx.Err() == nil {
+		if ctx.Err() == nil && !refusedRightly {
 			b.handleFetch(n, resp)
+		}
+		if n.term < f.leader.epoch { // The node has lost its directory, so the broker looks for another leader.
+			f.leader.id = -1
 		}
 		if ctx.Err() != nil || f.leader.id != n.id {
 			pause = w.pace.fetch / 5
+		}
+		if f.stranded != 0 { // A real controller holds the Fetch of a broker that waits.
+			pause = w.pace.fetch
 		}
 		b.after(pause, b.fetchAndWait)
 	}
@@ -60,7 +72,9 @@ func (b *broker) fetchAndWait() {
 		b.noteFetch(n)
 		n.hold(req, func() {
 			resp, _ := finish() // an error only closes the connection
-			b.after(b.latency(), func() { receive(resp.(*kmsg.FetchResponse)) })
+			answer := resp.(*kmsg.FetchResponse)
+			refusedRightly := answer.ErrorCode == kerr.BrokerNotAvailable.Code && n.catchesUpWithNewEpoch()
+			b.after(b.latency(), func() { receive(answer, refusedRightly) })
 		})
 	})
 }

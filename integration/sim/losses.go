@@ -23,6 +23,7 @@ type partitionPast struct {
 	exposure
 	wait        electionWait
 	changes     []string
+	strays      []*replica     // those on brokers that a restored backup does not name
 	guessedAway []acknowledged // see noteGuess
 	warned      int32          // the history warns about the records of all leader epochs below this one
 }

@@ -85,6 +85,10 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 		adding:   or(r.AddingReplicas, before.Adding),
 		removing: or(r.RemovingReplicas, before.Removing),
 	}
+	if now.Restore().Doubts(&before) {
+		c.checkChangeInDoubt(now, by)
+		return
+	}
 	clean := c.checkLeader(now)
 	c.checkPreferredLeader(clean)
 	c.checkLeaderEpoch(now)

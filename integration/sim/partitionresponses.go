@@ -80,6 +80,8 @@ func (o *oracle) checkAlterPartition(k *call, req *kmsg.AlterPartitionRequest, r
 		o.checkClaim(k, "the partition epoch is higher", partition.is(func(p *image.Partition) bool {
 			return p.PartitionEpoch > asked.PartitionEpoch
 		}))
+	case kerr.OperationNotAttempted.Code:
+		o.checkClaim(k, "a restore awaits its review", awaitsReview)
 	case kerr.NewLeaderElected.Code:
 		o.checkClaim(k, "a completed reassignment or a demotion replaced the leader", partition.is(
 			func(p *image.Partition) bool {
@@ -253,6 +255,11 @@ func (o *oracle) checkReassignment(
 		})
 	case code == kerr.InvalidReplicaAssignment.Code:
 		o.checkClaim(k, "a new replica's broker takes no replicas", anyUnassignable(asked.Replicas))
+	case code == kerr.LeaderNotAvailable.Code:
+		o.checkClaim(k, "the partition is in doubt", func(s state) bool {
+			p, ok := partition(s)
+			return ok && s.Restore().Doubts(&p)
+		})
 	case code == kerr.InvalidReplicationFactor.Code && !req.AllowReplicationFactorChange:
 		o.checkClaim(k, "the number of replicas changes", partition.is(func(p *image.Partition) bool {
 			return len(without(p.Replicas, p.Removing)) != len(asked.Replicas)

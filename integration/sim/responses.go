@@ -251,6 +251,8 @@ func (o *oracle) checkRegistration(
 			b, ok := s.Broker(req.BrokerID)
 			return ok && b.IncarnationID != req.IncarnationID
 		})
+	case kerr.BrokerNotAvailable.Code:
+		o.checkClaim(k, "a restore awaits its review", awaitsReview)
 	default:
 		o.unexpectedError(k, resp.ErrorCode)
 	}

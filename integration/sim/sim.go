@@ -48,6 +48,7 @@ const (
 	Sickness                         // see sickbrokers.go
 	Slowness                         // see slowness.go
 	KillAndPowerLoss                 // see killandpowerloss.go
+	Restores                         // see restores.go
 )
 
 // Report is the result of a run.
@@ -199,6 +200,8 @@ func run(o Options) (report Report) {
 		w.runSlowness()
 	case KillAndPowerLoss:
 		w.runKillAndPowerLoss()
+	case Restores:
+		w.runRestores()
 	}
 	w.histories.finish()
 	return

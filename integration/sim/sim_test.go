@@ -122,11 +122,18 @@ func TestSlowness(t *testing.T) {
 	runSeeds(t, Slowness)
 }
 
+// TestRestores restores backups after moves, outages and changes of the ISRs.
+func TestRestores(t *testing.T) {
+	tier.Gate(t)
+	runSeeds(t, Restores)
+}
+
 // tests has the name of the test that runs each scenario.
 var tests = map[Scenario]string{
 	Chaos: "TestSeeds", Outages: "TestOutages", Judgements: "TestJudgements", Moves: "TestMoves",
 	Policies: "TestPolicies", Disks: "TestDisks", Elections: "TestElections", Restarts: "TestRestarts",
 	Sickness: "TestSickness", Slowness: "TestSlowness", KillAndPowerLoss: "TestKillAndPowerLoss",
+	Restores: "TestRestores",
 }
 
 // seeds returns the seeds that the flags select.
@@ -331,6 +338,7 @@ var mustHappen = map[Scenario][]string{
 		"brokers throttled", "followers that trail", "handovers with a slow broker", "goals reached despite a slow broker",
 		"restarts with early returns", "hangs through failovers", "handlers blocked",
 	},
+	Restores:   {"leaders kept", "elections after a restore", "brokers reset", "partitions that may have moved"},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }
 

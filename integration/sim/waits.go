@@ -53,7 +53,9 @@ func (w *world) watchOfflinePartitions() {
 	img := w.oracle.head.Stable()
 	img.EachPartitionOfBroker(records.NoLeader, func(t *image.Topic, id int32, p *image.Partition) bool {
 		w.count("rounds of offline partitions")
-		w.checkWait(img, partitionKey{t.ID, id}, p, w.oracle.rulesOf(img, t.Name))
+		if !img.Restore().Doubts(p) { // No timer ends that wait; restores.go checks it.
+			w.checkWait(img, partitionKey{t.ID, id}, p, w.oracle.rulesOf(img, t.Name))
+		}
 		return true
 	})
 }

@@ -1,0 +1,312 @@
+package sim
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/httpapi"
+	"yakt/records"
+)
+
+// In the scenario Restores, the controllers return to a backup after partitions have moved, brokers have failed and ISRs have
+// changed. The operator resets the brokers that are ahead, as the manual says, and then follows the status.
+
+const (
+	// restoreAPI stands for the records that `yakt restore` writes, and reviewAPI is the operation that reviews the partitions.
+	restoreAPI = "Restore"
+	reviewAPI  = "ReviewRestore"
+	// forceCommand is the client id of `yakt elect --restored`.
+	forceCommand = "elect-restored"
+)
+
+// runRestores runs the scenario.
+func (w *world) runRestores() {
+	w.startWithRecords(5)
+	w.changeCluster(w.plot.IntN(3))
+	w.copyDirectories()
+	backup := w.copies
+	if w.plot.IntN(4) > 0 { // Otherwise nothing is lost, as after most recoveries of a quorum.
+		w.changeCluster(1 + w.plot.IntN(6))
+	}
+	if w.plot.IntN(3) == 0 {
+		w.tell("all brokers crash")
+		for _, b := range w.brokers {
+			b.kill(w.upToOneOf(3 * w.pace.session))
+		}
+	}
+	w.restore(backup)
+
+	if w.plot.IntN(3) == 0 {
+		w.runFor(w.upToOneOf(2 * w.pace.session))
+		w.beginOutage(w.drawOutage())
+	}
+	w.runFor(w.upToOneOf(4 * w.pace.session))
+	w.resetBrokersAhead()
+	w.await("brokers are unfenced", w.missingBroker)
+	if n := w.leader(); n != nil && w.plot.IntN(3) == 0 {
+		w.tell("the controller restarts")
+		n.crash()
+		n.bootAfter(w.pace.heartbeat)
+	}
+
+	if w.within(4*w.pace.session, w.missingSettlement) != "" {
+		w.followRestoreAdvice()
+	}
+	w.await("the restore is forgotten", w.missingSettlement)
+	w.awaitRecovery()
+	w.oracle.head.Stable().EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		w.broker(p.Leader).checkGuarantee(partitionKey{t.ID, id}, p.LeaderEpoch)
+		return true
+	})
+}
+
+// changeCluster causes some moves and faults. They may still be under way when it returns.
+func (w *world) changeCluster(events int) {
+	for range events {
+		b := w.brokers[w.plot.IntN(len(w.brokers))]
+		length := w.upToOneOf(6 * w.pace.session)
+		switch w.plot.IntN(6) {
+		case 0, 1:
+			w.moveRandomPartition()
+		case 2:
+			w.tell("broker %d stops for %v", b.id, length)
+			b.shutDown(length)
+		case 3:
+			b.blockOutbound(length) // It keeps leading, and its followers leave it.
+		case 4:
+			w.tell("broker %d stops fetching from the leaders", b.id)
+			b.cannotFetchFrom = w.brokerIDs()
+			w.after(lagTime+length, func() { b.cannotFetchFrom = nil })
+		default:
+			w.beginOutage(w.drawOutage())
+		}
+		w.runFor(w.upToOneOf(w.pace.session, 4*w.pace.session))
+	}
+}
+
+// moveRandomPartition asks to give a partition as many replicas on random brokers.
+func (w *world) moveRandomPartition() {
+	topics := slices.Collect(w.oracle.head.Stable().Topics())
+	t := topics[w.plot.IntN(len(topics))]
+	_, partitions, factor, _ := parseTopicName(t.Name)
+	wanted := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: int32(w.plot.IntN(partitions))}
+	for _, i := range w.plot.Perm(len(w.brokers))[:factor] {
+		wanted.Replicas = append(wanted.Replicas, w.brokers[i].id)
+	}
+
+	w.tell("%s-%d moves to %v", t.Name, wanted.Partition, wanted.Replicas)
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{
+		{Topic: t.Name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{wanted}},
+	}
+	w.operatorSends(newConn(w, fmt.Sprint("operator-", w.step)), func() kmsg.Request { return req })
+}
+
+// restore stops all controllers, and starts them on a backup.
+func (w *world) restore(backup *copies) {
+	w.tell("the backup of offset %d is restored", backup.oracle.head.EndOffset())
+	w.returnTo(backup)
+	w.continueAlone(false)
+	w.commitRestoration()
+	w.strandBrokers(strandedAtContinuation)
+
+	for _, b := range w.brokers {
+		b.emptyCopy = b.follower.stranded != 0
+		for _, r := range b.storage.replicas {
+			past := w.pastOf(r.key)
+			past.wait = electionWait{}
+			if _, p := (image.PartitionKey{Topic: r.key.topic, ID: r.key.id}).Lookup(w.oracle.head); !p.HasReplica(b.id) {
+				past.strays = append(past.strays, r)
+			}
+		}
+	}
+	for _, n := range w.nodes {
+		n.boot()
+		n.retire()
+	}
+}
+
+// commitRestoration appends the records that follow a loss to the log of the only voter.
+func (w *world) commitRestoration() {
+	head := w.oracle.head
+	n := w.nodes[w.leaders[head.Epoch()]-1]
+	batch := records.NewBatchBuilder(head.EndOffset(), head.Epoch(), head.Timestamp()+1)
+	by := author{API: restoreAPI}
+	for r := range head.AfterLoss(time.UnixMilli(head.Timestamp())).Records {
+		if err := batch.Add(r, records.VersionOf(r, head.MetadataVersion())); err != nil {
+			panic(fmt.Sprintf("model: %v", err))
+		}
+		by.Records++
+	}
+
+	authors, _ := json.Marshal([]author{by})
+	w.serial++
+	n.extend(&entry{serial: w.serial, term: n.term, kind: entryBatch, batch: batch.Batch(), authors: authors, proposal: &proposal{}})
+	w.commitEntries(n.log)
+}
+
+// resetBrokersAhead stops the brokers that know lost metadata together. They start with empty metadata logs, in any order.
+func (w *world) resetBrokersAhead() {
+	for _, b := range w.brokers {
+		if b.follower.stranded != 0 && b.state != brokerDown {
+			w.count("brokers reset")
+			b.stop(b.state == brokerRunning, w.upToOneOf(w.pace.session, 10*w.pace.session))
+		}
+	}
+}
+
+// awaitsReview is the condition under which partitions and registrations do not change.
+func awaitsReview(s state) bool {
+	restore := s.Restore()
+	return restore != nil && !restore.Reviewed
+}
+
+func (w *world) missingSettlement() string {
+	if w.oracle.head.Stable().Restore() != nil {
+		return "some partition is still in doubt"
+	}
+	return ""
+}
+
+// followRestoreAdvice ends the waits that are left although all brokers are back. The status must name each step.
+func (w *world) followRestoreAdvice() {
+	w.await("a controller is active", func() string {
+		if w.workingController() == nil {
+			return "none is"
+		}
+		return w.missingBroker()
+	})
+	w.runFor(reactionTime)
+	if w.missingSettlement() == "" {
+		return
+	}
+
+	checks := w.status().Checks
+	i := slices.IndexFunc(checks, func(c httpapi.HealthCheck) bool { return c.Code == "RESTORE_AWAITS_LOGS" })
+	if i < 0 || !strings.Contains(checks[i].Remedy, "`yakt elect --restored") {
+		violate("restore-waits-name-their-step", "partitions wait after a restore, but the status has: %+v", checks)
+	}
+	w.tell("%s %s", checks[i].Summary, checks[i].Remedy)
+
+	img := w.oracle.head.Stable()
+	req := new(kmsg.ElectLeadersRequest)
+	img.EachLeaderless(func(t *image.Topic, id int32, p *image.Partition) bool {
+		if img.Restore().AwaitsLogs(p) {
+			w.checkNeedsOperator(partitionKey{t.ID, id}, p)
+			req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: t.Name, Partitions: []int32{id}})
+		}
+		return true
+	})
+
+	n, caller := w.leader(), operatorCaller
+	caller.ClientID = forceCommand
+	includeEmpty := strings.Contains(checks[i].Remedy, "--include-empty")
+	n.tasks.Go(func() {
+		_, _ = n.ctl.ElectRestored(impatient{context.Background()}, caller, req, includeEmpty, false) // The metadata has the result.
+		n.stepSoon()
+	})
+}
+
+// checkNeedsOperator checks that a partition has a reason to wait although all its brokers are back.
+func (w *world) checkNeedsOperator(key partitionKey, p *image.Partition) {
+	switch {
+	case w.showsMove(key, p):
+		w.count("partitions that may have moved")
+	case slices.ContainsFunc(p.Replicas, func(id int32) bool { return w.broker(id).hidesLastEpoch(key) }):
+		w.count("partitions with hidden epochs")
+	default:
+		violate("restore-waits-end", "all brokers are back, and their logs show a winner, but %s has no leader", w.describePartition(key))
+	}
+}
+
+// showsMove reports whether all logs of a partition are empty, or as many as can acknowledge a record. Nothing else tells the
+// controller that the records are on other brokers.
+func (w *world) showsMove(key partitionKey, p *image.Partition) bool {
+	empty := 0
+	for _, id := range p.Replicas {
+		if r := w.broker(id).storage.replica(key); r == nil || len(r.log) == 0 {
+			empty++
+		}
+	}
+	t, _ := w.oracle.head.Topic(key.topic)
+	leaving := max(len(p.Adding), len(p.Removing))
+	return empty == len(p.Replicas) || empty-leaving >= w.minISROfBrokers(w.oracle.head, t.Name)
+}
+
+// checkRestoredPartition checks a record that replaces a partition, and reports whether it is of a restore or its review.
+func (o *oracle) checkRestoredPartition(now *image.Image, r *records.Partition, by author) bool {
+	if by.API != restoreAPI && by.API != reviewAPI {
+		return false
+	}
+
+	key := partitionKey{r.TopicID, r.PartitionID}
+	o.epochs[key] = partitionEpochs{leader: r.Leader, leaderEpoch: r.LeaderEpoch, partitionEpoch: r.PartitionEpoch}
+	o.changed[key] = true
+	if by.API == reviewAPI && r.Leader != records.NoLeader {
+		o.w.count("leaders kept")
+		_, before := image.PartitionKey{Topic: r.TopicID, ID: r.PartitionID}.Lookup(now)
+		o.w.checkLeaderAfterRestore(key, before, r.Leader, by)
+	}
+	return true
+}
+
+// checkChangeInDoubt checks the change of a partition whose state may be out of date. Only an election may change that state.
+func (c *changeCheck) checkChangeInDoubt(now *image.Image, by author) {
+	r := c.record
+	elects := r.Leader >= 0 && now.Restore().AwaitsLogs(&c.before)
+	if !elects && (r.Leader != records.LeaderUnchanged || r.ISR != nil) || r.Replicas != nil {
+		c.fail("partitions-in-doubt-stay", "no change but an election after the review")
+	}
+	if elects {
+		c.o.w.count("elections after a restore")
+		c.o.w.checkLeaderAfterRestore(c.key(), &c.before, r.Leader, by)
+	}
+}
+
+// checkLeaderAfterRestore checks the first leader that the restored controllers give a partition. Each acknowledged record
+// that it lacks needs a cause.
+func (w *world) checkLeaderAfterRestore(key partitionKey, p *image.Partition, leader int32, by author) {
+	past := w.pastOf(key)
+	var replicas []*replica
+	for _, id := range p.Replicas {
+		if r := w.broker(id).storage.replica(key); r != nil {
+			replicas = append(replicas, r)
+		}
+	}
+
+	t, _ := w.oracle.head.Topic(key.topic)
+	rules := w.oracle.rulesOf(w.oracle.head, t.Name)
+	for _, a := range w.lostRecords(key, leader) {
+		if past.explained[a] {
+			continue
+		}
+		hasRecord := func(r *replica) bool { return r.has(a) }
+		inReplica, inStray := slices.ContainsFunc(replicas, hasRecord), slices.ContainsFunc(past.strays, hasRecord)
+
+		var cause string
+		switch {
+		case !inReplica && !inStray:
+			cause = "no replica had them"
+		case by.Client == forceCommand:
+			cause = string(operatorElected)
+		case rules.unclean:
+			cause = string(uncleanElectionsOn)
+		case !inReplica && !w.showsMove(key, p):
+			cause = "only new replicas had them after an unseen move"
+		}
+		if cause == "" {
+			violate("restores-lose-nothing", "%s elects broker %d in %s without offset %d of epoch %d, which a surviving replica has",
+				by.API, leader, w.describePartition(key), a.offset, a.leaderEpoch)
+		}
+		w.count("records lost because " + cause)
+		past.explained[a] = true
+	}
+	past.damage, past.lastInSync = map[int32]damage{}, []int32{leader}
+}
