@@ -144,6 +144,9 @@ func (n *Node) reopenPorts(stopped *handback.Stopped) error {
 	if err != nil {
 		return err
 	}
+	if err := n.security.AdmitOwner(); err != nil { // The command that has begun the rollback asks for its result.
+		return err
+	}
 	return n.openPorts()
 }
 

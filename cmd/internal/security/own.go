@@ -15,19 +15,12 @@ import (
 // plainRemedy is the way for controllers that cannot be told from brokers by their certificates.
 const plainRemedy = "give the controllers a PLAIN user, and set " + controllerMechanismKey + "=PLAIN (see docs/security.md)"
 
-// CheckControllers returns an error if the controllers that the settings name could not recognize each other. On a single
-// node, it returns one if commands could no longer connect with the node's own file, as scheduled backups do.
+// CheckControllers returns an error if the controllers that the settings name could not recognize each other.
 func (n *Node) CheckControllers() error {
-	err := n.CheckAsVoter()
-	if n.settings.ListsOtherControllers() {
-		return err
+	if !n.settings.ListsOtherControllers() {
+		return nil
 	}
-
-	// The key of owner.go is a client certificate. Without that or a login, such commands have never had a way in.
-	if err != nil && n.login != nil && !n.checksCertificates() {
-		return fmt.Errorf("commands with this file, such as a scheduled backup, would not count as a controller: %w", err)
-	}
-	return nil
+	return n.CheckAsVoter()
 }
 
 // CheckAsVoter returns an error if no controller with this node's settings would take this node for one.

@@ -1,6 +1,6 @@
 package security
 
-// A single node may run with a credential that does not count as a controller's, such as the brokers' key store on
+// A single node may run with a certificate that does not count as a controller's, such as the brokers' key store on
 // SASL_SSL. Commands that take the node's own file, such as a scheduled backup, still need a way in. So such a node keeps
 // a key in its data directory, and they present that as their client certificate. Whoever can read it owns the log anyway.
 
@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"yakt/cmd/internal/datadir"
 	"yakt/wire/ssl"
 )
 
@@ -21,14 +22,14 @@ const (
 	ownerPrincipal = "User:yakt-owner"
 )
 
-// needsOwnerKey reports whether commands can only count as a controller with the owner's key.
-func (n *Node) needsOwnerKey() bool { return n.checksCertificates() && n.checkOwnEntitlement() != nil }
+// needsOwnerKey reports whether the node's credential is a certificate that does not count as a controller's.
+func (n *Node) needsOwnerKey() bool {
+	return n.login == nil && n.checksCertificates() && n.checkOwnEntitlement() != nil
+}
 
-func (n *Node) ownerKeyPath() string { return filepath.Join(n.settings.DataDir, ownerKeyFile) }
-
-// readOwnerKey returns the key in the data directory, or nil if none can be read.
-func (n *Node) readOwnerKey() ed25519.PrivateKey {
-	seed, err := os.ReadFile(n.ownerKeyPath())
+// readOwnerKey returns the key in a data directory, or nil if none can be read.
+func readOwnerKey(dir string) ed25519.PrivateKey {
+	seed, err := os.ReadFile(filepath.Join(dir, ownerKeyFile))
 	if err != nil || len(seed) != ed25519.SeedSize {
 		return nil
 	}
@@ -36,17 +37,17 @@ func (n *Node) readOwnerKey() ed25519.PrivateKey {
 }
 
 // AdmitOwner lets the holder of the data directory's key count as a controller, if this node needs that. It creates a
-// missing key. The node must have locked its directory.
+// missing key. Call it only once the directory belongs to the node.
 func (n *Node) AdmitOwner() error {
 	if !n.needsOwnerKey() {
 		return nil
 	}
 
-	key := n.readOwnerKey()
+	key := readOwnerKey(n.settings.DataDir)
 	if key == nil {
 		seed := make([]byte, ed25519.SeedSize)
 		rand.Read(seed)
-		if err := os.WriteFile(n.ownerKeyPath(), seed, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(n.settings.DataDir, ownerKeyFile), seed, 0o600); err != nil {
 			return fmt.Errorf("store the key for this node's own commands: %w", err)
 		}
 		key = ed25519.NewKeyFromSeed(seed)
@@ -61,10 +62,10 @@ func (n *Node) ForCommands() (*ssl.TLS, *Login, error) {
 		return n.TLS, n.login, nil
 	}
 
-	// Without the key, the node's own credential may still have the ACLs for the command.
-	key := n.readOwnerKey()
+	// After a take-over, the data is in a folder of the directory that the file names.
+	key := readOwnerKey(datadir.InspectLayout(n.settings.DataDir).Data)
 	if key == nil {
-		return n.TLS, n.login, nil
+		return n.TLS, n.login, nil // The node's own credential may still have the ACLs for the command.
 	}
 	return n.TLS, nil, n.TLS.Present(key)
 }

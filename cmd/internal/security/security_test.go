@@ -124,10 +124,6 @@ func TestOwnCredentialNeedsAnEntitlement(t *testing.T) {
 			t.Errorf("%s: the start with another voter ends with %v", name, err)
 		}
 	}
-
-	// Without TLS, no key in the data directory can take the place of the password.
-	_, err := cmdtest.ParseSettings(t, plain+open+"listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT")
-	cmdtest.CheckRefused(t, err, "scheduled backup", "super.users")
 }
 
 func TestKeysOfTheListenerWin(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/controller/image"
+	"yakt/integration/harness"
 	"yakt/records"
 )
 
@@ -40,6 +41,20 @@ func checkFile(t *testing.T, text string) *Report {
 	r.checkSettings()
 	r.checkDifferences()
 	return r
+}
+
+func TestCheckNamesTheSettingThatMakesControllers(t *testing.T) {
+	file := strings.Join(append(harness.NewCA(t).Stores(t, "c1"),
+		"listeners=CONTROLLER://c1:9093", "controller.quorum.voters=1@c1:9093,2@c2:9093,3@c3:9093",
+		"listener.security.protocol.map=CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms=SCRAM-SHA-512", ""), "\n")
+	const remedy = "yakt.controller.principals=User:CN=c1,OU=kafka,O=example"
+
+	if problems := strings.Join(checkFile(t, file).Problems, "\n"); !strings.Contains(problems, remedy) {
+		t.Errorf("the check does not name the remedy: %s", problems)
+	}
+	if problems := checkFile(t, file+remedy).Problems; len(problems) > 0 {
+		t.Errorf("the check refuses its own remedy: %s", problems)
+	}
 }
 
 func TestCheckAdvisesKeysInsteadOfFlags(t *testing.T) {
@@ -74,7 +89,7 @@ func TestCheckShowsSuperUsersAndDifferences(t *testing.T) {
 	r := checkFile(t, "listeners=CONTROLLER://c1:9093\nmax.connections=9\nsuper.users=User:admin\n"+
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n")
 	page := strings.Join(append(r.settings.listApplied(), r.Notes...), "\n")
-	for _, want := range []string{"super.users=User:admin", "socket.request.max.bytes=8388608", "any host can join"} {
+	for _, want := range []string{"super.users=User:admin", "socket.request.max.bytes=8388608", "authorization without authentication"} {
 		if !strings.Contains(page, want) || strings.Count(page, "max.connections") != 1 {
 			t.Errorf("want %q and one max.connections:\n%s", want, page)
 		}

@@ -7,10 +7,10 @@
 {{- /* The job has the controller's file, but not its volume. Several controllers refuse to start if that is not enough. */}}
 {{- $settings := include "yakt.settings" . | fromYaml }}
 {{- $hasSASL := get $settings "listener.security.protocol.map" | nospace | upper | contains "CONTROLLER:SASL_SSL" }}
-{{- $lacksLogin := and $hasSASL (ne (get $settings "sasl.mechanism.controller.protocol") "PLAIN") }}
-{{- $mayLackRights := and .Values.tls.secretName (or $lacksLogin (get $settings "authorizer.class.name")) }}
+{{- $usesCertificate := and .Values.tls.secretName (not (and $hasSASL (eq (get $settings "sasl.mechanism.controller.protocol") "PLAIN"))) }}
+{{- $mayLackRights := and $usesCertificate (or $hasSASL (get $settings "authorizer.class.name")) }}
 {{- if and (eq (int .Values.replicas) 1) $mayLackRights (not (get $settings "yakt.controller.principals")) }}
-{{- fail "The backups of a single controller need its principal in properties, such as yakt.controller.principals=User:CN=yakt. If brokers share its certificate, set sasl.mechanism.controller.protocol=PLAIN, and list that user" }}
+{{- fail "The backups of a single controller need its principal in properties, such as yakt.controller.principals=User:CN=yakt. If brokers share its certificate, use SASL_SSL with sasl.mechanism.controller.protocol=PLAIN" }}
 {{- end }}
 apiVersion: v1
 kind: PersistentVolumeClaim
