@@ -281,7 +281,7 @@ var defects = []struct {
 		File: "controller/internal/bestlog/election.go",
 		Old:  "(r.WasRead && ",
 		New:  "(false && ",
-	}, "surviving-records-are-found"},
+	}, "recent-replicas-are-awaited"},
 	{harness.Defect{
 		Name: "forget-departures", // with a minimum of 1, a replica that has crashed with the leader gets only the timeout
 		File: "controller/plan/recentisr.go",
