@@ -271,6 +271,11 @@ func TestSingleNodeAdmitsItsOwnerButNotItsCertificate(t *testing.T) {
 			if why := handshake(t, ca, "controller", y); !strings.Contains(why, "a controller") {
 				t.Errorf("the node's subject may speak raft: %q", why)
 			}
+
+			y.Configure(t, "log.dirs="+filepath.ToSlash(y.Dir))
+			if out, status := yakt(t, "migrate", "out", "--yes", "--server", y.Addr, "--command-config", y.Args[1]); status != 0 {
+				t.Errorf("a rollback with the node's own file ends with %d: %s", status, out)
+			}
 		})
 	}
 }

@@ -144,9 +144,7 @@ func (n *Node) reopenPorts(stopped *handback.Stopped) error {
 	if err != nil {
 		return err
 	}
-	if err := n.security.AdmitOwner(); err != nil { // The command that has begun the rollback asks for its result.
-		return err
-	}
+	n.security.AdmitFormerOwner() // The command that has begun the rollback asks for its result.
 	return n.openPorts()
 }
 

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 
 	"yakt/cmd/internal/datadir"
+	"yakt/raftlog/migrate"
 	"yakt/wire/ssl"
 )
 
@@ -54,6 +55,16 @@ func (n *Node) AdmitOwner() error {
 	}
 	n.TLS.Pin(key.Public().(ed25519.PublicKey), ownerPrincipal)
 	return nil
+}
+
+// AdmitFormerOwner is AdmitOwner after a rollback, which may have moved the node's files into a folder. It creates no key,
+// because the directory is Apache's now.
+func (n *Node) AdmitFormerOwner() {
+	for _, dir := range []string{n.settings.DataDir, filepath.Join(n.settings.DataDir, migrate.InnerFolder)} {
+		if key := readOwnerKey(dir); key != nil && n.needsOwnerKey() {
+			n.TLS.Pin(key.Public().(ed25519.PublicKey), ownerPrincipal)
+		}
+	}
 }
 
 // ForCommands returns the TLS and the login with which a command acts as this controller. Either may be nil.
