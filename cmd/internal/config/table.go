@@ -281,12 +281,13 @@ func brokerSection(s *Settings) section {
 			Meaning: "Must match the brokers' value. If the balancer cannot query the brokers, it " +
 				"[waits](balancer.md#no-leader-loses-records) 1.5 times as long before it changes a leader."},
 		{Key: BrokerClientListenerKey, OldKey: "yakt.sizes.listener.name", Common: true,
-			Value: optional(text(&s.BrokerClientListener)), DefaultNote: "any with PLAINTEXT",
+			Value: optional(text(&s.BrokerClientListener)), DefaultNote: "any with PLAINTEXT or SSL",
 			Meaning: "The broker listener that the controller connects to, to [query logs, disks and " +
 				"configs](../security.md#connect-the-controllers-to-the-brokers)."},
 		{Key: BrokerClientConfigKey, OldKey: "yakt.sizes.client.config",
-			Value:   optional(parsed(&s.BrokerClientConfig, "file", verbatim)),
-			Meaning: "Client properties file with the controller's TLS and SASL credentials for that listener."},
+			Value: optional(parsed(&s.BrokerClientConfig, "file", verbatim)),
+			Meaning: "Client properties file with the controller's TLS and SASL credentials for that listener. " +
+				"Without it, the controller uses its own certificate and trust store, and sends no password."},
 		{Key: BrokerClientUnverifiedKey, OldKey: "yakt.sizes.allow.unverified", Common: true,
 			Value: boolean(&s.BrokerClientUnverified), Default: "false",
 			Meaning: "Allow sending these credentials without TLS, a trust store or host name verification."},
