@@ -18,6 +18,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/security"
 	"yakt/controller/image"
 )
 
@@ -141,6 +142,9 @@ func (r *Report) askBrokersForAuthorizer(ctx context.Context) []nodeAuthorizer {
 	}
 	defer brokerClient.Close()
 	brokerClient.Cluster = rehearsedCluster{r}
+	if node, err := security.Load(settings); err == nil {
+		brokerClient.UseOwnTLS(node)
+	}
 
 	var brokers []*image.Broker
 	for b := range r.image.Brokers() {
