@@ -2,10 +2,13 @@ package logaccess
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -16,10 +19,12 @@ import (
 
 	"yakt/cmd/internal/brokerclient"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/config/source"
+	"yakt/cmd/internal/security"
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/query"
-	_ "yakt/integration/harness/testenv"
+	"yakt/integration/harness"
 	"yakt/records"
 	"yakt/wire"
 )
@@ -33,6 +38,8 @@ type world struct {
 	img  *image.Image
 	now  time.Time
 	port net.Listener
+	// others has the broker's listeners beside that at port.
+	others []records.Endpoint
 
 	mu         sync.Mutex
 	authorizer *access.Authorizer
@@ -62,13 +69,17 @@ func newWorld(t *testing.T, ofController, ofBroker *access.Authorizer) *world {
 	if w.port, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
 	}
-	server := wire.NewServer(wire.Config{Handler: w})
-	go func() { _ = server.Serve(w.port) }()
-	t.Cleanup(func() { _ = server.Shutdown(context.Background()) })
+	w.serve(w.port)
 
 	w.register(false)
 	w.replay(&records.RegisterBroker{BrokerID: 102}) // A dummy is never checked.
 	return w
+}
+
+func (w *world) serve(port net.Listener) {
+	server := wire.NewServer(wire.Config{Handler: w})
+	go func() { _ = server.Serve(port) }()
+	w.t.Cleanup(func() { _ = server.Shutdown(context.Background()) })
 }
 
 func (w *world) ClusterID() string   { return "cluster" }
@@ -77,7 +88,8 @@ func (w *world) Image() *image.Image { return w.img }
 func (w *world) register(fenced bool) {
 	at := records.Endpoint{Name: "A", Host: "127.0.0.1", Port: uint16(w.port.Addr().(*net.TCPAddr).Port)}
 	w.replay(&records.RegisterBroker{
-		BrokerID: 101, BrokerEpoch: w.img.EndOffset(), IncarnationID: records.UUID{1}, EndPoints: []records.Endpoint{at}, Fenced: fenced,
+		BrokerID: 101, BrokerEpoch: w.img.EndOffset(), IncarnationID: records.UUID{1}, Fenced: fenced,
+		EndPoints: append([]records.Endpoint{at}, w.others...),
 	})
 }
 
@@ -313,6 +325,50 @@ func TestClosedPortCountsOnlyWhileTheBrokerStaysUnfenced(t *testing.T) {
 	w.register(true)
 	if got, isChecked := w.pass(time.Second); isChecked {
 		t.Errorf("once the broker is fenced, got %+v", got)
+	}
+}
+
+func nodeWithStores(t *testing.T, ca *harness.CA) *security.Node {
+	file := filepath.Join(t.TempDir(), "controller.properties")
+	if err := os.WriteFile(file, []byte(strings.Join(ca.Stores(t, "controller"), "\n")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	list, err := source.Read(source.Input{File: file})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var settings config.Settings
+	settings.Values = config.NewValues(list)
+	settings.Properties = settings.Values.Properties()
+	node, err := security.Load(settings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return node
+}
+
+func TestQueriesMoveToTheListenerThatWorks(t *testing.T) {
+	w := newWorld(t, nil, nil)
+	ca := harness.NewCA(t)
+	w.Client.UseOwnTLS(nodeWithStores(t, ca))
+	secured, err := tls.Listen("tcp", "127.0.0.1:0", ca.Client(t, "broker"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.serve(secured)
+	w.others = []records.Endpoint{{Name: "B", Host: "127.0.0.1", Port: uint16(secured.Addr().(*net.TCPAddr).Port), SecurityProtocol: 1}}
+	w.register(false)
+	b, _ := w.img.Broker(101)
+
+	w.expect(time.Second, query.Allowed, "")
+	if route := w.Client.Routes(b)[0]; route != "" {
+		t.Errorf("while PLAINTEXT works, queries take the route %q", route)
+	}
+	w.port.Close()
+	w.expect(2*checkInterval, query.Allowed, "")
+	if route := w.Client.Routes(b)[0]; route != "B" {
+		t.Errorf("with a closed port, queries take the route %q", route)
 	}
 }
 

@@ -29,8 +29,9 @@ func (w *world) checkAccess(result query.LogAccess) {
 
 // addACL adds an ACL on a topic, or on a prefix if the name ends with "+".
 func (w *world) addACL(permission kmsg.ACLPermissionType, principal, host string, op access.Operation, name string) {
+	n := w.img.EndOffset()
 	acl := &records.AccessControlEntry{
-		ID: records.UUID{9, byte(w.img.EndOffset()), byte(w.img.EndOffset() >> 8)}, ResourceType: int8(access.TopicType), ResourceName: name,
+		ID: records.UUID{9, byte(n), byte(n >> 8), byte(n >> 16)}, ResourceType: int8(access.TopicType), ResourceName: name,
 		PatternType: image.ACLLiteral, Principal: principal, Host: host, Operation: int8(op), PermissionType: int8(permission),
 	}
 	if prefix, isPrefix := strings.CutSuffix(name, "+"); isPrefix {

@@ -36,6 +36,26 @@ func BenchmarkMillion(b *testing.B) {
 	}
 }
 
+// BenchmarkMillionWithACLs measures what it costs to find out which of those topics the controllers may read.
+func BenchmarkMillionWithACLs(b *testing.B) {
+	w := millionPartitions(12)
+	w.checkAccess(query.LogAccess{Client: query.BrokerClient{Principal: "User:c"}, Open: query.Allowed, Restricted: query.Denied})
+	b.Run("none", func(b *testing.B) { measureStatus(b, w, seesAll) })
+
+	for n := range 1000 {
+		w.addACL(allow, "User:app", "*", access.Read, fmt.Sprint("topic-", 100*n))
+	}
+	b.Run("some", func(b *testing.B) { measureStatus(b, w, seesAll) })
+
+	for topic := range w.img.Topics() {
+		w.addACL(allow, "User:owner", "*", access.All, topic.Name)
+	}
+	b.Run("all denied", func(b *testing.B) { measureStatus(b, w, seesAll) })
+
+	w.addACL(allow, "User:c", "*", access.Read, "*")
+	b.Run("all granted", func(b *testing.B) { measureStatus(b, w, seesAll) })
+}
+
 func measureStatus(b *testing.B, w *world, sight Sight) {
 	runtime.GC()
 	before := cpuTime(b)
