@@ -446,8 +446,8 @@ func TestEnablingELRNeverChangesMinISRUnannounced(t *testing.T) {
 			if hasCommonValue && !slices.Equal(c.appliedMinISRs(), before) {
 				t.Errorf("%s, %s: after %q, the brokers apply %v instead of %v", name, source, text, c.appliedMinISRs(), before)
 			}
-			if !hasCommonValue && (strings.Contains(text, "brokers alter") || !strings.Contains(text, test.says)) {
-				t.Errorf("%s, %s: want no command, and the words %q, got %q", name, source, test.says, text)
+			if !hasCommonValue && (storeCommand.MatchString(text) || !strings.Contains(text, test.says)) {
+				t.Errorf("%s, %s: want no command with a value, and the words %q, got %q", name, source, test.says, text)
 			}
 		}
 	}

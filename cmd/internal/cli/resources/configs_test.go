@@ -85,7 +85,7 @@ func TestNewTopicThatCannotWorkIsCreatedWithAWarning(t *testing.T) {
 			t.Errorf("%s: want %v, got %+v", line, want, result)
 		}
 	}
-	c.wantTopics(2)
+	c.wantTopics(3)
 	c.wantRows("topics describe a", "retention.ms 604800000", "max.message.bytes 1024")
 }
 

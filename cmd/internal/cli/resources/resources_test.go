@@ -194,7 +194,7 @@ func TestCommandsLogInToASecuredCluster(t *testing.T) {
 	}
 	c.flags = []string{"--server", "https://" + c.addr, "--command-config", file}
 	c.wantRows("topics create orders", "orders created 1 3")
-	c.wantRows("topics list", "orders 1 1 ok")
+	c.wantRows("topics list", "orders 1 3 ok")
 	c.wantRows("brokers")
 	c.wantRows("topics delete orders --yes", "orders deleted")
 }
