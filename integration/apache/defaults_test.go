@@ -151,9 +151,12 @@ func repeatInBackground(t *testing.T, ctx context.Context, step func(context.Con
 	var stopping atomic.Bool
 	outcome := make(chan error, 1)
 	go func() {
+		pace := time.NewTicker(10 * time.Millisecond)
+		defer pace.Stop()
+
 		var err error
 		for err == nil && !stopping.Load() {
-			time.Sleep(10 * time.Millisecond)
+			<-pace.C
 			err = step(ctx)
 		}
 		outcome <- errors.Join(err, step(ctx))
