@@ -23,15 +23,20 @@ const (
 	safeReplicationFactor = safeMinISR + 1
 )
 
-// defaultReplicationFactor returns the factor of a topic whose request names none.
-func (v *View) defaultReplicationFactor() int {
+// chooseDefaultFactor returns the factor of a topic whose request names none, and gives the view a pool that can place it.
+func (v *View) chooseDefaultFactor() int {
 	if configured := v.Settings.DefaultReplicationFactor; configured > 0 {
 		return int(configured)
+	}
+
+	// A topic that is created during a restart must not have too few replicas for good. Fenced brokers are in any pool.
+	if len(v.currentPool().brokers) < safeReplicationFactor {
+		v.pool = newPlacementPool(v.Image, withStopping)
 	}
 	return v.currentPool().automaticFactor()
 }
 
-// automaticFactor counts fenced brokers too, or a topic that is created during a restart would have too few replicas for good.
+// automaticFactor returns the default factor if the user has set none.
 func (pool *placementPool) automaticFactor() int {
 	return max(min(safeReplicationFactor, len(pool.brokers)), 1) // Without any broker, the placement refuses the topic.
 }

@@ -12,7 +12,7 @@ import (
 // properties are those of the controllers, or nil if they are unknown.
 func DefaultFactorOutlook(img *image.Image, properties map[string]string) string {
 	const key = "default.replication.factor"
-	factor := newPlacementPool(img).automaticFactor()
+	factor := newPlacementPool(img, withStopping).automaticFactor()
 	if factor == 1 || properties[key] != "" {
 		return ""
 	}

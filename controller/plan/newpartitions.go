@@ -40,11 +40,11 @@ func (v *View) placedPartitions(
 ) ([]*records.Partition, *Refusal) {
 	factor := int(requested.ReplicationFactor)
 	if factor == countUnspecified {
-		factor = v.defaultReplicationFactor()
+		factor = v.chooseDefaultFactor()
 	}
 	if factor < 1 {
 		return nil, refuse(kerr.InvalidReplicationFactor,
-			"The replication factor must be 1 or more, or -1 for the default of %d.", v.defaultReplicationFactor())
+			"The replication factor must be 1 or more, or -1 for the default of %d.", v.chooseDefaultFactor())
 	}
 
 	numPartitions := int(requested.NumPartitions)

@@ -59,7 +59,7 @@ func (v *View) place(topic *image.Topic, partitions, factor int) ([][]int32, *Re
 // currentPool returns the view's pool, after it has built one for the view's image if necessary.
 func (v *View) currentPool() *placementPool {
 	if v.pool == nil || v.pool.imageOffset != v.Image.EndOffset() {
-		v.pool = newPlacementPool(v.Image)
+		v.pool = newPlacementPool(v.Image, withoutStopping)
 	}
 	return v.pool
 }
@@ -112,17 +112,24 @@ type placementBroker struct {
 	// freePercent is how much of its fullest disk is free. Only avoidFullBrokers sets it.
 	freePercent float64
 
-	// fenced says that it is fenced, or counts as that during its repair.
+	// fenced says that it is fenced, or counts as that during its shutdown or its repair.
 	fenced bool
 	// inPartition says that it has a replica of the partition that is being placed.
 	inPartition bool
 }
 
+// stoppingRule says whether a pool has the brokers that are shutting down. They then count as fenced.
+type stoppingRule bool
+
+const (
+	withStopping    stoppingRule = true
+	withoutStopping stoppingRule = false
+)
+
 // newPlacementPool returns the brokers of an image that can take replicas.
 //
-// Brokers that an operator drains, or that are shutting down, get nothing. Neither do those with only cordoned
-// directories (KIP-1066).
-func newPlacementPool(img *image.Image) *placementPool {
+// Brokers that an operator drains get nothing. Neither do those with only cordoned directories (KIP-1066).
+func newPlacementPool(img *image.Image, stopping stoppingRule) *placementPool {
 	pool := &placementPool{
 		imageOffset:    img.EndOffset(),
 		brokers:        make([]placementBroker, 0, img.NumBrokers()),
@@ -144,7 +151,7 @@ func newPlacementPool(img *image.Image) *placementPool {
 		// After a shutdown, a registration keeps its shutdown flag until the broker registers again. So a broker that is
 		// also fenced counts as fenced only. Otherwise a restart would block the creation of topics.
 		shuttingDown := broker.InControlledShutdown && !broker.Fenced
-		if shuttingDown || broker.Cordoned() {
+		if (shuttingDown && stopping == withoutStopping) || broker.Cordoned() {
 			continue
 		}
 		if stored.OperatorDrains(broker.ID) {
@@ -156,7 +163,7 @@ func newPlacementPool(img *image.Image) *placementPool {
 		if int(rack) == len(pool.unfencedByRack) {
 			pool.unfencedByRack = append(pool.unfencedByRack, 0)
 		}
-		if !broker.Fenced {
+		if broker.Active() {
 			pool.unfencedByRack[rack]++
 		}
 
@@ -166,7 +173,7 @@ func newPlacementPool(img *image.Image) *placementPool {
 			rack:          rack,
 			totalReplicas: int32(replicas),
 			totalLeaders:  int32(preferredLeaders),
-			fenced:        broker.Fenced,
+			fenced:        !broker.Active(),
 		})
 	}
 	pool.avoidRepaired(stored.Repair)
