@@ -122,7 +122,6 @@ func TestDefaultsCompareAsInEarlierReleases(t *testing.T) {
 
 	released := map[string]string{
 		"controller.quorum.fetch.timeout.ms": "1000 if it is silent, 2000 in the other cases",
-		"yakt.broker.client.listener.name":   "any with PLAINTEXT",
 		"yakt.client.listener.names":         "usually the brokers' inter-broker listener",
 		"yakt.unclean.recovery.timeout.ms":   "60000",
 		startupTimeout + " (revision 1)":     "no limit",

@@ -280,7 +280,7 @@ func brokerSection(s *Settings) section {
 		{Key: "replica.lag.time.max.ms", Common: true, Value: duration(&s.ReplicaLagTime, time.Millisecond, 0, maxLong), Default: "30000",
 			Meaning: "Must match the brokers' value. If the balancer cannot query the brokers, it " +
 				"[waits](balancer.md#no-leader-loses-records) 1.5 times as long before it changes a leader."},
-		{Key: BrokerClientListenerKey, OldKey: "yakt.sizes.listener.name", Common: true,
+		{Key: BrokerClientListenerKey, OldKey: "yakt.sizes.listener.name", Common: true, Revision: 1,
 			Value: optional(text(&s.BrokerClientListener)), DefaultNote: "any with PLAINTEXT or SSL",
 			Meaning: "The broker listener that the controller connects to, to [query logs, disks and " +
 				"configs](../security.md#connect-the-controllers-to-the-brokers)."},

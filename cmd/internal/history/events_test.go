@@ -47,7 +47,7 @@ func TestLifeOfATopic(t *testing.T) {
 		"The configs of topic orders changed: retention.ms 1000 → 2000.",
 		"A reassignment of partition orders-0 started: replicas 101,102 → 101,103,102, removing 102.",
 		"The reassignment of partition orders-0 was cancelled: replicas 101,103,102 → 101,102.",
-		"Partition orders-0 changed because broker 101 was fenced: leader 101 → 102, ISR 101,102 → 102.",
+		"Partition orders-0 changed because broker 101 was fenced: leader 101 → 102, ISR 101,102 → 102, ELR none → 101.",
 		"Topic orders grew from 1 to 2 partitions.",
 		"Topic orders was deleted with its 2 partitions.")
 	last := all[len(all)-1]
