@@ -15,10 +15,13 @@ func HoldsMinISRForMove(img *image.Image, topic string, replicas int) bool {
 	return exists && replicas < minisr.HoldsBelow(img, t)
 }
 
+// IsHeld reports whether the controller has lowered the min.insync.replicas of a topic until its moves end.
+func IsHeld(img *image.Image, t *image.Topic) bool { return minisr.Held(img, t) > 0 }
+
 // HeldTopics returns the sorted names of the topics whose min.insync.replicas the controller has lowered until their moves end.
 func HeldTopics(img *image.Image) (names []string) {
 	for _, id := range minisr.MarkedAsHeld(img) {
-		if t, exists := img.Topic(id); exists && minisr.Held(img, t) > 0 {
+		if t, exists := img.Topic(id); exists && IsHeld(img, t) {
 			names = append(names, t.Name)
 		}
 	}

@@ -64,7 +64,8 @@ func (s *Settings) checkListIsWhole(key string) error {
 	case text == "":
 		problem = "the list is empty; name all controllers on this line"
 	case slices.ContainsFunc(strings.Split(text, ","), isBlank):
-		problem = "the list has an empty entry, and no other controller; name all controllers on this line"
+		problem = "the list has an empty entry, and no other controller; name all controllers on this line " +
+			"or continue it with a backslash as its very last character"
 	default:
 		return nil
 	}

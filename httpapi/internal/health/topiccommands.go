@@ -75,6 +75,11 @@ func (c *cluster) addReplicasCommand(fix *remedy, p *partition) {
 		return
 	}
 
+	// A held minimum is lower than the real one, and a command by it would cut short the move that is adding replicas.
+	if query.IsHeld(c.img, p.topic) {
+		return
+	}
+
 	// The command sets the factor of all partitions, and must not take a replica from any of them.
 	factor := max(c.configuredMinISR(p), p.replicasNeeded()) + 1
 	for _, other := range p.topic.Partitions() {
