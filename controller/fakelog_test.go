@@ -159,6 +159,11 @@ func (l *fakeLog) Confirmed(time.Duration) bool {
 	return !l.silent
 }
 
+func (l *fakeLog) Full() bool                      { return false }
+func (l *fakeLog) StartsWithOldVoters() bool       { return false }
+func (l *fakeLog) KeepForReaders(func(int64) bool) {}
+func (l *fakeLog) Seats() []records.Voter          { return nil }
+
 func (l *fakeLog) Leading() (int32, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

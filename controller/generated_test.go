@@ -122,6 +122,7 @@ func (l *instantLog) Append(b records.Batch, _ []byte, done func(error)) {
 
 func (l *instantLog) Barrier(done func(error)) { l.w.Post(func() { done(nil) }) }
 func (l *instantLog) Verify(done func(error))  { l.Barrier(done) }
+func (l *instantLog) Full() bool               { return false }
 func (l *instantLog) Leading() (int32, bool)   { return 1, true }
 
 // callers have the rights of generatedACLs.

@@ -18,12 +18,6 @@ import (
 // does the simulator.
 //
 // Any goroutine may call the methods. A callback never runs inside the call that received it.
-//
-// A log may also have two optional methods:
-//
-//   - While Full() bool returns true, the disk has only its reserve left, and the controller refuses the
-//     changes of users.
-//   - While StartsWithOldVoters() bool returns true, new observers wait.
 type Log interface {
 	// ClusterID returns the id of the cluster.
 	ClusterID() string
@@ -39,6 +33,8 @@ type Log interface {
 	//
 	// The log stores authors beside the batch and does not read them.
 	Append(b records.Batch, authors []byte, done func(error))
+	// Full reports whether the disk has only its reserve left. The controller then refuses the changes of users.
+	Full() bool
 
 	// Barrier calls done(nil) after everything that was committed before the call is applied here.
 	// This node must still lead then.
@@ -74,6 +70,12 @@ type Log interface {
 	Wait(ctx context.Context, offset int64, leader, epoch int32) error
 	// EpochEnd returns the largest epoch up to the given one that has batches, and its end offset.
 	EpochEnd(epoch int32) (found int32, end int64, ok bool)
+	// StartsWithOldVoters reports whether a reader that begins now would meet the address of a voter that has
+	// left it. New observers wait meanwhile.
+	StartsWithOldVoters() bool
+	// KeepForReaders sets the function that reports whether an observer is catching up, and has not reached an
+	// offset yet. The log may postpone a checkpoint for it.
+	KeepForReaders(needsLogBefore func(offset int64) bool)
 
 	// LatestSnapshot returns the id of the newest stored checkpoint; ok is false without any.
 	LatestSnapshot() (id records.SnapshotID, ok bool)
@@ -104,6 +106,9 @@ type Log interface {
 	// Voters returns the members of raft's configuration that vote, with their endpoints. A node
 	// outside the quorum returns the members that it knows.
 	Voters() []records.Voter
+	// Seats returns one entry for each node id that votes, or may be about to, such as a voter whose directory
+	// is being replaced.
+	Seats() []records.Voter
 }
 
 // Apply implements the state machine of the log. It receives the committed batches that the log has

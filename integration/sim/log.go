@@ -461,6 +461,15 @@ func (n *node) EpochEnd(epoch int32) (found int32, end int64, ok bool) {
 	return 0, 0, false
 }
 
+// StartsWithOldVoters implements controller.Log. The model lets no new reader wait.
+func (n *node) StartsWithOldVoters() bool { return false }
+
+// KeepForReaders implements controller.Log. The model postpones no checkpoint.
+func (n *node) KeepForReaders(func(int64) bool) {}
+
+// Seats implements controller.Log. The model keeps no seat for a replaced voter.
+func (n *node) Seats() []records.Voter { return nil }
+
 // Progress implements controller.Log. The model has no progress to report.
 func (n *node) Progress(func(int32, records.UUID, bool, int64, time.Time, time.Time)) {}
 

@@ -15,7 +15,7 @@ import (
 // space says until when the disk of a node lacks room.
 type space struct{ nearlyFullUntil, fullUntil time.Duration }
 
-// Full is the optional method of controller.Log.
+// Full implements controller.Log.
 func (n *node) Full() bool { return n.w.now < n.nearlyFullUntil }
 
 // fillDisks fills the disk of one node, or of all, because they have the same size.

@@ -92,6 +92,7 @@ func newCluster(t *testing.T, n int32) *cluster {
 	return c
 }
 
+func (c *cluster) Full() bool               { return false }
 func (c *cluster) Leading() (int32, bool)   { return 1, true }
 func (c *cluster) Verify(done func(error))  { c.Barrier(done) }
 func (c *cluster) Barrier(done func(error)) { c.pending = append(c.pending, func() { done(nil) }) }

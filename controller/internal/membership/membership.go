@@ -41,6 +41,7 @@ type Log interface {
 	AddVoter(ctx context.Context, id int32, directory records.UUID, address string) error
 	RemoveVoter(ctx context.Context, id int32, directory records.UUID) error
 	Voters() []records.Voter
+	Seats() []records.Voter
 }
 
 // Config describes this node.
@@ -104,8 +105,7 @@ func (q *Quorum) RecordVoters(w *writer.Writer) {
 // one votes.
 func (q *Quorum) VotersToRecord(img *image.Image) []records.Voter {
 	voters := slices.Clone(q.log.Voters())
-	log, hasSeats := q.log.(interface{ Seats() []records.Voter })
-	if !hasSeats || img.Voters() == nil {
+	if img.Voters() == nil {
 		return q.withAllEndpoints(voters, img)
 	}
 
@@ -113,7 +113,7 @@ func (q *Quorum) VotersToRecord(img *image.Image) []records.Voter {
 		if hasVoter(voters, recorded.ID) {
 			continue
 		}
-		for _, seat := range log.Seats() {
+		for _, seat := range q.log.Seats() {
 			if seat.ID == recorded.ID {
 				seat.DirectoryID = recorded.DirectoryID
 				voters = append(voters, seat)

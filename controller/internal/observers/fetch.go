@@ -233,11 +233,6 @@ func (s *Server) prepareResponse(
 // write. A broker registers with the first voters that it reads, and those may be the controllers of the cluster that
 // this one was restored from.
 func (s *Server) wouldLearnOldVoters(from access.Caller, asked *kmsg.FetchRequestTopicPartition) bool {
-	log, canTell := s.log.(interface{ StartsWithOldVoters() bool })
-	if !canTell {
-		return false
-	}
-
 	startsAfresh := asked.FetchOffset < s.log.StartOffset() || asked.FetchOffset < 1
 	if !startsAfresh {
 		return false
@@ -247,7 +242,7 @@ func (s *Server) wouldLearnOldVoters(from access.Caller, asked *kmsg.FetchReques
 	if from.ClientID == CommandClientID {
 		return false
 	}
-	return log.StartsWithOldVoters()
+	return s.log.StartsWithOldVoters()
 }
 
 // checkpointFor returns the checkpoint that an observer must load first. needed is false if the log can serve its

@@ -58,9 +58,13 @@ func start(t *testing.T) (*Server, *fixedLog) {
 
 func (l *fixedLog) ClusterID() string            { return "AAAAAAAAAAAAAAAAAAAABQ" }
 func (l *fixedLog) Confirmed(time.Duration) bool { return true }
-func (l *fixedLog) Leader() (id, epoch int32)    { return 1, 1 }
-func (l *fixedLog) StartOffset() int64           { return 0 }
-func (l *fixedLog) EndOffset() int64             { return l.batch.EndOffset() }
+
+func (l *fixedLog) StartsWithOldVoters() bool { return false }
+
+func (l *fixedLog) KeepForReaders(func(int64) bool) {}
+func (l *fixedLog) Leader() (id, epoch int32)       { return 1, 1 }
+func (l *fixedLog) StartOffset() int64              { return 0 }
+func (l *fixedLog) EndOffset() int64                { return l.batch.EndOffset() }
 
 func (l *fixedLog) Read(offset int64, _ int) ([]byte, error) {
 	if offset >= l.EndOffset() {

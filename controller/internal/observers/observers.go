@@ -45,6 +45,10 @@ type Log interface {
 	Wait(ctx context.Context, offset int64, leader, epoch int32) error
 	// EpochEnd returns the largest epoch up to the given one that has batches, and its end offset.
 	EpochEnd(epoch int32) (found int32, end int64, ok bool)
+	// StartsWithOldVoters reports whether a new reader would meet an address that a voter has left.
+	StartsWithOldVoters() bool
+	// KeepForReaders sets the function that reports whether a reader still needs the log before an offset.
+	KeepForReaders(needsLogBefore func(offset int64) bool)
 	// LatestSnapshot returns the id of the newest stored checkpoint, if there is any.
 	LatestSnapshot() (id records.SnapshotID, ok bool)
 	// Progress calls a function with the position of each member of the quorum, while this node leads.
@@ -148,9 +152,7 @@ func (s *Server) Attach(log Log) {
 	s.clusterID = log.ClusterID()
 
 	// Otherwise a busy cluster would delete each snapshot before an observer on a slow link has received it.
-	if log, canKeep := log.(interface{ KeepForReaders(func(int64) bool) }); canKeep {
-		log.KeepForReaders(func(offset int64) bool { return s.sizes.anyCatchesUpBefore(offset, s.clock()) })
-	}
+	log.KeepForReaders(func(offset int64) bool { return s.sizes.anyCatchesUpBefore(offset, s.clock()) })
 }
 
 // checkLeader returns 0 if this node leads the epoch that a Fetch or FetchSnapshot names. Otherwise it returns the

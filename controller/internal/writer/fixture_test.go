@@ -207,6 +207,7 @@ func (f *fixture) written(from int64) string {
 	return strings.Join(text, " ")
 }
 
+func (f *fixture) Full() bool               { return false }
 func (f *fixture) Leading() (int32, bool)   { return f.term, true }
 func (f *fixture) Verify(done func(error))  { f.Barrier(done) }
 func (f *fixture) Barrier(done func(error)) { f.pending = append(f.pending, func() { done(nil) }) }

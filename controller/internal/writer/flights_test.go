@@ -442,15 +442,9 @@ type nearlyFull struct{ *fixture }
 
 func (nearlyFull) Full() bool { return true }
 
-// spacious is a log whose disk reports that it has room.
-type spacious struct{ *fixture }
-
-func (spacious) Full() bool { return false }
-
 // TestOnlyAWriteToAFullDiskIsRefused prevents a controller that refuses all changes, or even reads, for no reason.
 func TestOnlyAWriteToAFullDiskIsRefused(t *testing.T) {
 	f := start(t, nil)
-	f.writer.Attach(spacious{f})
 	if refusal := f.write(topicNamed("a")...); refusal != nil {
 		t.Errorf("a write to a disk with room: %v", refusal)
 	}

@@ -124,8 +124,7 @@ func (w *Writer) reportOwnOperation(op *Operation) {
 // deniesReserve reports whether the writer refuses a planned operation, because the disk has only its
 // reserve left. The reserve is the last free space, which is kept for the changes that brokers need.
 func (w *Writer) deniesReserve(op *Operation, result plan.Result) bool {
-	disk, ok := w.log.(interface{ Full() bool })
-	if !ok || !disk.Full() {
+	if !w.log.Full() {
 		return false
 	}
 	if op.begun {

@@ -41,6 +41,7 @@ import (
 // Log is the part of controller.Log that a Writer uses. The methods are described there.
 type Log interface {
 	Append(b records.Batch, authors []byte, done func(error))
+	Full() bool
 	Barrier(done func(error))
 	Verify(done func(error))
 	Leading() (term int32, ok bool)

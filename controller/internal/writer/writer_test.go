@@ -20,6 +20,7 @@ type termLog struct {
 	term int32
 }
 
+func (l *termLog) Full() bool             { return false }
 func (l *termLog) Leading() (int32, bool) { return l.term, true }
 
 // TestOnlyTheSameTermConfirmsLeadership has a response without records. Before the majority
