@@ -26,11 +26,6 @@ func (l *Log) QuarantineReason() string {
 	return *why
 }
 
-// Verdict is the former name of QuarantineReason.
-//
-// Deprecated: Use QuarantineReason.
-func (l *Log) Verdict() string { return l.QuarantineReason() }
-
 // QuarantineReason implements contact.Node.
 func (n contactNode) QuarantineReason() string { return n.log.QuarantineReason() }
 

@@ -54,11 +54,6 @@ func (l *Log) TakenForCopy() bool { return IsCloneReason(l.QuarantineReason()) }
 // IsCloneReason is TakenForCopy for the QuarantineReason of another node, of any release.
 func IsCloneReason(reason string) bool { return contact.IsCloneReason(reason) }
 
-// IsCopyVerdict is the former name of IsCloneReason.
-//
-// Deprecated: Use IsCloneReason.
-func IsCopyVerdict(verdict string) bool { return IsCloneReason(verdict) }
-
 // answerReadmit answers the request of AskReadmit. If package contact agrees, it calls EndQuarantine.
 func (l *Log) answerReadmit(ctx context.Context) quorum.Reply {
 	err := l.contacts.Readmit(ctx)

@@ -367,29 +367,3 @@ func electionAnswer(partition int32, r *Refusal) kmsg.ElectLeadersResponseTopicP
 	answer.ErrorCode, answer.ErrorMessage = r.codeAndMessage()
 	return answer
 }
-
-// MaxBalanced is the number of leaders that one [BalanceLeaders] moves. Apache Kafka has the same
-// limit, because each move interrupts producers.
-const MaxBalanced = 1000
-
-// BalanceLeaders returns leadership to preferred leaders, the first replicas, where they are in
-// sync. Like the timer of Apache's controller, it compares no logs.
-//
-// It moves at most [MaxBalanced] leaders. Call it again if it moves that many.
-//
-// Deprecated: A replica in the ISR may lack records that were written with acks=1, so the controller does not call this
-// function. It compares the logs first, and passes the result to [ElectChosen]. [ElectLeaders] elects without that evidence.
-func BalanceLeaders(v *View) Result {
-	e := elector{view: v}
-	v.Image.EachUnpreferred(image.Place{}, func(t *image.Topic, id int32, p *image.Partition) bool {
-		// This check is quicker than an election, and an outage can leave a million such partitions.
-		if p.HasLeader() && !p.InISR(p.Preferred()) {
-			return true
-		}
-
-		e.setTopic(t)
-		e.elect(id, p) // Nobody has asked, so nobody is told of a refusal.
-		return len(e.recs) < MaxBalanced
-	})
-	return Result{Records: e.recs}
-}

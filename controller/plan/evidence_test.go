@@ -394,11 +394,8 @@ func TestMovedMemberOfTheELRLeadsOnceItsLogIsProvedBest(t *testing.T) {
 	s := withOrders(t, records.Partition{
 		Replicas: idList(1, 2), EligibleLeaderReplicas: idList(1), Leader: records.NoLeader, Directories: []records.UUID{dirID("old")},
 	})
-	evidence := func(v *View) {
-		s.logsOf(map[int32]int64{1: 9, 2: 5})(v)
-		s.movedFromOld(v, 1)
-	}
-	s.doAll(evidence, electOrdersByLogs)
+	s.movedFromOld(1)
+	s.doAll(s.logsOf(map[int32]int64{1: 9, 2: 5}), electOrdersByLogs)
 	if p := s.orders(0); p.Leader != 1 {
 		t.Errorf("the partition is %s", partitionText(p))
 	}
@@ -421,12 +418,8 @@ func TestDeferredAssignmentCountsOnlyWhileItIsTrue(t *testing.T) {
 		s := withOrders(t, records.Partition{
 			Replicas: idList(1), ISR: idList(1), Leader: records.NoLeader, Directories: []records.UUID{dirID("old")},
 		})
-		evidence := func(v *View) {
-			v.Deferred = func(int32, int64, image.PartitionKey) (DeferredAssignment, bool) {
-				return DeferredAssignment{From: dirID("old"), To: test.deferredTo}, true
-			}
-		}
-		s.doAll(evidence, test.plan(s))
+		s.deferFromOld(1, test.deferredTo)
+		s.doAll(noEvidence, test.plan(s))
 		if p := s.orders(0); p.Leader != test.leader || p.Directories[0] != test.dir {
 			t.Errorf("%s: the partition is %s in %s", name, partitionText(p), dirs(p.Directories))
 		}

@@ -23,14 +23,6 @@ import (
 	"yakt/records"
 )
 
-// DeferredAssignment is a broker's report of a new replica that its partition does not show yet.
-type DeferredAssignment struct {
-	// From is the directory that the partition names, and that the broker lacks.
-	From records.UUID
-	// To is the directory in which the broker now has the replica.
-	To records.UUID
-}
-
 // lostDirectory reports whether a partition names a directory that the replica's broker no longer
 // registers. The disk has failed, or it was replaced.
 func (v *View) lostDirectory(p *image.Partition, broker int32) bool {
@@ -69,13 +61,7 @@ func (v *View) deferredAssignment(b *image.Broker, partition image.PartitionKey)
 	if decoded[b.ID] == nil {
 		decoded[b.ID] = deferred.Of(v.Image, b)
 	}
-
-	stored, found := decoded[b.ID].Get(partition)
-	if found || v.Deferred == nil {
-		return stored, found
-	}
-	given, found := v.Deferred(b.ID, b.Epoch, partition)
-	return deferred.Assignment(given), found
+	return decoded[b.ID].Get(partition)
 }
 
 // canLeadAsNew reports whether a replica is new, and its broker is online. No clean election asks.

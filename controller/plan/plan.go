@@ -77,11 +77,6 @@ type View struct {
 	// then avoid its replicas whose directories are unknown (unassigned.go). Nil means that no broker's have.
 	AnyDirectoryFailed func(broker int32, epoch int64) bool
 
-	// Deferred returns a deferred assignment that a broker has made in this epoch, and that the image lacks.
-	//
-	// Deprecated: Leave it nil. Plans store these assignments in the metadata.
-	Deferred func(broker int32, epoch int64, partition image.PartitionKey) (DeferredAssignment, bool)
-
 	// Crashed reports whether the process of a broker epoch is known to have ended, although its
 	// session may last (crashes.go). Nil means that none is.
 	Crashed func(broker int32, epoch int64) bool
@@ -283,10 +278,6 @@ type SessionChange struct {
 	// another process. A broker that may stop keeps its session until the timeout, as in Apache
 	// Kafka, because its process may still run.
 	End bool
-	// Deferred is always nil.
-	//
-	// Deprecated: The records of a plan store its deferred assignments.
-	Deferred *map[image.PartitionKey]DeferredAssignment
 }
 
 // Result is the decision of a plan.

@@ -51,18 +51,6 @@ func unbalanced(t *testing.T, partitions int) *story {
 	return s
 }
 
-func TestBalanceLeadersMovesAThousandAtATime(t *testing.T) {
-	s := unbalanced(t, 2*MaxBalanced+7)
-	for _, want := range []int{MaxBalanced, MaxBalanced, 7, 0} {
-		if r := s.do(BalanceLeaders); len(r.Records) != want {
-			t.Fatalf("the plan has %d records, want %d", len(r.Records), want)
-		}
-	}
-	if s.ledBy(1) != 2*MaxBalanced+7 {
-		t.Fatalf("broker 1 leads %d partitions, want all", s.ledBy(1))
-	}
-}
-
 func TestTooManyNamedElectionsAreRefusedWhole(t *testing.T) {
 	for _, partitions := range []int{maxRecords, maxRecords + 1} {
 		s := unbalanced(t, partitions)

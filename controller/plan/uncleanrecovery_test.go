@@ -6,6 +6,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/deferred"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/lastknown"
 	"yakt/records"
@@ -23,21 +24,25 @@ func amendEvidence(v *View, amend func(*bestlog.Evidence)) {
 	}
 }
 
-// movedFromOld says that some brokers have reported their replicas of the directory "old" in their present ones.
-func (s *story) movedFromOld(v *View, brokers ...int32) {
-	v.Deferred = func(broker int32, _ int64, _ image.PartitionKey) (DeferredAssignment, bool) {
-		return DeferredAssignment{From: dirID("old"), To: s.registration(broker).LogDirs[0]}, slices.Contains(brokers, broker)
-	}
+// deferFromOld stores that a broker has reported its replica of orders-0, which was in the directory "old", in another one.
+func (s *story) deferFromOld(broker int32, to records.UUID) {
+	b, _ := s.image.Broker(broker)
+	assignments := deferred.Of(s.image, b)
+	assignments.Put(image.PartitionKey{Topic: ordersID}, deferred.Assignment{From: dirID("old"), To: to})
+	s.write(assignments.Records()...)
 }
+
+// movedFromOld is deferFromOld to the broker's present directory.
+func (s *story) movedFromOld(broker int32) { s.deferFromOld(broker, s.registration(broker).LogDirs[0]) }
 
 // Broker 2 was the default candidate until an operator forbade unclean elections. Broker 1 has the claim, but has moved.
 func TestFirstCandidateDoesNotOutlastThePermissionForUncleanElections(t *testing.T) {
 	s := withOrders(t, records.Partition{
 		Replicas: idList(1, 2), EligibleLeaderReplicas: idList(1), Leader: records.NoLeader, Directories: []records.UUID{dirID("old")},
 	})
+	s.movedFromOld(1)
 	evidence := func(v *View) {
 		s.logsOf(map[int32]int64{1: 5, 2: 9})(v)
-		s.movedFromOld(v, 1)
 		amendEvidence(v, func(e *bestlog.Evidence) { e.FirstCandidate = new(int32(2)) })
 	}
 	s.doAll(evidence, electOrdersByLogs)
@@ -111,11 +116,8 @@ func TestReplicasThatAreAllNewWaitOnlyIfTheirLogsCanBeCompared(t *testing.T) {
 		s := withOrders(t, records.Partition{
 			Replicas: idList(1, other), ISR: idList(1), Leader: records.NoLeader, Directories: []records.UUID{dirID("old"), dirID("old")},
 		})
-		evidence := func(v *View) {
-			s.logsOf(nil)(v)
-			s.movedFromOld(v, other)
-		}
-		s.doAll(evidence, s.assignOrders(1, dirID("d1")))
+		s.movedFromOld(other)
+		s.doAll(s.logsOf(nil), s.assignOrders(1, dirID("d1")))
 		if p := s.orders(0); (p.Directories[0] == dirID("old")) != waits {
 			t.Errorf("with broker %d, the directories are %s", other, dirs(p.Directories))
 		}

@@ -278,11 +278,6 @@ func (d *Directory) Alone() bool {
 // QuarantineReason returns why the directory is quarantined, so that its node takes no part in the quorum, or nothing.
 func (d *Directory) QuarantineReason() string { return d.quarantineReason }
 
-// Verdict is the former name of QuarantineReason.
-//
-// Deprecated: Use QuarantineReason.
-func (d *Directory) Verdict() string { return d.QuarantineReason() }
-
 // Unused reports whether the log was copied into this directory, and no node has run on it since. As its only voter,
 // the node would have elected itself.
 func (d *Directory) Unused() bool { return d.Alone() && d.store.Unused() }

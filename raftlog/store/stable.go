@@ -34,10 +34,6 @@ var (
 	KeyBootstrapped = []byte("Begun")
 	// KeyQuarantine has a directory id, and why that directory is quarantined, that is, excluded from the quorum.
 	KeyQuarantine = []byte("Aside")
-	// KeyVerdict is the former name of KeyQuarantine.
-	//
-	// Deprecated: Use KeyQuarantine.
-	KeyVerdict = KeyQuarantine
 	// KeyInUse has the id of a restored directory once a broker has used it.
 	KeyInUse = []byte("InUse")
 )

@@ -167,11 +167,6 @@ const pebbleFormat = pebble.FormatValueSeparation
 // ErrClosed means that the store was closed.
 var ErrClosed = errors.New("raftlog: closed")
 
-// DamageAdvice is the advice that earlier releases gave for a damaged log.
-//
-// Deprecated: It can cost the last copy of the log. Use AdviceOnDamage.
-const DamageAdvice = "This node must not vote with an incomplete log. Start it with an empty directory, as a new member"
-
 // AdviceOnDamage ends each error about a damaged log. The node cannot know whether another one has its records.
 func AdviceOnDamage() string {
 	return "This node must not vote with an incomplete log. Keep its directory, which may have the last copy of some changes. " +

@@ -13,7 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/plan"
+	"yakt/controller/internal/deferred"
 	"yakt/controller/query"
 	"yakt/records"
 )
@@ -70,9 +70,10 @@ func loseDirectory(w *world) {
 // replaceDirectory also lets broker 2 report the replica in another directory.
 func replaceDirectory(w *world) {
 	loseDirectory(w)
-	w.deferred = func(broker int32, _ int64, _ image.PartitionKey) (plan.DeferredAssignment, bool) {
-		return plan.DeferredAssignment{From: records.DirectoryLost, To: records.DirectoryUnassigned}, broker == 2
-	}
+	b, _ := w.img.Broker(2)
+	assignments := deferred.Of(w.img, b)
+	assignments.Put(image.PartitionKey{Topic: offlineTopic}, deferred.Assignment{From: records.DirectoryLost, To: records.DirectoryUnassigned})
+	w.write(assignments.Records()...)
 }
 
 // leaveOnlyNewDisk also fences the brokers of the other replicas.

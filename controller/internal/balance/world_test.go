@@ -72,9 +72,6 @@ type world struct {
 	// minISRInFiles is the brokers' min.insync.replicas, if that is not the controller's.
 	minISRInFiles int
 
-	// deferred is plan.View.Deferred.
-	deferred func(broker int32, epoch int64, partition image.PartitionKey) (plan.DeferredAssignment, bool)
-
 	beside    sync.WaitGroup
 	mu        sync.Mutex
 	asked     map[int32]int // for their replicas
@@ -139,7 +136,6 @@ func (w *world) do(decide func(*plan.View) plan.Result) (last plan.Result) {
 		last = decide(&plan.View{
 			Image: w.img, Now: w.now, NextOffset: w.img.EndOffset(), Settings: &w.settings, Rand: rand.New(rand.NewPCG(1, 2)),
 			Impaired: func(id int32) bool { return w.conditions[id] != "" },
-			Deferred: w.deferred,
 		})
 		_, reported := last.Response.(*kmsg.AlterPartitionResponse)
 		w.writeFor(reported, last.Records)

@@ -12,6 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/bestlog"
 	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/deferred"
 	"yakt/controller/internal/lastknown"
 	"yakt/controller/internal/ownstate"
 	"yakt/controller/plan"
@@ -296,11 +297,11 @@ func withMovedLastLeader(edit *image.Edit) *plan.View {
 	change.Directories = []records.UUID{old, records.DirectoryUnassigned}
 	restart := &records.RegisterBroker{BrokerID: 1, BrokerEpoch: 1, IncarnationID: records.UUID{1}, LogDirs: []records.UUID{current}}
 
-	v := withCleanElections(viewAfter(edit, []records.Record{change, restart}))
-	v.Deferred = func(broker int32, _ int64, _ image.PartitionKey) (plan.DeferredAssignment, bool) {
-		return plan.DeferredAssignment{From: old, To: current}, broker == 1
-	}
-	return v
+	img := viewAfter(edit, []records.Record{change, restart}).Image
+	b, _ := img.Broker(1)
+	assignments := deferred.Of(img, b)
+	assignments.Put(askedPartition, deferred.Assignment{From: old, To: current})
+	return withCleanElections(viewAfter(edit, assignments.Records()))
 }
 
 // The moved replica may be empty, so no timeout may elect it.
