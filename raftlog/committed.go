@@ -35,7 +35,7 @@ func previousEntryOf(req *raft.AppendEntriesRequest) entryID {
 	return entryID{Index: req.PrevLogEntry, Term: req.PrevLogTerm}
 }
 
-// CheckEntries is called by link. It compares each entry that a request names with the committed log, and quarantines this
+// CheckEntries implements link.Node. It compares each entry that a request names with the committed log, and quarantines this
 // node if they cannot belong together. It returns an error if raft must not see the request.
 func (n localNode) CheckEntries(req *raft.AppendEntriesRequest) error {
 	l := n.log

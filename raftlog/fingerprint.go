@@ -25,7 +25,7 @@ const (
 	maxEmptyEntries = 100
 )
 
-// WithFingerprint is called by link on the leader. It returns a copy of a request with the fingerprint of the log
+// WithFingerprint implements link.Node. It returns a copy of a request with the fingerprint of the log
 // that it continues, or the request itself if there is none.
 func (n localNode) WithFingerprint(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	fingerprint, known := n.log.fingerprintOf(previousEntryOf(req))

@@ -21,7 +21,7 @@ import (
 	"yakt/raftlog/snapshot"
 )
 
-// CompactedIndex is called by link. It returns the index up to which snapshots stand for the log, or 0. Those entries
+// CompactedIndex implements link.Node. It returns the index up to which snapshots stand for the log, or 0. Those entries
 // are committed and applied.
 func (n localNode) CompactedIndex() uint64 {
 	// A log that lacks entry 1 begins with the last entry of a snapshot.

@@ -5,28 +5,12 @@ package link
 
 import "github.com/hashicorp/raft"
 
-// compactingNode has the optional methods of a Node that replaces entries by snapshots.
-type compactingNode interface {
-	// CompactedIndex returns the index up to which snapshots stand for the log, or 0.
-	CompactedIndex() uint64
-	// NeedsSnapshot reports whether a snapshot that ends with an entry has anything that the node lacks.
-	NeedsSnapshot(lastIndex, lastTerm uint64) bool
-}
-
-// compactedIndex returns that of compactingNode, or 0 if the node has none.
-func (t *Transport) compactedIndex() uint64 {
-	if node, ok := t.node.(compactingNode); ok {
-		return node.CompactedIndex()
-	}
-	return 0
-}
-
 // withoutCompactedEntries returns req itself, or a copy that begins after the last compacted entry if req names that entry. The
-// node's logGuard has compared it, so the two logs agree up to there. After a refusal, the leader would only go further back.
+// node's CheckEntries has compared it, so the two logs agree up to there. After a refusal, the leader would only go further back.
 //
 // A request that ends earlier has nothing to compare. It must not succeed, because its leader may have another history.
 func (t *Transport) withoutCompactedEntries(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
-	compactedIndex := t.compactedIndex()
+	compactedIndex := t.node.CompactedIndex()
 	namesLastCompacted := req.PrevLogEntry <= compactedIndex && compactedIndex <= lastIndexOf(req)
 	if compactedIndex == 0 || !namesLastCompacted {
 		return req
@@ -42,7 +26,7 @@ func (t *Transport) withoutCompactedEntries(req *raft.AppendEntriesRequest) *raf
 // It names no previous entry for which raft would refuse it, and the store takes no entry before its last one.
 func (t *Transport) restartsCompactedLog(req *raft.AppendEntriesRequest) bool {
 	hasFirstEntry := req.PrevLogEntry == 0 && len(req.Entries) > 0
-	return hasFirstEntry && lastIndexOf(req) < t.compactedIndex()
+	return hasFirstEntry && lastIndexOf(req) < t.node.CompactedIndex()
 }
 
 // refuseEntries refuses a request, of which raft sees only the leader and the term. It returns false if the transport was

@@ -12,7 +12,7 @@ import (
 )
 
 // follower is a Node that knows a leader.
-type follower struct{ Node }
+type follower struct{ plainNode }
 
 func (follower) LastLeader() (raft.ServerID, int32) { return "1:a", 7 }
 

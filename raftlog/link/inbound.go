@@ -114,27 +114,21 @@ func (t *Transport) relayResponse(rpc raft.RPC, resp raft.RPCResponse) {
 	rpc.RespChan <- resp // The channel has room for one response, so this does not block.
 }
 
-// admitRequest returns an error if raft must not see a request: its term is impossible, or the node's logGuard objects, as
+// admitRequest returns an error if raft must not see a request: its term is impossible, or the node objects, as
 // when the request would replace committed entries. It adjusts the request of a candidate in place.
 func (t *Transport) admitRequest(request any) error {
-	guard, hasGuard := t.node.(logGuard)
-
 	switch req := request.(type) {
 	case *raft.AppendEntriesRequest:
 		if err := t.node.CheckTerm(req.Term); err != nil {
 			return err
 		}
-		if hasGuard {
-			return guard.CheckEntries(req)
-		}
+		return t.node.CheckEntries(req)
 
 	case *raft.InstallSnapshotRequest:
 		if err := t.node.CheckTerm(req.Term); err != nil {
 			return err
 		}
-		if hasGuard {
-			return guard.CheckSnapshot(req)
-		}
+		return t.node.CheckSnapshot(req)
 
 	case *raft.RequestVoteRequest:
 		req.LeadershipTransfer = t.mayVoteDespiteLeader(req)

@@ -53,7 +53,7 @@ type state struct {
 	refusesProbes bool
 	// answer returns raft's response, or nil for that of a follower in the member's term. It runs without the lock.
 	answer func(request any) any
-	// objection is the result of the checks of the member's logGuard.
+	// objection is the result of the member's CheckEntries and CheckSnapshot.
 	objection error
 	// fingerprint, if set, replaces the field Addr in the member's entries.
 	fingerprint []byte
@@ -204,6 +204,20 @@ func pass(d time.Duration) {
 // waiting returns a function that takes some virtual time.
 func waiting(d time.Duration) func() { return func() { time.Sleep(d) } }
 
+// plainNode is the base of the Nodes that have only what one test needs. It objects to no request, and has no snapshots.
+// Its other methods panic.
+type plainNode struct{ Node }
+
+func (plainNode) CheckEntries(*raft.AppendEntriesRequest) error    { return nil }
+func (plainNode) CheckSnapshot(*raft.InstallSnapshotRequest) error { return nil }
+func (plainNode) CompactedIndex() uint64                           { return 0 }
+func (plainNode) NeedsSnapshot(_, _ uint64) bool                   { return true }
+func (plainNode) LoadedBytes() int64                               { return 0 }
+
+func (plainNode) WithFingerprint(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	return req
+}
+
 // memberNode is the Node of a member.
 type memberNode struct{ m *member }
 
@@ -239,4 +253,5 @@ func (n memberNode) WithFingerprint(req *raft.AppendEntriesRequest) *raft.Append
 }
 
 func (n memberNode) CompactedIndex() uint64                 { return n.m.now().compactedIndex }
+func (n memberNode) LoadedBytes() int64                     { return 0 }
 func (n memberNode) NeedsSnapshot(lastIndex, _ uint64) bool { return lastIndex > n.m.now().lastIndex }

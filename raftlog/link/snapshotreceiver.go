@@ -34,12 +34,6 @@ const maxPostponed = 16
 // errInstalling tells another node why its request was refused.
 var errInstalling = errors.New("raftlog: this node is installing a snapshot")
 
-// snapshotLoader is the optional method of a Node that shows how the loading of a received snapshot goes on.
-type snapshotLoader interface {
-	// LoadedBytes counts the bytes of all snapshots that the state machine has read.
-	LoadedBytes() int64
-}
-
 // An installation is a snapshot that raft is receiving or loading.
 type installation struct {
 	req    *raft.InstallSnapshotRequest
@@ -58,7 +52,7 @@ type installation struct {
 	lastHeartbeat *raft.AppendEntriesRequest
 }
 
-// measure adds a tick of some length. loaded is the count of snapshotLoader.
+// measure adds a tick of some length. loaded is the count of Node.LoadedBytes.
 func (s *installation) measure(tick time.Duration, loaded int64) {
 	received := s.stream.BytesRead()
 	waitsForLeader := s.stream.IsReading()
@@ -99,7 +93,7 @@ func (t *Transport) senderFails(s *installation) bool {
 
 // installSnapshot is passToRaft for a snapshot. Requests that arrive meanwhile are answered or postponed.
 func (t *Transport) installSnapshot(rpc raft.RPC, req *raft.InstallSnapshotRequest) (open bool) {
-	s := &installation{req: req, loaded: t.loadedBytes()}
+	s := &installation{req: req, loaded: t.node.LoadedBytes()}
 	t.installing.Store(s)
 	defer t.installing.Store(nil)
 
@@ -129,7 +123,7 @@ func (t *Transport) installSnapshot(rpc raft.RPC, req *raft.InstallSnapshotReque
 			t.postpone(other)
 
 		case <-ticker.C:
-			s.measure(tick, t.loadedBytes())
+			s.measure(tick, t.node.LoadedBytes())
 			if t.senderFails(s) && !hasHungUp {
 				hasHungUp = true
 				t.hangUpOnSender(s)
@@ -163,14 +157,6 @@ func (t *Transport) postpone(rpc raft.RPC) {
 		t.postponed = slices.Delete(t.postponed, 0, 1)
 	}
 	t.postponed = append(t.postponed, rpc)
-}
-
-// loadedBytes returns the count of snapshotLoader, or 0 if the node has none.
-func (t *Transport) loadedBytes() int64 {
-	if loader, ok := t.node.(snapshotLoader); ok {
-		return loader.LoadedBytes()
-	}
-	return 0
 }
 
 // hangUpOnSender closes the connections of a snapshot's leader, which ends raft's read.

@@ -19,7 +19,7 @@ import (
 
 // installingNode is a follower in some term, whose snapshot keeps loading.
 type installingNode struct {
-	Node
+	plainNode
 	term   uint64
 	loaded atomic.Int64
 }

@@ -11,8 +11,7 @@ import (
 
 // needsSnapshot asks the node. No other request reaches raft before this one is handled, so the answer stays true.
 func (t *Transport) needsSnapshot(req *raft.InstallSnapshotRequest) bool {
-	node, compacts := t.node.(compactingNode)
-	return !compacts || node.NeedsSnapshot(req.LastLogIndex, req.LastLogTerm)
+	return t.node.NeedsSnapshot(req.LastLogIndex, req.LastLogTerm)
 }
 
 // skipSnapshot answers a snapshot without installing it. After a success, the leader continues with entries. It returns
@@ -27,7 +26,7 @@ func (t *Transport) skipSnapshot(rpc raft.RPC, req *raft.InstallSnapshotRequest)
 	if heartbeat, ok := answer.Response.(*raft.AppendEntriesResponse); ok {
 		resp.Term = heartbeat.Term
 		// A snapshot that ends before the log has nothing to compare, and its leader may have another history.
-		resp.Success = heartbeat.Success && req.LastLogIndex >= t.compactedIndex()
+		resp.Success = heartbeat.Success && req.LastLogIndex >= t.node.CompactedIndex()
 	}
 	t.noteLeader(req, resp)
 	t.logger.Info("raftlog: skipping a snapshot whose entries this node already has", "leader", string(req.ID), "index", req.LastLogIndex)

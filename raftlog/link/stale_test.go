@@ -15,7 +15,7 @@ import (
 
 // leadingNode leads term 1 of a quorum whose other server is at an address.
 type leadingNode struct {
-	Node
+	plainNode
 	address string
 }
 

@@ -50,11 +50,10 @@ type Node interface {
 	Heard(leader raft.ServerID, address string, term uint64)
 	// Committed notes the commit index in a request of the leader. Heartbeats have 0.
 	Committed(index uint64)
-}
 
-// logGuard has the optional methods of a Node that keeps a leader from replacing its committed entries.
-// See docs/decisions/0034-voters-compare-their-logs.md.
-type logGuard interface {
+	// The next three methods keep a leader from replacing the node's committed entries.
+	// See docs/decisions/0034-voters-compare-their-logs.md.
+
 	// CheckEntries returns an error if raft must not see a request. One goroutine calls it.
 	CheckEntries(req *raft.AppendEntriesRequest) error
 	// CheckSnapshot returns an error if raft must not see a request. The same goroutine calls it.
@@ -62,6 +61,13 @@ type logGuard interface {
 	// WithFingerprint returns what a leader sends in the place of a request. It may add a fingerprint of the log
 	// that the request continues, for the follower's CheckEntries.
 	WithFingerprint(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest
+
+	// CompactedIndex returns the index up to which snapshots stand for the log, or 0.
+	CompactedIndex() uint64
+	// NeedsSnapshot reports whether a snapshot that ends with an entry has anything that the node lacks.
+	NeedsSnapshot(lastIndex, lastTerm uint64) bool
+	// LoadedBytes counts the bytes of all snapshots that the state machine has read.
+	LoadedBytes() int64
 }
 
 // Transport is raft's transport between the controllers. It wraps raft's network transport and
@@ -323,10 +329,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, address raft.ServerAddress, 
 		req.LeaderCommitIndex = 0
 	}
 
-	onWire := req
-	if guard, ok := t.node.(logGuard); ok {
-		onWire = guard.WithFingerprint(req)
-	}
+	onWire := t.node.WithFingerprint(req)
 	return t.sendAppendEntries(id, address, req, onWire, resp)
 }
 
