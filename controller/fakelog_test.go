@@ -342,7 +342,7 @@ func (l *fakeLog) snapshot() (records.SnapshotID, error) {
 		return id, err
 	}
 	var b bytes.Buffer
-	if err := write(&b); err != nil {
+	if err := write(&b, func() {}); err != nil {
 		return id, err
 	}
 	l.mu.Lock()

@@ -117,12 +117,12 @@ func (c *Controller) Apply(batches []records.Batch) { c.writer.Apply(batches) }
 
 // Checkpoint implements the state machine of the log. It captures the applied image. The returned
 // function writes it and may run later, on any goroutine.
-func (c *Controller) Checkpoint() (records.SnapshotID, func(io.Writer) error, error) {
+func (c *Controller) Checkpoint() (records.SnapshotID, func(w io.Writer, yield func()) error, error) {
 	img := c.writer.Applied()
 	id := records.SnapshotID{EndOffset: img.EndOffset(), Epoch: img.Epoch()}
 	now := c.clock().UnixMilli()
 
-	write := func(w io.Writer) error { return img.WriteCheckpoint(w, now) }
+	write := func(w io.Writer, yield func()) error { return img.WritePacedCheckpoint(w, now, yield) }
 	return id, write, nil
 }
 

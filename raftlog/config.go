@@ -26,8 +26,8 @@ type StateMachine interface {
 	// It gets them in order, on one goroutine. It returns after their effects are published.
 	Apply(batches []records.Batch)
 	// Checkpoint captures the applied state. write may run later on another goroutine, beside
-	// Apply. Its writer also has a method Yield, which write should call between short steps, so that changes go first.
-	Checkpoint() (id records.SnapshotID, write func(io.Writer) error, err error)
+	// Apply. It should call yield between short steps, so that changes go first.
+	Checkpoint() (id records.SnapshotID, write func(w io.Writer, yield func()) error, err error)
 	// Restore replaces the state with a checkpoint. After an error, the state must be as it was.
 	Restore(id records.SnapshotID, checkpoint io.Reader) error
 }

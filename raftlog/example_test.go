@@ -31,7 +31,7 @@ func (printer) Apply(batches []records.Batch) {
 	}
 }
 
-func (printer) Checkpoint() (records.SnapshotID, func(io.Writer) error, error) {
+func (printer) Checkpoint() (records.SnapshotID, func(io.Writer, func()) error, error) {
 	return records.SnapshotID{}, nil, errors.ErrUnsupported
 }
 

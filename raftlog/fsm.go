@@ -252,7 +252,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 			id.EndOffset, id.Epoch, logEnd.EndOffset, logEnd.Epoch)
 	}
 	writePaced := func(file io.Writer) error {
-		if err := write(f.log.newPacedWriter(file)); err != nil {
+		if err := write(file, f.log.newPacer().yield); err != nil {
 			return err
 		}
 		// A finished snapshot deletes older entries, which a node that was quarantined meanwhile must keep.

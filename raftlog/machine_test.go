@@ -47,8 +47,8 @@ type machine struct {
 	checkpointErr error         // if not nil, Checkpoint returns it
 	checkpointed  chan struct{} // gets a token, if there is room, after each Checkpoint
 
-	beforeRestoreRead func()          // if not nil, Restore calls it before each read of up to 16 KiB
-	beforeWrite       func(io.Writer) // if not nil, the writing of a checkpoint begins with it
+	beforeRestoreRead func()             // if not nil, Restore calls it before each read of up to 16 KiB
+	beforeWrite       func(yield func()) // if not nil, the writing of a checkpoint begins with it
 }
 
 func newMachine() *machine {
@@ -94,7 +94,7 @@ func (m *machine) load(all []records.Record) {
 	}
 }
 
-func (m *machine) Checkpoint() (records.SnapshotID, func(io.Writer) error, error) {
+func (m *machine) Checkpoint() (records.SnapshotID, func(io.Writer, func()) error, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	id := records.SnapshotID{EndOffset: m.end, Epoch: m.epoch}
@@ -106,9 +106,9 @@ func (m *machine) Checkpoint() (records.SnapshotID, func(io.Writer) error, error
 		return id, nil, m.checkpointErr
 	}
 	state, voters, beforeWrite := maps.Clone(m.state), m.voters, m.beforeWrite
-	return id, func(to io.Writer) error {
+	return id, func(to io.Writer, yield func()) error {
 		if beforeWrite != nil {
-			beforeWrite(to)
+			beforeWrite(yield)
 		}
 		w := records.NewCheckpointWriter(to, id, 1, 2, nil, voters)
 		for _, name := range slices.Sorted(maps.Keys(state)) {

@@ -4,7 +4,6 @@ package raftlog
 
 import (
 	"fmt"
-	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,14 +24,14 @@ func smallSnapshots(c *Config) { c.SnapshotBytes = snapshotBytes }
 // slowSnapshots returns the count of the snapshots that the node begins from now on.
 func (n *node) slowSnapshots() *atomic.Int32 {
 	var begun atomic.Int32
-	n.onCheckpointWrite(func(io.Writer) {
+	n.onCheckpointWrite(func(func()) {
 		begun.Add(1)
 		time.Sleep(snapshotTime)
 	})
 	return &begun
 }
 
-func (n *node) onCheckpointWrite(hook func(io.Writer)) {
+func (n *node) onCheckpointWrite(hook func(yield func())) {
 	n.machine.mu.Lock()
 	defer n.machine.mu.Unlock()
 	n.machine.beforeWrite = hook

@@ -5,7 +5,6 @@ package raftlog
 // wait for them. So the writing rests while changes arrive. It always goes on, and an urgent snapshot does not rest.
 
 import (
-	"io"
 	"runtime"
 	"time"
 )
@@ -18,42 +17,41 @@ const (
 	maxRest = 50 * time.Millisecond
 )
 
-// pacedWriter is the file of a snapshot, with the method Yield that StateMachine.Checkpoint describes.
-type pacedWriter struct {
-	io.Writer
+// pacer sets the pace of one snapshot, by the function yield that StateMachine.Checkpoint describes.
+type pacer struct {
 	log *Log
 	// began is when the snapshot began.
 	began time.Time
-	// stepBegan is when the last call of Yield has returned.
+	// stepBegan is when the last call of yield has returned.
 	stepBegan time.Time
-	// applied is the log's applied index when the last call of Yield began.
+	// applied is the log's applied index when the last call of yield began.
 	applied uint64
 }
 
-func (l *Log) newPacedWriter(file io.Writer) *pacedWriter {
+func (l *Log) newPacer() *pacer {
 	now := time.Now()
-	return &pacedWriter{Writer: file, log: l, began: now, stepBegan: now, applied: l.replay.applied.Load()}
+	return &pacer{log: l, began: now, stepBegan: now, applied: l.replay.applied.Load()}
 }
 
-// Yield ends a step of the writing.
-func (w *pacedWriter) Yield() {
-	applied := w.log.replay.applied.Load()
-	isBusy := applied != w.applied
-	w.applied = applied
+// yield ends a step of the writing.
+func (p *pacer) yield() {
+	applied := p.log.replay.applied.Load()
+	isBusy := applied != p.applied
+	p.applied = applied
 
-	isOverdue := time.Since(w.began) >= w.log.config.SnapshotInterval
-	if isBusy && !isOverdue && w.log.mayDelaySnapshot(w.log.schedule.bytesSinceLast.Load()) {
-		w.rest(min(restFactor*time.Since(w.stepBegan), maxRest))
+	isOverdue := time.Since(p.began) >= p.log.config.SnapshotInterval
+	if isBusy && !isOverdue && p.log.mayDelaySnapshot(p.log.schedule.bytesSinceLast.Load()) {
+		p.rest(min(restFactor*time.Since(p.stepBegan), maxRest))
 	} else {
 		runtime.Gosched()
 	}
-	w.stepBegan = time.Now()
+	p.stepBegan = time.Now()
 }
 
 // rest waits, unless the log closes. A shutdown waits for the snapshot.
-func (w *pacedWriter) rest(length time.Duration) {
+func (p *pacer) rest(length time.Duration) {
 	select {
 	case <-time.After(length):
-	case <-w.log.closing:
+	case <-p.log.closing:
 	}
 }

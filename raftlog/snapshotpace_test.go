@@ -46,7 +46,7 @@ func TestSnapshotRestsOnlyWhileChangesArriveAndNobodyWaitsForIt(t *testing.T) {
 			n.lead()
 			took := make(chan time.Duration)
 			var isLater atomic.Bool
-			n.onCheckpointWrite(func(file io.Writer) {
+			n.onCheckpointWrite(func(yield func()) {
 				if isLater.Swap(true) {
 					return
 				}
@@ -57,7 +57,7 @@ func TestSnapshotRestsOnlyWhileChangesArriveAndNobodyWaitsForIt(t *testing.T) {
 				for step := range steps {
 					test.inEachStep(n, step)
 					time.Sleep(stepTime)
-					file.(*pacedWriter).Yield()
+					yield()
 				}
 				took <- time.Since(began)
 			})
@@ -80,7 +80,7 @@ func TestShutdownWaitsForNoRestOfASnapshot(t *testing.T) {
 		l := newLog(Config{SnapshotBytes: snapshotBytes})
 		close(l.closing)
 		began := time.Now()
-		l.newPacedWriter(io.Discard).rest(maxRest)
+		l.newPacer().rest(maxRest)
 		if rested := time.Since(began); rested > 0 {
 			t.Errorf("the snapshot of a closing log has rested for %v", rested)
 		}

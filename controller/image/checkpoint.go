@@ -12,7 +12,7 @@ import (
 	"yakt/records"
 )
 
-// checkpointStep is the number of records after which WriteCheckpoint yields the processor. That is
+// checkpointStep is the number of records after which a checkpoint yields the processor. That is
 // about every half millisecond. Go's scheduler would wait ten milliseconds. A change passes through
 // a dozen goroutines on its way to the disk and back, and each of them could have to wait that
 // long.
@@ -20,8 +20,13 @@ const checkpointStep = 1024
 
 // WriteCheckpoint writes the image as a checkpoint file with the creation time nowMs, in
 // milliseconds since the Unix epoch. It fails during a metadata transaction. Other goroutines can
-// edit later images in the meantime. If w has a method Yield, that is called about every half millisecond, and may rest.
+// edit later images in the meantime.
 func (i *Image) WriteCheckpoint(w io.Writer, nowMs int64) error {
+	return i.WritePacedCheckpoint(w, nowMs, runtime.Gosched)
+}
+
+// WritePacedCheckpoint is like WriteCheckpoint. It calls yield about every half millisecond, which may rest.
+func (i *Image) WritePacedCheckpoint(w io.Writer, nowMs int64, yield func()) error {
 	if i.InTransaction() {
 		return fmt.Errorf("image: cannot write a metadata snapshot at offset %d: a metadata transaction is open since offset %d",
 			i.endOffset, i.stable.endOffset)
@@ -31,11 +36,6 @@ func (i *Image) WriteCheckpoint(w io.Writer, nowMs int64) error {
 	kraft, voters := i.controlRecords()
 	header := records.SnapshotHeader{LastContainedLogTimestamp: i.timestamp, Continues: i.quorum.continues}
 	writer := header.NewWriter(w, id, nowMs, kraft, voters)
-
-	yield := runtime.Gosched
-	if paced, ok := w.(interface{ Yield() }); ok {
-		yield = paced.Yield
-	}
 
 	var single [1]records.Record // Append takes a list. All records use this one, which saves an allocation for each.
 	count := 0

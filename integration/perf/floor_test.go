@@ -119,7 +119,7 @@ func (*floor) Apply([]records.Batch) {}
 
 func (*floor) Restore(records.SnapshotID, io.Reader) error { return errors.ErrUnsupported }
 
-func (*floor) Checkpoint() (records.SnapshotID, func(io.Writer) error, error) {
+func (*floor) Checkpoint() (records.SnapshotID, func(io.Writer, func()) error, error) {
 	return records.SnapshotID{}, nil, errors.ErrUnsupported
 }
 

@@ -81,7 +81,7 @@ func (n *node) takeCheckpoint() {
 	applied, batches := n.applied, n.appliedBatches
 	n.after(n.w.between(0, 80*time.Millisecond), func() {
 		var content bytes.Buffer
-		if err := write(&content); err != nil {
+		if err := write(&content, func() {}); err != nil {
 			violate("checkpoint-restores-the-image", "node %d cannot write %s: %v", n.id, id.FileName(), err)
 		}
 		n.keepCheckpoint(snapshot{id: id, applied: applied, batches: batches, content: content.Bytes()})
