@@ -221,7 +221,7 @@ func TestInSyncReplicasThatAnOlderReleaseHasForgottenCanLead(t *testing.T) {
 				admissions = append(admissions, change)
 			}
 			o.write(admissions...)
-			atRisk := func() int { return query.StopRisks(o.c.Image(), nil)[0].Offline }
+			atRisk := func() int { return query.BrokerFaults{}.StopRisks(o.c.Image())[0].Offline }
 
 			o.failOver()
 			o.run(2*time.Second, o.keeper)

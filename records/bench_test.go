@@ -73,7 +73,7 @@ func benchRecords() map[string]Record {
 
 func BenchmarkEncode(b *testing.B) {
 	all := benchRecords()
-	for _, k := range Keys() {
+	for _, k := range allKeys() {
 		b.Run(k.String(), func(b *testing.B) {
 			r := all[k.String()]
 			version := VersionOf(r, LatestMetadataVersion)
@@ -92,7 +92,7 @@ func BenchmarkEncode(b *testing.B) {
 
 func BenchmarkDecode(b *testing.B) {
 	all := benchRecords()
-	for _, k := range Keys() {
+	for _, k := range allKeys() {
 		b.Run(k.String(), func(b *testing.B) {
 			r := all[k.String()]
 			value, err := AppendRecord(nil, r, VersionOf(r, LatestMetadataVersion))

@@ -13,12 +13,6 @@ import (
 	"unicode/utf8"
 )
 
-// MarshalJSON returns what AppendJSON appends.
-func MarshalJSON(r Record, version int16) ([]byte, error) { return AppendJSON(nil, r, version) }
-
-// MarshalControlJSON returns what AppendControlJSON appends.
-func MarshalControlJSON(r ControlRecord) ([]byte, error) { return AppendControlJSON(nil, r) }
-
 // AppendJSON appends the record as Apache's JSON converter prints it for the version. The members
 // are in the schema's order, and tagged fields appear only if they differ from their default.
 // Unknown tagged fields do not appear. Readers must not use floats, because integers can exceed

@@ -18,7 +18,7 @@ import (
 	"strconv"
 )
 
-// UnmarshalJSON reads what MarshalJSON returns. It fails for a member that the version does not
+// UnmarshalJSON reads what AppendJSON appends. It fails for a member that the version does not
 // have, and for a missing member unless that is a tagged field.
 func UnmarshalJSON(k Key, version int16, data []byte) (Record, error) {
 	r, ok := NewRecord(k)
@@ -26,18 +26,6 @@ func UnmarshalJSON(k Key, version int16, data []byte) (Record, error) {
 		return nil, fmt.Errorf("records: %v has no version %d", k, version)
 	}
 	if err := unmarshalJSON(r.(fieldLister), k, version, data); err != nil {
-		return nil, err
-	}
-	return r, nil
-}
-
-// UnmarshalControlJSON reads what MarshalControlJSON returns.
-func UnmarshalControlJSON(t ControlType, data []byte) (ControlRecord, error) {
-	r, err := newControlRecord(t)
-	if err != nil {
-		return nil, err
-	}
-	if err := unmarshalJSON(r.(fieldLister), t, controlVersion, data); err != nil {
 		return nil, err
 	}
 	return r, nil

@@ -13,7 +13,7 @@ func TestApachesJSONIsParsedToApachesBytes(t *testing.T) {
 			t.Errorf("line %d: %v", i+1, err)
 			continue
 		}
-		SetUnknownTags(parsed, v.unknown())
+		*unknownTagsOf(parsed) = v.unknown()
 		if value, err := AppendRecord(nil, parsed, v.Version); err != nil || !bytes.Equal(value, v.Hex) {
 			t.Errorf("line %d: %v\n got %.300x\nwant %.300x", i+1, err, value, v.Hex)
 		}
@@ -21,7 +21,7 @@ func TestApachesJSONIsParsedToApachesBytes(t *testing.T) {
 		if !reflect.DeepEqual(parsed, read) && !bytes.Contains(v.JSON, []byte("NaN")) {
 			t.Errorf("line %d: parsed %#v, read %#v", i+1, parsed, read)
 		}
-		if text, err := MarshalJSON(parsed, v.Version); err != nil || !sameJSON(t, text, v.JSON) {
+		if text, err := AppendJSON(nil, parsed, v.Version); err != nil || !sameJSON(t, text, v.JSON) {
 			t.Errorf("line %d: %v\n got %.300s\nwant %.300s", i+1, err, text, v.JSON)
 		}
 	}
@@ -36,11 +36,11 @@ func TestControlRecordsAreParsedFromTheirJSON(t *testing.T) {
 		&KRaftVersion{Version: 1},
 		&KRaftVoters{Voters: []Voter{voter}},
 	} {
-		text, err := MarshalControlJSON(r)
+		text, err := AppendControlJSON(nil, r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if parsed, err := UnmarshalControlJSON(r.ControlType(), text); err != nil || !reflect.DeepEqual(parsed, r) {
+		if parsed, err := unmarshalControlJSON(r.ControlType(), text); err != nil || !reflect.DeepEqual(parsed, r) {
 			t.Errorf("%s: %+v, %v", text, parsed, err)
 		}
 	}
@@ -93,10 +93,10 @@ func TestJSONOfTheWrongShapeIsRefused(t *testing.T) {
 			t.Errorf("%v version %d: %s: %+v", c.k, c.version, c.text, r)
 		}
 	}
-	if _, err := UnmarshalControlJSON(ControlKRaftVersion, []byte(`{"version":1,"kRaftVersion":1}`)); err == nil {
+	if _, err := unmarshalControlJSON(ControlKRaftVersion, []byte(`{"version":1,"kRaftVersion":1}`)); err == nil {
 		t.Error("accepted a later version of a control record")
 	}
-	if _, err := UnmarshalControlJSON(0, []byte(`{}`)); err == nil {
+	if _, err := unmarshalControlJSON(0, []byte(`{}`)); err == nil {
 		t.Error("accepted ABORT")
 	}
 }
@@ -116,7 +116,7 @@ func FuzzUnmarshalJSON(f *testing.F) {
 		if err != nil {
 			return
 		}
-		printed, err := MarshalJSON(r, version)
+		printed, err := AppendJSON(nil, r, version)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -124,8 +124,20 @@ func FuzzUnmarshalJSON(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if second, err := MarshalJSON(again, version); err != nil || !bytes.Equal(second, printed) {
+		if second, err := AppendJSON(nil, again, version); err != nil || !bytes.Equal(second, printed) {
 			t.Fatalf("%s becomes %s: %v", printed, second, err)
 		}
 	})
+}
+
+// unmarshalControlJSON reads what AppendControlJSON appends.
+func unmarshalControlJSON(t ControlType, data []byte) (ControlRecord, error) {
+	r, err := newControlRecord(t)
+	if err != nil {
+		return nil, err
+	}
+	if err := unmarshalJSON(r.(fieldLister), t, controlVersion, data); err != nil {
+		return nil, err
+	}
+	return r, nil
 }

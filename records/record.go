@@ -115,27 +115,6 @@ func (k Key) String() string {
 	return recordTypes[k].name
 }
 
-// Keys returns the keys of all record types, in ascending order.
-func Keys() []Key {
-	var keys []Key
-	for k := range Key(len(recordTypes)) {
-		if k.known() {
-			keys = append(keys, k)
-		}
-	}
-	return keys
-}
-
-// ParseKey returns the key of a record type by Apache's name, such as RegisterBrokerRecord.
-func ParseKey(name string) (Key, bool) {
-	for k := range Key(len(recordTypes)) {
-		if k.known() && recordTypes[k].name == name {
-			return k, true
-		}
-	}
-	return 0, false
-}
-
 // NewRecord returns an empty record of the type. An empty PartitionChange changes nothing.
 func NewRecord(k Key) (Record, bool) {
 	if !k.known() {
@@ -304,14 +283,6 @@ func UnknownTags(r Record) []UnknownTag {
 		return *place
 	}
 	return nil
-}
-
-// SetUnknownTags replaces the record's own unknown tagged fields. The record can only be written if
-// their tags ascend and its schema has none of them.
-func SetUnknownTags(r Record, tags []UnknownTag) {
-	if place := unknownTagsOf(r); place != nil {
-		*place = tags
-	}
 }
 
 // unknownTagsOf returns a pointer to the record's field Unknown, or nil for a type of another package.

@@ -137,27 +137,30 @@ func TestWritingAllocatesNothing(t *testing.T) {
 	}
 }
 
-func TestKeysAndNames(t *testing.T) {
-	if len(Keys()) != 27 {
-		t.Errorf("%d types", len(Keys()))
+// allKeys returns the keys of all record types, in ascending order.
+func allKeys() []Key {
+	var keys []Key
+	for k := range Key(len(recordTypes)) {
+		if k.known() {
+			keys = append(keys, k)
+		}
 	}
-	for _, k := range Keys() {
+	return keys
+}
+
+func TestKeysAndNames(t *testing.T) {
+	if len(allKeys()) != 27 {
+		t.Errorf("%d types", len(allKeys()))
+	}
+	for _, k := range allKeys() {
 		r, ok := NewRecord(k)
 		if !ok || r.APIKey() != k || !strings.HasSuffix(k.String(), "Record") {
 			t.Errorf("%v: %v", k, r)
-		}
-		if back, ok := ParseKey(k.String()); !ok || back != k {
-			t.Errorf("%v is parsed as %v", k, back)
 		}
 	}
 	for _, k := range []Key{6, 13, 16, 30, 65535} {
 		if r, ok := NewRecord(k); ok || r != nil || HighestVersion(k) != -1 {
 			t.Errorf("%d: %v", k, r)
-		}
-	}
-	for _, name := range []string{"", "Key(6)", "Topic"} {
-		if k, ok := ParseKey(name); ok {
-			t.Errorf("%q is parsed as %v", name, k)
 		}
 	}
 	if r, _ := NewRecord(KeyPartitionChange); !reflect.DeepEqual(r, NewPartitionChange(ZeroUUID, 0)) {
@@ -184,7 +187,6 @@ func TestOnlyTypesOfThisPackageAreRecords(t *testing.T) {
 	if _, err := AppendControlJSON(nil, foreign{}); err == nil {
 		t.Error("printed as control record")
 	}
-	SetUnknownTags(foreign{}, []UnknownTag{{Tag: 9}})
 	if UnknownTags(foreign{}) != nil {
 		t.Error("has unknown tags")
 	}

@@ -66,11 +66,6 @@ func (s *Sequence) NextIn(data []byte, term int32) (b Batch, counts int, err err
 	return b, counts, err
 }
 
-// NextBytes is another name for NextIn.
-func (s *Sequence) NextBytes(data []byte, term int32) (b Batch, counts int, err error) {
-	return s.NextIn(data, term)
-}
-
 // Next takes the next batch that raft committed, and the term of its raft entry. It returns how
 // many batches count from now on: the batch and those held back before it. It returns 0 if it holds
 // the batch back too. After ErrNotNext the Sequence is unchanged, except that nothing counts after

@@ -81,27 +81,6 @@ func TestSequenceAcceptsOnlyTheNextBatch(t *testing.T) {
 	}
 }
 
-func TestSequenceAcceptsExactlyOneBatch(t *testing.T) {
-	good := controlBatch(t, 0, 1, &LeaderChange{LeaderID: 1})
-	var s Sequence
-	got, n, err := s.NextBytes(append(slices.Clone(good), 0), 1)
-	if !errors.Is(err, ErrNotNext) || n != 0 || !bytes.Equal(got, good) {
-		t.Error("with an additional byte:", got, n, err)
-	}
-	if _, n, err := s.NextBytes(good[:len(good)-1], 1); err == nil || errors.Is(err, ErrNotNext) || n != 0 {
-		t.Error("without its last byte:", n, err)
-	}
-	if s != (Sequence{}) {
-		t.Error("changed to", s)
-	}
-	if got, n, err := s.NextBytes(good, 1); err != nil || n != 1 || !bytes.Equal(got, good) {
-		t.Error(got, n, err)
-	}
-	if got, _, err := s.NextBytes(good, 1); !errors.Is(err, ErrNotNext) || !bytes.Equal(got, good) {
-		t.Error("committed twice:", got, err)
-	}
-}
-
 // The batches of a metadata transaction count together or never.
 func TestSequenceHoldsBackATransactionUntilItsEnd(t *testing.T) {
 	name := "x"

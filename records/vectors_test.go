@@ -124,7 +124,7 @@ func TestEveryRecordVectorIsReproduced(t *testing.T) {
 			t.Errorf("line %d: %v\n got %.300x\nwant %.300x", i+1, err, again, want)
 		}
 	}
-	for _, k := range Keys() {
+	for _, k := range allKeys() {
 		for v := range HighestVersion(k) + 1 {
 			if !seen[fmt.Sprintf("%v %d", k, v)] {
 				t.Errorf("no vector for %v version %d", k, v)

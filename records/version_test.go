@@ -73,7 +73,7 @@ func TestRecordVersionsDependOnTheLevel(t *testing.T) {
 		if level >= 30 {
 			broker = 4
 		}
-		for _, k := range Keys() {
+		for _, k := range allKeys() {
 			r, _ := NewRecord(k)
 			want := int16(0)
 			switch k {

@@ -136,13 +136,8 @@ func (a *Authorizer) Decide(i *image.Image, from Caller, op Operation, on Resour
 	return Decision{Allowed: true, Basis: ByACL, ACL: allowing}
 }
 
-// AllowedOnAny reports whether the caller may do an operation on at least one resource of a type. Unlike
-// in Allowed, no operation includes another one.
-func (a *Authorizer) AllowedOnAny(i *image.Image, from Caller, op Operation, t ResourceType) bool {
-	return a.decideOnAny(i, from, op, t).Allowed
-}
-
-// decideOnAny is AllowedOnAny with the reason, if it allows the operation.
+// decideOnAny decides whether the caller may do an operation on at least one resource of a type, with the reason if it
+// may. Unlike in Allowed, no operation includes another one.
 func (a *Authorizer) decideOnAny(i *image.Image, from Caller, op Operation, t ResourceType) Decision {
 	// Kafka asks for a resource with this name to learn the default, which applies where no ACL names a resource.
 	const unnamed = "hardcode"

@@ -81,7 +81,7 @@ func (v *vector) check(t *testing.T) (questions int) {
 			}
 		}
 		for _, q := range r.ByType {
-			if got := answer(a.AllowedOnAny(i, from, operation(q[0]), resourceType(q[1]))); got != q[2] {
+			if got := answer(a.decideOnAny(i, from, operation(q[0]), resourceType(q[1])).Allowed); got != q[2] {
 				t.Errorf("case %d (%s): %s from %s, by type %v: got %s", v.Case, v.Kind, r.Principal, r.Host, q, got)
 			}
 		}

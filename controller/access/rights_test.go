@@ -146,7 +146,7 @@ func TestNoRightsDenyWhatTheDefaultAllows(t *testing.T) {
 
 	writer := clusterACL(1, Anonymous, allowType)
 	writer.ResourceType, writer.Operation = int8(TopicType), int8(Write)
-	if open.AllowedOnAny(rightsAfter(t, []records.Record{writer}, nil), from, Write, TopicType) {
+	if open.decideOnAny(rightsAfter(t, []records.Record{writer}, nil), from, Write, TopicType).Allowed {
 		t.Error("an ACL of the image has counted")
 	}
 }

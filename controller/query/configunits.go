@@ -77,37 +77,21 @@ func ConfigWithoutUnit(kind int8, name, value string) (string, error) {
 	return fmt.Sprint(int64(duration / timeUnit)), nil
 }
 
-// ConfigWithUnit returns the value of a config for people, such as "7d" or "1.5 GiB". It returns "" unless that is a time or a size.
-func ConfigWithUnit(kind int8, name, value string) string {
-	return formatConfig(kind, name, value, printed.ExactBytes, func(duration time.Duration) string {
-		const day = 24 * time.Hour
-		if duration > 0 && duration%day == 0 {
-			return fmt.Sprintf("%dd", duration/day)
-		}
-		return printed.Duration(duration)
-	})
-}
-
-// ConfigInWords is ConfigWithUnit with the units of a time spelled out, as in "7 days" or "10 MB per second".
+// ConfigInWords returns the value of a config for people, such as "7 days" or "10 MB per second". It returns "" unless
+// that is a time or a size.
 func ConfigInWords(kind int8, name, value string) string {
-	formatSize := printed.ExactBytes
-	if strings.HasSuffix(name, ".rate") || strings.HasSuffix(name, ".per.second") {
-		formatSize = func(bytes int64) string { return printed.ExactBytes(bytes) + " per second" }
-	}
-	return formatConfig(kind, name, value, formatSize, printed.TimeInWords)
-}
-
-// formatConfig applies the function that fits the unit of a config. It returns "" unless the value is a time or a size.
-func formatConfig(kind int8, name, value string, formatSize func(int64) string, formatTime func(time.Duration) string) string {
 	timeUnit, isSize := configUnitOf(kind, name)
+	isRate := strings.HasSuffix(name, ".rate") || strings.HasSuffix(name, ".per.second")
 	number, err := strconv.ParseInt(configs.Trim(value), 10, 64)
 	switch {
 	case err != nil || number < 0:
 		return ""
+	case isSize && isRate:
+		return printed.ExactBytes(number) + " per second"
 	case isSize:
-		return formatSize(number)
+		return printed.ExactBytes(number)
 	case timeUnit == 0 || number > math.MaxInt64/int64(timeUnit):
 		return ""
 	}
-	return formatTime(time.Duration(number) * timeUnit)
+	return printed.TimeInWords(time.Duration(number) * timeUnit)
 }

@@ -35,11 +35,13 @@ func TestOnlyTimesAndSizesTakeAUnit(t *testing.T) {
 
 func TestTimesAndSizesAreShownWithAUnit(t *testing.T) {
 	for config, want := range map[string]string{
-		"retention.ms=604800000": "7d", "retention.ms=5400000": "1h30m", "retention.ms=0": "0s", "retention.bytes=1610612736": "1.5 GiB",
+		"retention.ms=604800000": "7 days", "retention.ms=5400000": "1 hour 30 minutes", "retention.ms=0": "0 seconds",
+		"retention.bytes=1610612736": "1.5 GiB",
+
 		"retention.ms=-1": "", "retention.ms=9223372036854775807": "", "min.insync.replicas=2": "",
 	} {
 		name, value, _ := strings.Cut(config, "=")
-		if got := ConfigWithUnit(image.ConfigTopic, name, value); got != want {
+		if got := ConfigInWords(image.ConfigTopic, name, value); got != want {
 			t.Errorf("%s: got %q, want %q", config, got, want)
 		}
 	}

@@ -53,11 +53,6 @@ func FaultsOf(accounts map[int32]Account, isGone func(Account) bool, staticMinIS
 	return faults
 }
 
-// StopRisks is [BrokerFaults.StopRisks] for a cluster whose only faults are the brokers in gone.
-func StopRisks(img *image.Image, gone map[int32]bool) []StopRisk {
-	return BrokerFaults{Gone: gone}.StopRisks(img)
-}
-
 // StopRisks returns the risk of stopping each registered broker, in the order of their ids.
 func (faults BrokerFaults) StopRisks(img *image.Image) []StopRisk {
 	risks := make([]StopRisk, 0, img.NumBrokers())
@@ -123,11 +118,6 @@ type Margin struct {
 	Known bool
 	// NeededByLeader is the value that the present leader applies, or 0 if that is unknown. It decides whether writes fail now.
 	NeededByLeader int
-}
-
-// Margins is [BrokerFaults.Margins] for a cluster whose only faults are the brokers in gone.
-func Margins(img *image.Image, gone map[int32]bool) func(*image.Topic, *image.Partition) Margin {
-	return BrokerFaults{Gone: gone}.Margins(img)
 }
 
 // Margins returns a function that finds the margin of a partition, for one goroutine. It is quickest topic by topic.

@@ -55,7 +55,7 @@ func TestStopRisksCountThePartitionsThatWouldSuffer(t *testing.T) {
 			edit.Replay(r, int64(offset))
 		}
 		got := ""
-		for _, r := range StopRisks(edit.Image(), test.gone) {
+		for _, r := range (BrokerFaults{Gone: test.gone}).StopRisks(edit.Image()) {
 			got += map[[3]int]string{{}: "-", {1, 0, 0}: "o", {0, 1, 0}: "b", {0, 0, 1}: "u"}[[3]int{
 				r.Offline, r.BelowMinISR, r.Unknown,
 			}]
@@ -81,7 +81,7 @@ func TestMarginCountsEachBrokerAsItself(t *testing.T) {
 		edit.Replay(r, int64(offset))
 	}
 	topic, p := image.PartitionKey{Topic: records.UUID{7}}.Lookup(edit.View())
-	margin := Margins(edit.View(), nil)(topic, p)
+	margin := BrokerFaults{}.Margins(edit.View())(topic, p)
 	if !slices.Equal(margin.Serving, []int32{0, 1}) || margin.Needed != 1 || !margin.Known {
 		t.Errorf("the margin is %+v", margin)
 	}

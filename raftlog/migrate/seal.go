@@ -143,11 +143,8 @@ func CheckSeal(dir string) error {
 	return errors.Join(file.Close(), fs.Remove(probe))
 }
 
-// Unseal is the opposite of Seal. It does not check whether another directory has continued the log.
-func Unseal(dir string) error { return withLock(vfs.Default, dir, unseal) }
-
-// unseal is Unseal for a directory that the caller has locked. It also removes the files of a seal that was only
-// prepared.
+// unseal lifts the seal of a directory that the caller has locked. It also removes the files of a seal that was only
+// prepared. It does not check whether another directory has continued the log.
 func unseal(fs vfs.FS, dir string) error {
 	_, isSealed, err := sealedFor(fs, dir)
 	if err != nil {

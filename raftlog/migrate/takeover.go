@@ -55,7 +55,7 @@ func (a *Apache) Continue(dir string, node int32, address string, r records.Rest
 	return id.Write(a.fs, part)
 }
 
-// UnsealIf is Unseal, unless check fails. check runs while the directory is locked, so its answer still holds when
+// UnsealIf lifts a seal, unless check fails. check runs while the directory is locked, so its answer still holds when
 // the seal is lifted. Afterwards UnsealIf removes noteFile from the directory. That must be the name of a file, such as
 // TakeOverNote: an empty name would remove the whole directory.
 func UnsealIf(apacheDir string, check func() error, noteFile string) error {

@@ -22,13 +22,10 @@ const keyPollInterval = time.Second
 // KeepKeys fetches the issuer's keys for OAUTHBEARER at once, and again whenever they are due,
 // until ctx ends. It keeps a copy in dir, which serves if the issuer is down after a restart. It
 // returns at once if the server has no keys to fetch.
-func (s *Server) KeepKeys(ctx context.Context, dir string, logger *slog.Logger) {
-	s.KeepKeysAndReport(ctx, dir, logger, func(string, error) {})
-}
-
-// KeepKeysAndReport is KeepKeys. It also tells onTask in each round whether the keys are fetched and stored; err is nil
-// if they are. onTask must not block.
-func (s *Server) KeepKeysAndReport(ctx context.Context, dir string, logger *slog.Logger, onTask func(task string, err error)) {
+//
+// It tells onTask in each round whether the keys are fetched and stored; err is nil if they are.
+// onTask must not block.
+func (s *Server) KeepKeys(ctx context.Context, dir string, logger *slog.Logger, onTask func(task string, err error)) {
 	if s.config.Bearer == nil || s.config.Bearer.keys.url == "" {
 		return
 	}

@@ -28,7 +28,7 @@ func TestKeysOutlastAnOutageOfTheIssuer(t *testing.T) {
 				}
 				return nil, errors.New("unreachable")
 			}
-			go s.KeepKeys(t.Context(), dir, slog.New(slog.DiscardHandler))
+			go s.KeepKeys(t.Context(), dir, slog.New(slog.DiscardHandler), func(string, error) {})
 			synctest.Wait()
 			return s
 		}
@@ -65,7 +65,7 @@ func TestAResponseWithoutKeysDoesNotReplaceTheirCopy(t *testing.T) {
 		s.config.Bearer.keys.read = func(context.Context) ([]byte, error) {
 			return []byte("<html>down for maintenance</html>"), nil
 		}
-		go s.KeepKeys(t.Context(), dir, slog.New(slog.DiscardHandler))
+		go s.KeepKeys(t.Context(), dir, slog.New(slog.DiscardHandler), func(string, error) {})
 		synctest.Wait()
 	})
 

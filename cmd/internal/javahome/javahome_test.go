@@ -193,7 +193,8 @@ func TestSecondFormatKeepsTheFirst(t *testing.T) {
 func TestStartFinishesTheSealOfAKilledFormat(t *testing.T) {
 	c := newController(t, alone)
 	c.mustFormat(t, "-t", "id")
-	if err := migrate.Unseal(c.dir); err != nil {
+	const absentNote = "absent" // Only the seal is removed.
+	if err := migrate.UnsealIf(c.dir, func() error { return nil }, absentNote); err != nil {
 		t.Fatal(err)
 	}
 

@@ -48,7 +48,7 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 	for _, listener := range n.security.All() {
 		sasl := listener.SASL
 		if sasl != nil {
-			n.background.Go(func() { sasl.KeepKeysAndReport(ctx, settings.DataDir, n.logger, n.taskReporterOf(listener)) })
+			n.background.Go(func() { sasl.KeepKeys(ctx, settings.DataDir, n.logger, n.taskReporterOf(listener)) })
 		}
 	}
 	n.background.Go(func() { n.security.Users.SyncRights(ctx, n.log.SyncCommitted) })

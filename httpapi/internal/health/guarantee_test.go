@@ -135,7 +135,7 @@ func (w *world) spareReplicas() map[string]int {
 	for id, account := range w.Members[0].Node.Brokers {
 		gone[id] = account.Condition != query.Serving
 	}
-	marginOf := query.Margins(w.img, gone)
+	marginOf := query.BrokerFaults{Gone: gone}.Margins(w.img)
 
 	spare := map[string]int{}
 	w.img.EachPartition(func(topic *image.Topic, id int32, p *image.Partition) bool {
