@@ -74,7 +74,7 @@ func (c *Controller) listsController(from access.Caller) bool {
 	if c.operatorListsController(from) {
 		return true
 	}
-	if c.hideController {
+	if c.listController == ListNever {
 		return false
 	}
 
@@ -89,7 +89,7 @@ func (c *Controller) listsController(from access.Caller) bool {
 
 // operatorListsController reports whether a setting says that a caller needs the active controller, and can reach it.
 func (c *Controller) operatorListsController(from access.Caller) bool {
-	return c.listController || isInNetworks(from.Host, c.listControllerFor)
+	return c.listController == ListAlways || isInNetworks(from.Host, c.listControllerFor)
 }
 
 // isInNetworks reports whether the IP address of a caller is in one of the networks.
@@ -117,7 +117,9 @@ func isInNetworks(host string, networks []netip.Prefix) bool {
 func (c *Controller) listsControllerInMetadata(ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) bool {
 	img := c.Image()
 	_, hasReal := dummies.FirstReal(img)
-	isStuck := func() bool { return hasReal && !c.hideController && c.visitors.KeepsComingBack(ctx, from, req) }
+	isStuck := func() bool {
+		return hasReal && c.listController != ListNever && c.visitors.KeepsComingBack(ctx, from, req)
+	}
 	if !c.listsController(from) && !isStuck() {
 		return false
 	}

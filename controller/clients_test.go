@@ -148,9 +148,9 @@ func TestRemoteClientOfAnyLibrarySeesOnlyTheBrokers(t *testing.T) {
 }
 
 func TestControllerIsListedForTheGivenNetworks(t *testing.T) {
-	for _, hide := range []bool{false, true} {
+	for _, listing := range []Listing{ListIfNeeded, ListNever} {
 		c := startWithOrders(t, func(cfg *Config) {
-			cfg.HideController = hide
+			cfg.ListController = listing
 			cfg.ListControllerFor = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/28"), netip.MustParsePrefix("fe80::/64")}
 		})
 		for _, host := range []string{"192.0.2.7", "::ffff:192.0.2.7", "fe80:0:0:0:0:0:0:1%2"} {
@@ -161,7 +161,7 @@ func TestControllerIsListedForTheGivenNetworks(t *testing.T) {
 		}
 
 		fenceBroker(t, c)
-		if !hide {
+		if listing != ListNever {
 			visit(t, c, "192.0.2.16", "app", "sarama").expectNodes("another network, with all brokers down", 1, 1)
 		}
 	}
@@ -169,9 +169,9 @@ func TestControllerIsListedForTheGivenNetworks(t *testing.T) {
 
 func TestConsumerOfLibrdkafkaIsNeverToldOfTheController(t *testing.T) {
 	for _, listController := range []func(*Config){
-		func(cfg *Config) { cfg.ListController = true },
+		func(cfg *Config) { cfg.ListController = ListAlways },
 		func(cfg *Config) {
-			cfg.HideController = true
+			cfg.ListController = ListNever
 			cfg.ListControllerFor = []netip.Prefix{netip.MustParsePrefix(elsewhere + "/32")}
 		},
 	} {
@@ -204,16 +204,16 @@ func TestLibrdkafkaGetsNoTopicsWithoutANode(t *testing.T) {
 		name                  string
 		software              string
 		isConsumer, isFenced  bool
-		hideController        bool
+		listing               Listing
 		wantNodes, wantTopics int
 	}{
 		{name: "a consumer with a broker", software: "librdkafka", isConsumer: true, wantNodes: 1, wantTopics: 1},
 		{name: "a consumer without a broker", software: "librdkafka", isConsumer: true, isFenced: true},
 		{name: "a producer that sees the controller", software: "librdkafka", isFenced: true, wantNodes: 1, wantTopics: 1},
-		{name: "a producer that does not", software: "librdkafka", isFenced: true, hideController: true},
-		{name: "another library", software: "kgo", isFenced: true, hideController: true, wantTopics: 1},
+		{name: "a producer that does not", software: "librdkafka", isFenced: true, listing: ListNever},
+		{name: "another library", software: "kgo", isFenced: true, listing: ListNever, wantTopics: 1},
 	} {
-		c := startWithOrders(t, func(cfg *Config) { cfg.HideController = tc.hideController })
+		c := startWithOrders(t, func(cfg *Config) { cfg.ListController = tc.listing })
 		if tc.isFenced {
 			fenceBroker(t, c)
 		}

@@ -21,13 +21,9 @@ type Config struct {
 	NodeID int32
 	// ListenerName is the name of the node's first listener, by which controllers reach each other.
 	ListenerName string
-	// HideController leaves the active controller out of the nodes that clients are told of. They see a
-	// broker as the controller instead, which forwards their requests. Without it and ListController, the
-	// controller is listed only for a client that is known to have no usable broker.
-	HideController bool
-	// ListController always includes the active controller in those nodes.
-	ListController bool
-	// ListControllerFor does so for the clients in these networks, even with HideController.
+	// ListController says when the nodes that clients are told of include the active controller.
+	ListController Listing
+	// ListControllerFor always includes it for the clients in these networks, even with ListNever.
 	ListControllerFor []netip.Prefix
 	// DummyBrokers is the number of brokers without a process that this node registers at the controllers' addresses when it
 	// becomes active, unless the cluster has a real broker. It needs Settings.Self.
@@ -153,6 +149,18 @@ type Config struct {
 	// The replica still gets at least RecoveryTimeout, like any other.
 	RecoveryStartupTimeout time.Duration
 }
+
+// Listing says when clients are told of the active controller.
+type Listing int
+
+const (
+	// ListIfNeeded tells only a client that is known to have no usable broker.
+	ListIfNeeded Listing = iota
+	// ListAlways tells all clients.
+	ListAlways
+	// ListNever tells none. They see a broker as the controller instead, which forwards their requests.
+	ListNever
+)
 
 // setDefaults fills the fields whose zero value stands for a default.
 func (cfg *Config) setDefaults() {

@@ -46,8 +46,7 @@ type Controller struct {
 	// These fields do not change after New and Attach. Config explains most of them.
 	nodeID            int32
 	clusterID         string
-	hideController    bool
-	listController    bool
+	listController    Listing
 	listControllerFor []netip.Prefix
 	clientListeners   []string
 	settings          *plan.Settings
@@ -135,7 +134,6 @@ func New(cfg Config) *Controller {
 	gate := newGate(&cfg)
 	c := &Controller{
 		nodeID:            cfg.NodeID,
-		hideController:    cfg.HideController,
 		listController:    cfg.ListController,
 		listControllerFor: cfg.ListControllerFor,
 		clientListeners:   cfg.ClientListeners,

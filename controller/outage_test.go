@@ -86,8 +86,8 @@ func TestNodesInAnOutage(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				network := []netip.Prefix{netip.MustParsePrefix(elsewhere + "/32")}
 				expectWith(t, func(*Config) {}, "by default", tc.byDefault, tc.byDefault)
-				expectWith(t, func(cfg *Config) { cfg.HideController = true }, "never listed", nil, nil)
-				expectWith(t, func(cfg *Config) { cfg.ListController = true }, "always listed", controller, tc.withSetting)
+				expectWith(t, func(cfg *Config) { cfg.ListController = ListNever }, "never listed", nil, nil)
+				expectWith(t, func(cfg *Config) { cfg.ListController = ListAlways }, "always listed", controller, tc.withSetting)
 				expectWith(t, func(cfg *Config) { cfg.ListControllerFor = network }, "in a network", controller, tc.withSetting)
 			})
 		})

@@ -50,7 +50,7 @@ func TestRequestsForTopicsThatOnlyBrokersCreateReachABroker(t *testing.T) {
 				var relayed []string
 				c, _ := startWith(t, func(cfg *Config) {
 					cfg.Clock = clock.now
-					cfg.ListController = true
+					cfg.ListController = ListAlways
 					if tc.denied {
 						cfg.Settings.Authorizer, _ = access.New("", "false")
 					}

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"yakt/controller"
 	"yakt/controller/configs"
 	"yakt/controller/plan"
 	"yakt/raftlog"
@@ -69,7 +70,7 @@ type Settings struct {
 	// Health is a separate address for health checks and metrics, or HealthOff. If it is empty, the node chooses.
 	Health string
 	// ListController says when the metadata for clients includes the active controller.
-	ListController Listing
+	ListController controller.Listing
 	// ListControllerFor has the networks whose clients always get the active controller. It may be empty.
 	ListControllerFor []netip.Prefix
 	// DummyBrokers is the number of brokers without a process that the node hosts, for tests.
@@ -283,15 +284,3 @@ func (s *Settings) DummyFlag() string {
 	}
 	return ""
 }
-
-// Listing says when clients are told of the active controller.
-type Listing int
-
-const (
-	// ListIfNeeded tells only those clients that no broker can serve.
-	ListIfNeeded Listing = iota
-	// ListAlways is --list-controller=true.
-	ListAlways
-	// ListNever is --list-controller=false.
-	ListNever
-)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cmdtest"
-	"yakt/cmd/internal/config"
+	"yakt/controller"
 	"yakt/raftlog"
 	"yakt/records"
 )
@@ -22,7 +22,7 @@ func TestDefaultsMatchTheDocumentedFlags(t *testing.T) {
 		t.Errorf("without arguments: %+v,\nwith the documented ones: %+v", got, want)
 	}
 	if got.MetadataVersion != records.DefaultMetadataVersion || got.ListenerName != "CONTROLLER" ||
-		got.ClusterID != "" || got.Advertise != "" || got.ListController != config.ListIfNeeded {
+		got.ClusterID != "" || got.Advertise != "" || got.ListController != controller.ListIfNeeded {
 		t.Errorf("defaults: %+v", got)
 	}
 }
@@ -54,7 +54,7 @@ log.dirs=/data/from/file
 		"--metadata-version", "4.0-IV3", "--list-controller=false")
 	if s.NodeID != 6 || s.Addr != "127.0.0.1:7000" || s.Advertise != "example.org:7001" ||
 		s.ListenerName != "FLAG" || s.DataDir != "/data/from/flag" || s.ClusterID != cmdtest.SomeClusterID ||
-		s.MetadataVersion.String() != "4.0-IV3" || s.ListController != config.ListNever {
+		s.MetadataVersion.String() != "4.0-IV3" || s.ListController != controller.ListNever {
 		t.Errorf("with flags: %+v", s)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"yakt/controller"
 	"yakt/controller/configs"
 )
 
@@ -129,14 +130,14 @@ func boolean(field *bool) value {
 }
 
 // listing returns a boolean value whose field also shows that it is not set.
-func listing(field *Listing) value {
+func listing(field *controller.Listing) value {
 	var on bool
 	asBoolean := boolean(&on)
-	return parsed(field, booleanKind, func(text string) (Listing, error) {
+	return parsed(field, booleanKind, func(text string) (controller.Listing, error) {
 		if err := asBoolean.set(text); err != nil || !on {
-			return ListNever, err
+			return controller.ListNever, err
 		}
-		return ListAlways, nil
+		return controller.ListAlways, nil
 	})
 }
 

@@ -244,7 +244,6 @@ func TestEverySettingHasAnEffect(t *testing.T) {
 		}
 	}
 
-	o.observe("--list-controller=false") // This value sets another field than true does.
 	for _, field := range slices.Sorted(maps.Keys(o.isSet)) {
 		if !o.isSet[field] && leftUnset[field] == "" {
 			t.Errorf("the node never sets %s; set it, or give the reason in leftUnset", field)

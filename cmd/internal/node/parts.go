@@ -48,8 +48,7 @@ func (n *Node) controllerConfig(
 	cfg := controller.Config{
 		NodeID:            settings.NodeID,
 		ListenerName:      settings.ListenerName,
-		HideController:    settings.ListController == config.ListNever,
-		ListController:    settings.ListController == config.ListAlways,
+		ListController:    settings.ListController,
 		ListControllerFor: settings.ListControllerFor,
 		DummyBrokers:      settings.DummyBrokers,
 		DummyCatchUp:      settings.DummyCatchUp,
