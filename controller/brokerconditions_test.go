@@ -110,9 +110,6 @@ func TestAccountHasTheSignsOfACrashThatFenceNobody(t *testing.T) {
 		a.wantCondition(query.Fenced)
 		b.wantCondition(query.Crashed)
 		c.wantCondition(query.Disconnected)
-		if silent := s.c.SilentBrokers(); silent[11] || !silent[12] || !silent[13] {
-			s.t.Errorf("controllers of an earlier version are told %v", silent)
-		}
 		c.connect()
 		c.wantCondition(query.Serving)
 	})

@@ -214,14 +214,3 @@ func (c *Controller) brokersWithFailedDirs() map[int32]bool {
 	}
 	return failed
 }
-
-// SilentBrokers maps each registered broker to whether it is silent. A silent broker is neither fenced nor
-// shutting down, and yet is not known to serve. BrokerAccounts has the reasons.
-func (c *Controller) SilentBrokers() map[int32]bool {
-	now := c.clock()
-	silent := map[int32]bool{}
-	for broker := range c.Image().Brokers() {
-		silent[broker.ID] = broker.Active() && !c.brokers.Describe(broker, now).Condition.Serves()
-	}
-	return silent
-}

@@ -11,7 +11,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -200,8 +199,6 @@ func (n *Node) describeRefusedPeers(standing raftlog.Standing) []httpapi.Strange
 // addActiveControllerFacts adds what only the active controller knows: the state of the brokers, of the balancer
 // and of the policies, and the members that do not vote yet.
 func (n *Node) addActiveControllerFacts(facts *httpapi.NodeFacts) {
-	facts.SilentBrokers = n.controller.SilentBrokers()
-	maps.DeleteFunc(facts.SilentBrokers, func(_ int32, silent bool) bool { return !silent })
 	facts.WaitingBrokers = n.controller.WaitingBrokers()
 	facts.Brokers = n.controller.BrokerAccounts()
 	facts.OnlyFetching = n.onlyFetching()

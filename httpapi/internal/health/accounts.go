@@ -189,10 +189,7 @@ func (c *cluster) observedCondition(b *image.Broker) query.Condition {
 		return reported
 	}
 
-	// A leader of an earlier release reports no conditions, but only silence and the positions in the log.
-	if c.active.SilentBrokers[b.ID] {
-		return query.Silent
-	}
+	// A leader that reports no conditions, such as the one that a shadow follows, still shows the positions in the log.
 	if c.hasLeader() {
 		return c.facts.Fetches[b.ID]
 	}

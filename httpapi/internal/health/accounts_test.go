@@ -39,10 +39,6 @@ func TestAllAnswersShareTheirDoubts(t *testing.T) {
 		"earlier leader":              {func(w *world) { released(w, query.Serving) }, Serves, Unknown},
 		"earlier leader, no Fetch":    {func(w *world) { released(w, "") }, MayServe, Unknown},
 		"earlier leader, no metadata": {func(w *world) { released(w, query.Lagging) }, DoesNotServe, No},
-		"earlier leader, silence": {func(w *world) {
-			released(w, query.Serving)
-			w.Members[0].Node.SilentBrokers = map[int32]bool{102: true}
-		}, DoesNotServe, No},
 
 		"a shutdown would wait for another broker": {func(w *world) { w.seen(query.Lagging, 105) }, Serves, Unknown},
 		"lost records": {func(w *world) { w.Members[0].Node.WaitingBrokers = []int32{105} }, Serves, Unknown},

@@ -37,7 +37,7 @@ type Facts struct {
 	LastDeletion func(topic string, since time.Time) time.Time
 
 	// Fetches has the condition of each broker, as far as its position in the metadata log shows that. It is
-	// needed if the leader runs an earlier release, which does not fill Node.Brokers.
+	// needed if the leader does not fill Node.Brokers, as Apache's controller does not.
 	Fetches map[int32]query.Condition
 	// OtherClusters has the addresses in this node's settings at which another cluster answers, with
 	// the details.
@@ -199,9 +199,6 @@ type Node struct {
 	BrokerCertificates map[int32]map[string]time.Time `json:"brokerCertificates,omitempty"`
 	// Learners has the members that do not vote yet.
 	Learners []int32 `json:"learners"`
-	// SilentBrokers has the brokers that do not serve, although the image takes them for active. It is there for
-	// earlier releases, which do not know the field Brokers.
-	SilentBrokers map[int32]bool `json:"silentBrokers"`
 	// WaitingBrokers has the brokers that know metadata records which the controllers have lost.
 	WaitingBrokers []int32 `json:"waitingBrokers"`
 

@@ -197,10 +197,6 @@ func TestActiveControllerMayStopOnlyIfTheBrokersCanFollow(t *testing.T) {
 		"an old active controller":    {func(w *world) { w.Members[0].Node.Brokers = nil }, []int32{1}, ""},
 		"a shadow sees no fetches": {func(w *world) { *w = *newShadowWorld(); delete(w.Fetches, 101) }, []int32{1},
 			"STOP_NEEDS_FAILOVER SHADOW_UNCHECKED"},
-		"an old one reports silence": {func(w *world) {
-			w.Members[0].Node.Brokers = nil
-			w.Members[0].Node.SilentBrokers = map[int32]bool{101: true}
-		}, []int32{1}, "STOP_NEEDS_FAILOVER"},
 	} {
 		w := newWorld(true)
 		w.add(allThree, allThree)
