@@ -34,8 +34,6 @@ type balancing struct {
 	collector brokerinfo.Collector
 	// rounds runs the rounds of the balancer, and those of unclean recovery.
 	rounds interface{ Go(func()) }
-	// startQuestion is Config.StartQuestion.
-	startQuestion func(func())
 	// previewSlot is full while an operator's preview is under way. The plan of a large cluster takes much memory, so
 	// only one preview runs at a time.
 	previewSlot chan struct{}
@@ -55,7 +53,6 @@ func (b *balancing) configure(cfg *Config, gate *brokergate.Gate, configs *broke
 	}
 	b.collector.Reachability = gate.Reachability
 	b.collector.Scheduler = cfg.Scheduler
-	b.startQuestion = cfg.StartQuestion
 	b.previewSlot = make(chan struct{}, 1)
 }
 
@@ -63,9 +60,6 @@ func (b *balancing) configure(cfg *Config, gate *brokergate.Gate, configs *broke
 func (b *balancing) runInline() {
 	b.rounds = inlineRunner{}
 	b.collector.Runner = inlineRunner{}
-	if b.startQuestion != nil {
-		b.collector.Runner = simulatedRunner(b.startQuestion)
-	}
 }
 
 // runInSimulation leaves the balancer's work to Config.Scheduler.

@@ -41,7 +41,7 @@ func sizesOfStandby(img *image.Image) *query.Sizes {
 // BrokerConfigs asks some brokers for all their configs. It waits only a few seconds for a broker. The result is nil without
 // Config.AskConfigs.
 func (c *Controller) BrokerConfigs(ctx context.Context, brokers []int32) *query.ConfigAnswers {
-	if !c.brokerConfigs.hasApplied {
+	if !c.brokerConfigs.hasAll {
 		return nil
 	}
 	return new(c.brokerConfigs.reader.Read(ctx, c.balancing.collector.Runner, c.Image(), brokers))

@@ -20,9 +20,9 @@ type brokerConfigs struct {
 	cache *brokerinfo.ConfigCache
 	// reader asks for all configs, when a person wants to see them.
 	reader *brokerinfo.ConfigReader
-	// hasDefaults says that the answers have the defaults of topics and groups. hasApplied says that they have the
-	// min.insync.replicas in effect.
-	hasDefaults, hasApplied bool
+	// hasAll says that the answers have more than the min.insync.replicas in a broker's file: the value in effect, and
+	// the defaults of topics and groups.
+	hasAll bool
 	// lastWatch is when watch last ran. Only the run loop uses it.
 	lastWatch time.Time
 }
@@ -32,10 +32,9 @@ func newBrokerConfigs(cfg *Config, gate *brokergate.Gate) brokerConfigs {
 	cache.ReadsOnce = cfg.NoPeriodicQueries
 	cache.Reachability = gate.Reachability
 	return brokerConfigs{
-		cache:       cache,
-		reader:      &brokerinfo.ConfigReader{Ask: gate.DescribeConfigs},
-		hasDefaults: cfg.AskConfigs != nil || cfg.AskDefaults != nil,
-		hasApplied:  cfg.AskConfigs != nil,
+		cache:  cache,
+		reader: &brokerinfo.ConfigReader{Ask: gate.DescribeConfigs},
+		hasAll: cfg.AskConfigs != nil,
 	}
 }
 
@@ -49,16 +48,11 @@ func (cfg *Config) configsRequest(gate *brokergate.Gate) func(context.Context, *
 		}
 	}
 
-	if cfg.AskDefaults == nil && cfg.AskMinISR == nil {
+	if cfg.AskMinISR == nil {
 		return nil
 	}
 	return func(ctx context.Context, b *image.Broker) (answer brokerinfo.Configs, err error) {
-		if cfg.AskDefaults != nil {
-			answer.Static, err = cfg.AskDefaults(ctx, b)
-		}
-		if cfg.AskMinISR != nil && err == nil {
-			answer.StaticMinISR, err = cfg.AskMinISR(ctx, b)
-		}
+		answer.StaticMinISR, err = cfg.AskMinISR(ctx, b)
 		return answer, err
 	}
 }
@@ -71,7 +65,7 @@ func (state *brokerConfigs) watch(img *image.Image, now time.Time, isActive func
 	state.lastWatch = now
 
 	state.cache.Observe(img, now)
-	if state.hasApplied && isActive() {
+	if state.hasAll && isActive() {
 		state.cache.Refresh(img, now)
 	}
 }
@@ -80,7 +74,7 @@ func (state *brokerConfigs) watch(img *image.Image, now time.Time, isActive func
 func (state *brokerConfigs) defaults(
 	ctx context.Context, img *image.Image, now time.Time,
 ) (broker int32, defaults map[string]string, ok bool) {
-	if !state.hasDefaults {
+	if !state.hasAll {
 		return 0, nil, false
 	}
 	return state.cache.Defaults(ctx, img, now)
@@ -94,7 +88,7 @@ func (state *brokerConfigs) staticMinISRs(img *image.Image) func(broker int32) i
 // BrokerMinISRs compares the stored min.insync.replicas with what each broker has reported, by broker id. Only the active
 // controller keeps that up to date, and only with Config.AskConfigs.
 func (c *Controller) BrokerMinISRs() map[int32]query.BrokerMinISR {
-	if !c.brokerConfigs.hasApplied {
+	if !c.brokerConfigs.hasAll {
 		return nil
 	}
 	return c.brokerConfigs.cache.MinISRs(c.Image())

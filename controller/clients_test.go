@@ -250,6 +250,22 @@ func TestOnlyClientsAreToldOfTheAPIsOfBrokers(t *testing.T) {
 	}
 }
 
+// answerWithFile lets each broker answer DescribeConfigs with the properties that read returns as those in its file.
+func answerWithFile(cfg *Config, read func() (map[string]string, error)) {
+	cfg.AskConfigs = func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+		file, err := read()
+		var entries []kmsg.DescribeConfigsResponseResourceConfig
+		for name, value := range file {
+			entry := kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value, Source: kmsg.ConfigSourceStaticBrokerConfig}
+			entry.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
+				{Name: name, Value: &value, Source: entry.Source},
+			}
+			entries = append(entries, entry)
+		}
+		return entries, err
+	}
+}
+
 func TestDefaultsComeFromABrokerOrAreLeftOut(t *testing.T) { synctest.Test(t, testDefaults) }
 
 func testDefaults(t *testing.T) {
@@ -257,13 +273,13 @@ func testDefaults(t *testing.T) {
 	var refuses atomic.Bool
 	c := startWithOrders(t, func(cfg *Config) {
 		cfg.Settings.Properties = map[string]string{"log.retention.ms": "1"}
-		cfg.AskDefaults = func(context.Context, *image.Broker) (map[string]string, error) {
+		answerWithFile(cfg, func() (map[string]string, error) {
 			asked.Add(1)
 			if refuses.Load() {
 				return nil, errors.New("refused")
 			}
 			return map[string]string{"log.retention.hours": "1"}, nil
-		}
+		})
 	})
 	client := visit(t, c, elsewhere, "app", "kgo")
 	expect := func(when, want string, questions int32) {
@@ -295,12 +311,12 @@ func TestBrokerThatOpensItsPortLateIsAskedForItsDefaults(t *testing.T) {
 		var listens atomic.Bool
 		c := startWithOrders(t, func(cfg *Config) {
 			cfg.Clock = time.Now
-			cfg.AskDefaults = func(context.Context, *image.Broker) (map[string]string, error) {
+			answerWithFile(cfg, func() (map[string]string, error) {
 				if !listens.Load() {
 					return nil, syscall.ECONNREFUSED
 				}
 				return map[string]string{"log.retention.ms": "7"}, nil
-			}
+			})
 		})
 		client := visit(t, c, elsewhere, "app", "kgo")
 		before := client.retention()
@@ -315,10 +331,10 @@ func TestBrokerThatOpensItsPortLateIsAskedForItsDefaults(t *testing.T) {
 func TestSilentBrokerDoesNotStallDescribeConfigs(t *testing.T) {
 	tier.Gate(t)
 	c := startWithOrders(t, func(cfg *Config) {
-		cfg.AskDefaults = func(context.Context, *image.Broker) (map[string]string, error) {
+		answerWithFile(cfg, func() (map[string]string, error) {
 			<-t.Context().Done()
 			return nil, t.Context().Err()
-		}
+		})
 	})
 	if got := visit(t, c, elsewhere, "app", "kgo").retention(); got != "" {
 		t.Errorf("got %q from a broker that has not answered", got)
@@ -326,14 +342,17 @@ func TestSilentBrokerDoesNotStallDescribeConfigs(t *testing.T) {
 }
 
 func TestDeniedClientCausesNoQuestionToABroker(t *testing.T) {
-	c := startWithOrders(t, func(cfg *Config) {
-		cfg.Settings.Authorizer = new(access.Authorizer)
-		cfg.AskDefaults = func(context.Context, *image.Broker) (map[string]string, error) {
-			t.Error("a broker was asked")
-			return nil, nil
+	// No virtual time passes, so the controller sends no periodic query.
+	synctest.Test(t, func(t *testing.T) {
+		c := startWithOrders(t, func(cfg *Config) {
+			cfg.Settings.Authorizer = new(access.Authorizer)
+			answerWithFile(cfg, func() (map[string]string, error) {
+				t.Error("a broker was asked")
+				return nil, nil
+			})
+		})
+		if got := visit(t, c, elsewhere, "app", "kgo").retention(); got != "" {
+			t.Errorf("a client without ACLs got %q", got)
 		}
 	})
-	if got := visit(t, c, elsewhere, "app", "kgo").retention(); got != "" {
-		t.Errorf("a client without ACLs got %q", got)
-	}
 }

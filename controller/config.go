@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/liveness"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -87,11 +86,9 @@ type Config struct {
 	ProbeForClients func(ctx context.Context, addr string, done func(reached string, err error))
 	// PingRegistered checks whether a broker runs that may be unable to reach this controller. It calls answered
 	// later if the broker answers at one of its listeners; a proxy or another broker must not count. proved says
-	// that the answer has shown the broker's identity. It must not block. Without it and PingBroker, each broker
-	// is fenced after one session.
+	// that the answer has shown the broker's identity. It must not block. With nil, each broker is fenced after
+	// one session.
 	PingRegistered func(ctx context.Context, b *image.Broker, answered func(proved bool))
-	// PingBroker is used if PingRegistered is nil. It gets only the listeners, so it cannot check who answers.
-	PingBroker func(ctx context.Context, listeners []records.Endpoint, answered func())
 	// CutOff reports whether calls between this node and a majority of the voters fail in either direction. A silent
 	// broker is then pinged before it is fenced. It must not block, and may be nil.
 	CutOff func() bool
@@ -110,14 +107,12 @@ type Config struct {
 	// not watched.
 	AskDisks func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 	// AskConfigs sends DescribeConfigs to a broker for some of its own configs, with their synonyms. Its error tells an
-	// operator what to change. With nil, nothing checks that the brokers apply the stored min.insync.replicas.
+	// operator what to change. With nil, nothing checks that the brokers apply the stored min.insync.replicas, and
+	// clients are not told the configs that topics and groups may inherit from a broker's file.
 	AskConfigs func(ctx context.Context, b *image.Broker, names []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error)
 	// AskMinISR is used if AskConfigs is nil. It asks a broker for the min.insync.replicas in its own file. Without both,
 	// the balancer assumes that the brokers have the value of the controller's settings.
 	AskMinISR func(ctx context.Context, b *image.Broker) (int, error)
-	// AskDefaults is used if AskConfigs is nil. It asks a broker for the properties in its own file from which topics and
-	// groups inherit. Without both, clients are not told the configs that may come from there.
-	AskDefaults func(ctx context.Context, b *image.Broker) (map[string]string, error)
 	// AskOffsets sends ListOffsets to a broker, in the way that AskLogDirs sends its request. With nil, the
 	// balancer trusts an ISR once it has been steady for a while.
 	AskOffsets func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
@@ -137,9 +132,6 @@ type Config struct {
 	// Scheduler lets a simulator run the queries to brokers, with their limits and timeouts, in simulated time. It is only for a
 	// controller that is driven through Attach. SubmitGoals and HoldElections must then be called in one of its tasks.
 	Scheduler Scheduler
-	// StartQuestion is used if Scheduler is nil. It lets a simulator decide when the questions to brokers run, but leaves out the
-	// limits on them. With nil, a question ends before its caller goes on.
-	StartQuestion func(ask func())
 
 	// RecoveryTimeout is how long an election waits for the replicas' logs, if no replica is known to have all acknowledged
 	// records. It does not run while a replica that may have the only copy of some is down or starting. With 0, or without
@@ -178,20 +170,5 @@ func (cfg *Config) setDefaults() {
 	}
 	if cfg.MaxBatch == 0 {
 		cfg.MaxBatch = records.MaxBatchBytes
-	}
-}
-
-// ping returns the function that pings a broker, or nil if there is none.
-func (cfg *Config) ping() func(context.Context, *image.Broker, func(proved bool)) {
-	if cfg.PingRegistered != nil {
-		return cfg.PingRegistered
-	}
-
-	pingListeners := cfg.PingBroker
-	if pingListeners == nil {
-		return nil
-	}
-	return func(ctx context.Context, b *image.Broker, answered func(proved bool)) {
-		pingListeners(ctx, liveness.Endpoints(b), func() { answered(false) })
 	}
 }

@@ -211,7 +211,7 @@ func (c *Controller) newBrokerTracker(cfg *Config) *liveness.Tracker {
 		Active:         c.Active,
 		StaticMinISR:   c.brokerConfigs.cache.KnownStaticMinISR,
 		Probe:          cfg.ProbeBroker,
-		Ping:           cfg.ping(),
+		Ping:           cfg.PingRegistered,
 		CutOff:         cfg.CutOff,
 		Queries:        c.querying.gate.Evidence,
 	})

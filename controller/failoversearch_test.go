@@ -12,18 +12,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/records"
 )
 
 // afterFailover runs a test at the start of a new term, in which the brokers in running answer pings.
 func afterFailover(t *testing.T, test func(s *site, running *sync.Map, a, b *brokerProcess)) {
 	running := new(sync.Map) // by address
-	ping := func(_ context.Context, at []records.Endpoint, answered func()) {
-		if _, runs := running.Load(fmt.Sprint(at[0].Host, ":", at[0].Port)); runs {
-			go answered()
+	ping := func(_ context.Context, b *image.Broker, answered func(proved bool)) {
+		if _, runs := running.Load(fmt.Sprint(b.EndPoints[0].Host, ":", b.EndPoints[0].Port)); runs {
+			go answered(false)
 		}
 	}
-	inSite(t, func(cfg *Config) { cfg.PingBroker = ping }, func(s *site) {
+	inSite(t, func(cfg *Config) { cfg.PingRegistered = ping }, func(s *site) {
 		a, b := s.startBroker(11, ""), s.startBroker(12, "")
 		running.Store(a.addr, true)
 		running.Store(b.addr, true)

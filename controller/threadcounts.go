@@ -29,7 +29,7 @@ func admitConfigs(c *Controller, op writer.Operation) {
 		return
 	}
 
-	if !c.brokerConfigs.hasDefaults {
+	if !c.brokerConfigs.hasAll {
 		admitClient(c, op)
 		return
 	}

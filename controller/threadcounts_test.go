@@ -1,14 +1,11 @@
 package controller
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"yakt/controller/image"
 )
 
 func TestThreadCountChangesAsFarAsTheBrokersCanFollow(t *testing.T) {
@@ -30,7 +27,7 @@ func TestThreadCountChangesAsFarAsTheBrokersCanFollow(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := startWithOrders(t, func(cfg *Config) {
-				cfg.AskDefaults = func(context.Context, *image.Broker) (map[string]string, error) { return test.file, test.err }
+				answerWithFile(cfg, func() (map[string]string, error) { return test.file, test.err })
 			})
 			for _, s := range test.steps {
 				change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "num.io.threads", Value: &s.count}

@@ -56,15 +56,12 @@ const (
 
 // leftUnset has the fields of configs that the node never sets, each with the reason.
 var leftUnset = map[string]string{
-	"controller.Config.Clock":         onlyForTests,
-	"controller.Config.Rand":          onlyForTests,
-	"controller.Config.MaxBatch":      onlyForTests,
-	"controller.Config.Scheduler":     onlyForTests,
-	"controller.Config.StartQuestion": onlyForTests,
-	"controller.Config.PingBroker":    "PingRegistered replaces it",
-	"controller.Config.AskMinISR":     "AskConfigs replaces it",
-	"controller.Config.AskDefaults":   "AskConfigs replaces it",
-	"controller.Config.Waiting":       "persistWaitingBrokers reads it from a file that a new directory lacks",
+	"controller.Config.Clock":     onlyForTests,
+	"controller.Config.Rand":      onlyForTests,
+	"controller.Config.MaxBatch":  onlyForTests,
+	"controller.Config.Scheduler": onlyForTests,
+	"controller.Config.AskMinISR": "only the simulator sets it, in the place of AskConfigs",
+	"controller.Config.Waiting":   "persistWaitingBrokers reads it from a file that a new directory lacks",
 
 	"plan.Settings.ClusterID":     "the controller takes it from the log",
 	"plan.Settings.ControllerIDs": "the controller takes them from the voters",

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/records"
 )
 
 const (
@@ -69,16 +68,10 @@ type listener struct {
 	backoff time.Duration
 }
 
-// Endpoints returns those listeners of a broker to which this node may connect.
-func Endpoints(b *image.Broker) []records.Endpoint {
-	count := min(len(b.EndPoints), maxListeners)
-	return b.EndPoints[:count]
-}
-
 // newListeners returns the listeners of a registration, of which none has been probed yet.
 func newListeners(b *image.Broker) []*listener {
 	var listeners []*listener
-	for _, endpoint := range Endpoints(b) {
+	for _, endpoint := range b.EndPoints[:min(len(b.EndPoints), maxListeners)] {
 		port := strconv.Itoa(int(endpoint.Port))
 		listeners = append(listeners, &listener{addr: net.JoinHostPort(endpoint.Host, port)})
 	}
