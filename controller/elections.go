@@ -11,7 +11,6 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/balance"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"
@@ -37,16 +36,7 @@ func (c *Controller) HoldElections(
 		return Elections{Response: plan.ElectLeadersRefusal(req, errNotController)}, nil
 	}
 	choices := balancer.Choose(ctx, c.cluster, &c.balancing.collector, req, broker)
-	return c.elect(ctx, from, "ElectLeaders", req, choices, dryRun)
-}
-
-// elect runs the elections of a request that names its partitions, as the operation with a name. Without choices they
-// follow Kafka's rules. A dry run plans them, but writes nothing.
-func (c *Controller) elect(
-	ctx context.Context, from access.Caller, name string, req *kmsg.ElectLeadersRequest,
-	choices balance.Choices, dryRun bool,
-) (Elections, error) {
-	held, err := c.runElections(ctx, from, name, req, dryRun, func(v *plan.View) plan.Result {
+	held, err := c.runElections(ctx, from, "ElectLeaders", req, dryRun, func(v *plan.View) plan.Result {
 		return plan.ElectChosen(v, req, choices.Leaders)
 	})
 	held.Findings = choices.Findings

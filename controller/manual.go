@@ -13,10 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/controller/internal/balance"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
-	"yakt/records"
 )
 
 // RegisterManually registers a broker that has no process.
@@ -48,16 +46,6 @@ func (c *Controller) RetireBroker(ctx context.Context, from access.Caller, broke
 // ResumeQueries lets the controller query a broker again, after two unanswered requests have made it stop.
 func (c *Controller) ResumeQueries(ctx context.Context, from access.Caller, broker int32) (plan.ManualResponse, error) {
 	return c.runManual(ctx, from, "ResumeQueries", planOf(plan.ResumeQueries, broker))
-}
-
-// PlanElections returns the response and the records that an ElectLeaders request would have, and
-// changes nothing. The request must name its partitions. It checks no permission.
-func (c *Controller) PlanElections(
-	ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest,
-) (*kmsg.ElectLeadersResponse, []records.Record, error) {
-	const dryRun = true
-	planned, err := c.elect(ctx, from, "PlanElections", req, balance.Choices{}, dryRun)
-	return planned.Response, planned.Records, err
 }
 
 // CreatePartition adds the next partition to a topic.

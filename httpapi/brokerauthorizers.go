@@ -5,24 +5,15 @@ package httpapi
 import (
 	"context"
 	"time"
-
-	"yakt/controller"
 )
 
 // authorizersTimeout limits a standby's wait for the active controller. ACLs must stay readable without one.
 const authorizersTimeout = 2 * time.Second
 
-// authorizerWatcher is not in Controller, because other programs may implement that interface.
-type authorizerWatcher interface {
-	BrokersWithoutAuthorizer() []int32
-}
-
-var _ authorizerWatcher = (*controller.Controller)(nil)
-
 // brokersWithoutAuthorizer returns the sorted ids of the brokers that are known to enforce no ACLs.
 func (s *Server) brokersWithoutAuthorizer(ctx context.Context) []int32 {
-	if watcher, ok := s.config.Controller.(authorizerWatcher); ok && s.config.Controller.Active() {
-		return watcher.BrokersWithoutAuthorizer()
+	if s.config.Admin != nil && s.config.Admin.Active() {
+		return s.config.Admin.BrokersWithoutAuthorizer()
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, authorizersTimeout)

@@ -158,7 +158,7 @@ func (s *Server) deleteBroker(r *changeRequest, _ noBody) (deletedBrokerJSON, er
 		return deletedBrokerJSON{}, p
 	}
 
-	response, err := s.config.Controller.UnregisterManually(r.ctx, r.caller, id)
+	response, err := s.config.Admin.UnregisterManually(r.ctx, r.caller, id)
 	if err := manualError(response, err); err != nil {
 		return deletedBrokerJSON{}, err
 	}
@@ -188,7 +188,7 @@ func (s *Server) changeRegistration(r *changeRequest, body registrationChangeBod
 		LogDirs:              body.LogDirs,
 	}
 
-	response, err := s.config.Controller.ChangeRegistration(r.ctx, r.caller, change)
+	response, err := s.config.Admin.ChangeRegistration(r.ctx, r.caller, change)
 	if err := manualError(response, err); err != nil {
 		return brokerResult{}, err
 	}

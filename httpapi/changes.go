@@ -129,7 +129,7 @@ func (s *Server) changesSince(r *http.Request) (controller.Changes, error) {
 	if p != nil {
 		return controller.Changes{}, p
 	}
-	return s.config.Controller.ChangesSince(r.Context(), since, limit)
+	return s.config.Admin.ChangesSince(r.Context(), since, limit)
 }
 
 // originalTimeLayout is how clients of the original YAKt write a time, as in 2026-07-01_12:00:00. It is local time.

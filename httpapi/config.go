@@ -17,23 +17,31 @@ import (
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/controller/query"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
 
-// Controller is the part of the controller that a Server uses. Many goroutines call its methods. An
+// Reader is what each Server reads of the metadata. Many goroutines call its methods. An
 // error means that there is no response, because ctx ended or the controller is closing.
-type Controller interface {
+type Reader interface {
 	// Image returns the committed image, never nil.
 	Image() *image.Image
-	// Active reports whether this node is the active controller.
-	Active() bool
 	// Leader returns the active controller, or -1 while it is unknown, and its epoch.
 	Leader() (id int32, epoch int32)
+	// Handle answers a request of the Kafka protocol. A Server without an Admin sends only those that change nothing.
+	Handle(context.Context, access.Caller, kmsg.Request) (kmsg.Response, error)
+}
+
+// Admin is what only a member of the quorum can do: make and preview changes, read the log, and query brokers. The rules
+// of Reader apply. [controller.Controller] describes the methods in full.
+type Admin interface {
+	// Active reports whether this node is the active controller.
+	Active() bool
 	// WaitFor returns nil once the image contains all records below an offset.
 	WaitFor(ctx context.Context, end int64) error
-	// Handle answers a request of the Kafka protocol.
-	Handle(context.Context, access.Caller, kmsg.Request) (kmsg.Response, error)
+	// ChangesSince returns the changes committed after a time.
+	ChangesSince(ctx context.Context, timestampMs int64, maxRecords int) (controller.Changes, error)
 
 	// RegisterManually registers a broker that has no process, and so sends no heartbeats.
 	RegisterManually(context.Context, access.Caller, plan.ManualBroker) (plan.ManualResponse, error)
@@ -41,30 +49,72 @@ type Controller interface {
 	ChangeRegistration(context.Context, access.Caller, plan.RegistrationChange) (plan.ManualResponse, error)
 	// UnregisterManually removes the broker with an id, after other brokers lead its partitions.
 	UnregisterManually(context.Context, access.Caller, int32) (plan.ManualResponse, error)
-	// CreatePartition adds the next partition to a topic.
-	CreatePartition(context.Context, access.Caller, plan.NewPartition) (plan.ManualResponse, error)
+	// RetireBroker unregisters a broker that will not return.
+	RetireBroker(context.Context, access.Caller, int32) (plan.ManualResponse, error)
 	// AllocateProducerIDsFor assigns the next block of producer ids to the broker with an id.
 	AllocateProducerIDsFor(context.Context, access.Caller, int32) (plan.ManualResponse, error)
 
-	// ChangesSince returns the changes committed after a time.
-	ChangesSince(ctx context.Context, timestampMs int64, maxRecords int) (controller.Changes, error)
-}
+	// CreatePartition adds the next partition to a topic.
+	CreatePartition(context.Context, access.Caller, plan.NewPartition) (plan.ManualResponse, error)
+	// ChangeTopic changes the configs of a topic and adds partitions, all or nothing.
+	ChangeTopic(context.Context, access.Caller, plan.TopicChange) (plan.ManualResponse, error)
+	// ValidateTopicDeletion checks whether a caller could delete a topic now.
+	ValidateTopicDeletion(ctx context.Context, from access.Caller, name string) (plan.ManualResponse, error)
 
-// A few routes need further methods of the controller. Adding those to Controller would break other programs that
-// implement it. So each such route has a small interface of its own, and asks at run time whether the controller
-// implements that too.
+	// Reassign starts reassignments, all or none.
+	Reassign(context.Context, access.Caller, plan.Reassignments) (plan.ManualResponse, error)
+	// PlanReassignments returns the response that a request would have, and changes nothing.
+	PlanReassignments(context.Context, access.Caller, *kmsg.AlterPartitionAssignmentsRequest) (kmsg.Response, error)
+	// ForecastReassignments says what some reassignments would cause.
+	ForecastReassignments(context.Context, []query.PartitionOrder) query.Forecast
 
-// lacksMethod returns the response of a route if the controller lacks a further method that the route needs.
-func lacksMethod(name string) *problem {
-	return newProblem(http.StatusInternalServerError,
-		"The controller of this server does not implement the method %s; use Kafka's protocol instead.", name)
+	// HoldElections asks the brokers about their logs, and then elects. winner is the broker that is to win unclean
+	// elections, or nil.
+	HoldElections(
+		ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest, winner *int32, dryRun bool,
+	) (controller.Elections, error)
+	// ElectRestored ends the waits after a restore. includeEmpty includes the partitions that may have moved.
+	ElectRestored(
+		ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest, includeEmpty, dryRun bool,
+	) (controller.Elections, error)
+
+	// ChangeGoals previews a change of the goals, and stores it if the change says so.
+	ChangeGoals(context.Context, access.Caller, query.GoalChange) (query.Preview, *plan.Refusal, error)
+	// GoalProgress says how far the goals are. It returns nil unless this node is the active controller.
+	GoalProgress() *query.Progress
+	// BrokerLoads returns what each broker holds now and once the goals are reached. It reads all partitions.
+	BrokerLoads() []query.BrokerLoad
+	// ChangePolicies calls its last argument exactly once: with a refusal, or with nil when the change is committed.
+	ChangePolicies(context.Context, access.Caller, plan.PolicyChange, func(*plan.Refusal))
+	// TryPolicies returns what the policies would do under some assumptions.
+	TryPolicies(context.Context, access.Caller, query.TrialAssumptions) (query.PolicyTrial, *plan.Refusal)
+
+	// ChangeUser changes the credentials of a user.
+	ChangeUser(context.Context, access.Caller, plan.UserChange) (plan.ManualResponse, error)
+	// PlanUserChange returns the response and the records that ChangeUser would have on an image.
+	PlanUserChange(*image.Image, access.Caller, plan.UserChange) (plan.ManualResponse, []records.Record)
+	// PlanACLs does the same for a request that creates or deletes ACLs.
+	PlanACLs(*image.Image, access.Caller, kmsg.Request) (kmsg.Response, []records.Record, error)
+	// PlanFeatures returns the records that a change of the features would have on an image.
+	PlanFeatures(*image.Image, *kmsg.UpdateFeaturesRequest) []records.Record
+
+	// ReplicaSizes returns recent sizes of the replicas, or nil if this node can ask no broker.
+	ReplicaSizes(context.Context, *image.Topic) *query.Sizes
+	// BrokerConfigs asks some brokers for their configs. It returns nil if this node can ask no broker.
+	BrokerConfigs(ctx context.Context, brokers []int32) *query.ConfigAnswers
+	// BrokersWithoutAuthorizer returns the sorted ids of the brokers that are known to enforce no ACLs.
+	BrokersWithoutAuthorizer() []int32
+	// ResumeQueries lets the controller query a broker again, after unanswered requests have made it stop.
+	ResumeQueries(context.Context, access.Caller, int32) (plan.ManualResponse, error)
 }
 
 // Config configures a Server. A zero limit or timeout means its default.
 type Config struct {
 	NodeID     int32
 	ClusterID  string
-	Controller Controller
+	Controller Reader
+	// Admin is the same controller. A shadow has none.
+	Admin Admin
 	// Ready returns nil when this node can serve requests, or the reason why it cannot.
 	Ready func() error
 	// Starting returns the reason why this node has no log yet, and nil from then on. Until then only

@@ -93,7 +93,7 @@ func TestConfigRisksFollowFromTheValuesInEffect(t *testing.T) {
 			c.image = with(c.image, &records.Config{ResourceType: image.ConfigBroker, Name: name, Value: &value})
 		}
 
-		got := previewConfig(t, New(Config{Controller: c}), test.path, test.edit)
+		got := previewConfig(t, newServer(Config{Controller: c}), test.path, test.edit)
 		isAtMostOne := !strings.Contains(got, "\n")
 		if !isAtMostOne || !strings.Contains(got, test.want) || (got == "") != (test.want == "") || c.calls != test.queries {
 			t.Errorf("%s %s: got %q after %d queries, want %q after %d", test.path, test.edit, got, c.calls, test.want, test.queries)

@@ -36,7 +36,7 @@ func Example() {
 		log.Fatal(err)
 	}
 
-	server := httpapi.New(httpapi.Config{NodeID: 1, ClusterID: c.ClusterID(), Controller: c, Ready: func() error { return nil }})
+	server := httpapi.New(httpapi.Config{NodeID: 1, ClusterID: c.ClusterID(), Controller: c, Admin: c, Ready: func() error { return nil }})
 	defer server.Shutdown(context.Background())
 	send := func(method, path, body string) {
 		response := httptest.NewRecorder()

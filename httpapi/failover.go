@@ -33,7 +33,7 @@ const (
 // instead if this node is the active controller, or becomes it meanwhile. The caller must then make the change.
 func (s *Server) forwardUnlessActive(w http.ResponseWriter, r *http.Request, body []byte) (answered bool) {
 	var giveUpAt time.Time
-	for pause := minRetryPause; !s.config.Controller.Active(); pause = min(2*pause, maxRetryPause) {
+	for pause := minRetryPause; !s.config.Admin.Active(); pause = min(2*pause, maxRetryPause) {
 		p, mayRetry := s.forward(w, r, body)
 		if p == nil {
 			return true

@@ -16,6 +16,8 @@ import (
 // fakeController returns fixed responses and stores the last request. The zero value is the active
 // controller of an empty cluster.
 type fakeController struct {
+	idleAdmin
+
 	image    *image.Image
 	standby  bool
 	leader   int32

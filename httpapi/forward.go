@@ -211,7 +211,7 @@ func (s *Server) catchUp(ctx context.Context, response []byte) {
 	// The change is committed, so the client learns of its success even if this wait fails.
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	if err := s.config.Controller.WaitFor(ctx, outcome.Offset); err != nil {
+	if err := s.config.Admin.WaitFor(ctx, outcome.Offset); err != nil {
 		s.config.Logger.Info("committed change has not reached this node yet", "offset", outcome.Offset, "err", err)
 	}
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
@@ -212,23 +211,10 @@ func topicsMatching(img *image.Image, acls []*records.AccessControlEntry) []*ima
 	return slices.SortedFunc(maps.Keys(matching), func(a, b *image.Topic) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// featurePlanner is the part of the controller that the preview of features needs. It is not in Controller, because other
-// programs may implement that interface.
-type featurePlanner interface {
-	PlanFeatures(*image.Image, *kmsg.UpdateFeaturesRequest) []records.Record
-}
-
-var _ featurePlanner = (*controller.Controller)(nil)
-
 // featureGuaranteeRisks judges all records of a validated change of features, which can include configs.
 func (s *Server) featureGuaranteeRisks(r *changeRequest, req *kmsg.UpdateFeaturesRequest) []risks.Risk {
-	planner, ok := s.config.Controller.(featurePlanner)
-	if !ok {
-		return []risks.Risk{risks.Unchecked("the durability guarantee", "this server's controller lacks the method PlanFeatures")}
-	}
-
 	v := s.viewerOf(r.Request)
-	changed := replayed(v.image, planner.PlanFeatures(v.image, req))
+	changed := replayed(v.image, s.config.Admin.PlanFeatures(v.image, req))
 	switch {
 	case changed.ELREnabled() == v.image.ELREnabled():
 		return nil
@@ -310,19 +296,19 @@ func (s *Server) cancellationGuaranteeRisks(r *changeRequest, selected []image.P
 
 // changeGoalsWithGuarantee is ChangeGoals with a note on the topics that the planned moves take out of the guarantee. The
 // balancer keeps each replication factor at min.insync.replicas or above, so only a move to an unfit broker does that.
-func (s *Server) changeGoalsWithGuarantee(r *changeRequest, b balancer, change query.GoalChange) (query.Preview, *plan.Refusal, error) {
+func (s *Server) changeGoalsWithGuarantee(r *changeRequest, change query.GoalChange) (query.Preview, *plan.Refusal, error) {
 	if len(change.Add) == 0 {
-		return b.ChangeGoals(r.ctx, r.caller, change)
+		return s.config.Admin.ChangeGoals(r.ctx, r.caller, change)
 	}
 	v := s.viewerOf(r.Request) // After a stored change, the first moves may be in the image.
 	judge := s.judgeOf(r.ctx, v)
 	if !judge.HasFindingsOnBrokers() {
-		return b.ChangeGoals(r.ctx, r.caller, change)
+		return s.config.Admin.ChangeGoals(r.ctx, r.caller, change)
 	}
 
 	withMoves := change
 	withMoves.ListMoves = true
-	preview, refusal, err := b.ChangeGoals(r.ctx, r.caller, withMoves)
+	preview, refusal, err := s.config.Admin.ChangeGoals(r.ctx, r.caller, withMoves)
 	for _, risk := range v.moveGuaranteeRisks(judge, preview.Assignments) {
 		preview.Notes = append(preview.Notes, strings.ToUpper(risk.Message[:1])+risk.Message[1:]+".")
 	}

@@ -68,7 +68,7 @@ func (c *plannedCluster) server(authorizer *access.Authorizer) *Server {
 		}
 		return f, nil
 	}
-	return New(Config{Controller: c, Facts: facts, Authorizer: authorizer})
+	return newServer(Config{Controller: c, Facts: facts, Authorizer: authorizer})
 }
 
 func (c *plannedCluster) replay(recs ...records.Record) { c.image = with(c.Image(), recs...) }

@@ -4,14 +4,12 @@ package httpapi
 // Without it, a read asks no broker. What no broker has told is null, and the response says why.
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
 	"strings"
 
-	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/query"
@@ -24,15 +22,6 @@ const (
 	includeSizes   = "sizes"
 	includeConfigs = "effectiveConfigs"
 )
-
-// brokerAsker is the part of the controller that include needs. It is not in Controller, because other programs may
-// implement that interface. A shadow lacks it.
-type brokerAsker interface {
-	ReplicaSizes(context.Context, *image.Topic) *query.Sizes
-	BrokerConfigs(ctx context.Context, brokers []int32) *query.ConfigAnswers
-}
-
-var _ brokerAsker = (*controller.Controller)(nil)
 
 // includeParameter describes the parameter for a route that accepts some of its values.
 func includeParameter(accepted ...string) param {
@@ -75,7 +64,7 @@ func asksBrokers(r *http.Request) bool {
 // Only that node queries the brokers' logs, or each controller would block handlers of a broker whose disk hangs. If it does
 // not answer, the standby still has the metadata to show.
 func (s *Server) tryActiveController(w http.ResponseWriter, r *http.Request) (answered bool) {
-	if _, canAsk := s.config.Controller.(brokerAsker); !canAsk || s.config.Controller.Active() {
+	if s.config.Admin == nil || s.config.Admin.Active() {
 		return false
 	}
 	// The leader believes the principal of a forwarded request, and this node may not know that the user was deleted.
@@ -112,8 +101,8 @@ type effectiveConfigsJSON struct {
 // askConfigs asks some brokers for their configs. whyUnknown is empty if all have answered.
 func (s *Server) askConfigs(r *http.Request, v viewer, brokers []int32) (_ query.ConfigAnswers, whyUnknown string) {
 	var answers *query.ConfigAnswers
-	if asker, ok := s.config.Controller.(brokerAsker); ok {
-		answers = asker.BrokerConfigs(r.Context(), brokers)
+	if s.config.Admin != nil {
+		answers = s.config.Admin.BrokerConfigs(r.Context(), brokers)
 	}
 	if answers == nil {
 		return query.ConfigAnswers{}, s.whyNoBrokerIsAsked()

@@ -79,7 +79,7 @@ func wantInBody(t *testing.T, s *Server, path string, parts ...string) {
 
 func TestSizesAreKnownOrNull(t *testing.T) {
 	c := newAskingController()
-	s := New(Config{Controller: c})
+	s := newServer(Config{Controller: c})
 	for _, path := range []string{"/v1/topics", "/v1/topics?state=ok&sort=state", "/v1/topics/a", "/v1/brokers", "/v1/brokers/1"} {
 		if w := get(s, path); w.Code != http.StatusOK || c.calls > 0 || strings.Contains(w.Body.String(), "Bytes") {
 			t.Errorf("%s has asked the brokers: %s", path, w.Body)
@@ -114,14 +114,14 @@ func TestPagesBySizeUseTheSizesOfTheFirst(t *testing.T) {
 		"sort=size": "cadebf", "sort=-size": "eadcbf", "sort=-size&broker=1": "eadcbf", "sort=-size&broker=1&totals=false": "eadcbf",
 	} {
 		c := newAskingController()
-		s := New(Config{Controller: c})
+		s := newServer(Config{Controller: c})
 		got := ""
 		for after := new(""); after != nil && len(got) <= len(want); {
 			page := read[topicPageJSON](t, s, "/v1/topics?limit=1&"+parameters+"&after="+*after)
 			if got == "" {
 				c.measure(map[string]int64{"a": 500, "b": 400, "c": 300, "d": 200, "e": 1})
 				c.image = with(c.image, topicOn("f", 1, 1)...)
-				checkProblem(t, get(New(Config{Controller: c}), "/v1/topics?"+parameters+"&after="+*page.Next), http.StatusConflict)
+				checkProblem(t, get(newServer(Config{Controller: c}), "/v1/topics?"+parameters+"&after="+*page.Next), http.StatusConflict)
 			}
 			got += strings.Join(page.names(), "")
 			after = page.Next
@@ -134,7 +134,7 @@ func TestPagesBySizeUseTheSizesOfTheFirst(t *testing.T) {
 
 func TestRankingOfAnAbandonedListIsDropped(t *testing.T) {
 	c := newAskingController()
-	s := New(Config{Controller: c})
+	s := newServer(Config{Controller: c})
 	abandoned := *read[topicPageJSON](t, s, "/v1/topics?limit=1&sort=size").Next
 	c.measure(nil)
 	used := *read[topicPageJSON](t, s, "/v1/topics?limit=1&sort=size").Next
@@ -214,7 +214,7 @@ func TestTenantDoesNotLearnWhyABrokerFails(t *testing.T) {
 	s := guarded(t, entry(access.Topic("orders"), access.Describe), entry(access.Topic("orders"), access.DescribeConfigs))
 	c := &askingController{answers: query.ConfigAnswers{Failures: map[int32]string{1: "10.0.0.1 refuses"}}}
 	c.image = with(s.config.Controller.Image(), &records.Partition{TopicID: records.UUID{1}, Replicas: []int32{1}})
-	s.config.Controller = c
+	s.config.Controller, s.config.Admin = c, c
 	wantInBody(t, s, "/v1/topics/orders?include=effectiveConfigs", "The reason needs the permission Describe on the cluster.")
 }
 
@@ -243,7 +243,7 @@ func TestEffectiveConfigsAreWhatBrokersAnswer(t *testing.T) {
 		stored(image.ConfigTopic, "a", "cleanup.policy", "compact"), stored(image.ConfigTopic, "a", "plugin.key", "hunter2"),
 		stored(image.ConfigBroker, "", "message.max.bytes", "7"), stored(image.ConfigBroker, "", "log.segment.bytes", "2000000"),
 		stored(image.ConfigBroker, "3", "log.segment.bytes", "3000000"), stored(image.ConfigBroker, "3", "ssl.key.password", "hunter2"))
-	s := New(Config{Controller: c})
+	s := newServer(Config{Controller: c})
 	want := func(path string, lines ...string) {
 		t.Helper()
 		body := get(s, path+"?include=effectiveConfigs").Body.String()
@@ -292,7 +292,7 @@ func TestBrokersSayWhoDrainsOrDemotesThem(t *testing.T) {
 	} {
 		c.image = with(c.image, &records.Config{ResourceType: image.ConfigBroker, ResourceName: "2147483647", Name: "yakt.balance." + key, Value: &value})
 	}
-	s := New(Config{Controller: c})
+	s := newServer(Config{Controller: c})
 	wantInBody(t, s, "/v1/brokers/1", `"draining":true,"drainingBy":["operator"],"demoted":false`)
 	wantInBody(t, s, "/v1/brokers", `"drainingBy":["repair.after"]`, `"draining":false,"demoted":true,"demotedBy":["operator","demote.after"]`)
 }

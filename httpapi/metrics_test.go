@@ -8,7 +8,7 @@ import (
 )
 
 func TestMetricsCountResponsesByStatus(t *testing.T) {
-	s := New(Config{Controller: &fakeController{}})
+	s := newServer(Config{Controller: &fakeController{}})
 	for _, path := range []string{"/livez", "/get_metadata", "/nowhere"} {
 		s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, path, nil))
 	}

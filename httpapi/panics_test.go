@@ -9,7 +9,7 @@ import (
 
 func TestPanicFailsOnlyItsRequest(t *testing.T) {
 	var reported []string
-	s := New(Config{
+	s := newServer(Config{
 		Controller: &fakeController{},
 		OnPanic:    func(request, _, _ string, _ any) { reported = append(reported, request) },
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

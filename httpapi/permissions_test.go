@@ -34,7 +34,7 @@ func guarded(t *testing.T, acls ...records.AccessControlEntry) *Server {
 	for i, r := range all {
 		e.Replay(r, int64(i))
 	}
-	return New(Config{Controller: &fakeController{image: e.Image()}, Authorizer: authorizer})
+	return newServer(Config{Controller: &fakeController{image: e.Image()}, Authorizer: authorizer})
 }
 
 func entry(on access.Resource, op access.Operation) records.AccessControlEntry {

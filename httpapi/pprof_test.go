@@ -7,7 +7,7 @@ import (
 )
 
 func TestProfilesAreOnlyForThisMachine(t *testing.T) {
-	s := New(Config{Controller: &fakeController{}})
+	s := newServer(Config{Controller: &fakeController{}})
 	for _, test := range []struct {
 		name, from, host, header string
 		status                   int
@@ -40,7 +40,7 @@ func TestCommandLineStaysHidden(t *testing.T) {
 	r := httptest.NewRequest(http.MethodGet, "/debug/pprof/cmdline", nil)
 	r.RemoteAddr, r.Host = "127.0.0.1:40000", "127.0.0.1:5010"
 	w := httptest.NewRecorder()
-	New(Config{Controller: &fakeController{}}).ServeHTTP(w, r)
+	newServer(Config{Controller: &fakeController{}}).ServeHTTP(w, r)
 	if w.Code != http.StatusNotFound {
 		t.Errorf("status %d: %q", w.Code, w.Body)
 	}

@@ -61,7 +61,7 @@ func (s *Server) registerProducer(r *changeRequest, _ noBody) (allocatedBlockJSO
 		return allocatedBlockJSON{}, p
 	}
 
-	response, err := s.config.Controller.AllocateProducerIDsFor(r.ctx, r.caller, id)
+	response, err := s.config.Admin.AllocateProducerIDsFor(r.ctx, r.caller, id)
 	if err := manualError(response, err); err != nil {
 		return allocatedBlockJSON{}, err
 	}

@@ -5,9 +5,6 @@ package httpapi
 import (
 	"context"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/events"
 	"yakt/controller/image"
@@ -15,22 +12,8 @@ import (
 	"yakt/httpapi/risks"
 )
 
-// reassignmentPreviewer is the part of the controller that previews need. It is not in Controller, because other programs may
-// implement that interface.
-type reassignmentPreviewer interface {
-	ForecastReassignments(context.Context, []query.PartitionOrder) query.Forecast
-	PlanReassignments(context.Context, access.Caller, *kmsg.AlterPartitionAssignmentsRequest) (kmsg.Response, error)
-}
-
-var _ reassignmentPreviewer = (*controller.Controller)(nil)
-
 // previewReassignments returns the risks of a valid plan, and the plan that would undo it.
 func (s *Server) previewReassignments(r *changeRequest, entries []assignment) (found []risks.Risk, rollback []query.PartitionOrder) {
-	previewer, ok := s.config.Controller.(reassignmentPreviewer)
-	if !ok {
-		return []risks.Risk{risks.Unchecked("the plan", "this server's controller lacks the method ForecastReassignments")}, nil
-	}
-
 	v := s.viewerOf(r.Request)
 	var visible []query.PartitionOrder
 	for _, a := range entries {
@@ -43,7 +26,7 @@ func (s *Server) previewReassignments(r *changeRequest, entries []assignment) (f
 		unchecked = append(unchecked, risks.Unchecked("some partitions", "that needs DESCRIBE on their topics"))
 	}
 
-	forecast := previewer.ForecastReassignments(r.ctx, visible)
+	forecast := s.config.Admin.ForecastReassignments(r.ctx, visible)
 	if hidden := v.hideStalls(&forecast); hidden {
 		unchecked = append(unchecked, risks.Unchecked("writes during the move", "that needs DESCRIBE_CONFIGS on the topic"))
 	}

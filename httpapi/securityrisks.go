@@ -10,22 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
-
-// securityPlanner is the part of the controller that validates these changes. It is not in Controller, because other
-// programs may implement that interface.
-type securityPlanner interface {
-	PlanACLs(*image.Image, access.Caller, kmsg.Request) (kmsg.Response, []records.Record, error)
-	PlanUserChange(*image.Image, access.Caller, plan.UserChange) (plan.ManualResponse, []records.Record)
-}
-
-var _ securityPlanner = (*controller.Controller)(nil)
 
 // securityPlan is a change that was only validated.
 type securityPlan struct {
@@ -50,12 +40,8 @@ func (s *Server) handleACLs(r *changeRequest, req kmsg.Request) (resp kmsg.Respo
 		return resp, planned, err
 	}
 
-	planner, ok := s.config.Controller.(securityPlanner)
-	if !ok {
-		return nil, planned, lacksMethod("PlanACLs")
-	}
 	planned.before = s.viewerOf(r.Request)
-	runInTurn(func() { resp, planned.records, err = planner.PlanACLs(planned.before.image, r.caller, req) })
+	runInTurn(func() { resp, planned.records, err = s.config.Admin.PlanACLs(planned.before.image, r.caller, req) })
 	if deletion, isDeletion := resp.(*kmsg.DeleteACLsResponse); isDeletion && !planned.isVisible() {
 		for i := range deletion.Results {
 			deletion.Results[i].MatchingACLs = nil
@@ -90,13 +76,9 @@ func (s *Server) aclRisks(ctx context.Context, planned securityPlan, requested [
 
 // validateUserChange answers a change of a user without making it.
 func (s *Server) validateUserChange(r *changeRequest, change plan.UserChange) (changedUserJSON, error) {
-	planner, ok := s.config.Controller.(securityPlanner)
-	if !ok {
-		return changedUserJSON{}, lacksMethod("PlanUserChange")
-	}
 	planned := securityPlan{before: s.viewerOf(r.Request)}
 	var response plan.ManualResponse
-	response, planned.records = planner.PlanUserChange(planned.before.image, r.caller, change)
+	response, planned.records = s.config.Admin.PlanUserChange(planned.before.image, r.caller, change)
 	if !planned.isVisible() && response.Refusal != nil && response.Refusal.Err == kerr.ResourceNotFound {
 		response.Refusal = nil // It would tell that the user does not exist.
 	}

@@ -37,10 +37,16 @@ func testServer(edit func(*Config)) *Server {
 	if edit != nil {
 		edit(&config)
 	}
+	return newServer(config)
+}
+
+// newServer returns a server whose controller is also its Admin, as on a node.
+func newServer(config Config) *Server {
+	config.Admin = config.Controller.(Admin)
 	return New(config)
 }
 
-func serverOf(c Controller) *Server {
+func serverOf(c Reader) *Server {
 	return testServer(func(config *Config) { config.Controller = c })
 }
 
@@ -208,7 +214,7 @@ func TestHeadHasNoBody(t *testing.T) {
 	}
 }
 
-// slowReader is a Controller that reads its log for a second after a request was canceled.
+// slowReader is a controller that reads its log for a second after a request was canceled.
 type slowReader struct {
 	fakeController
 	running atomic.Bool

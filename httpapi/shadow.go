@@ -11,8 +11,7 @@ import (
 	"strings"
 )
 
-// Shadow makes a Server that of a shadow. Such a server refuses all changes. Of its Controller it calls only Image, Leader,
-// and Handle with requests that read.
+// Shadow makes a Server that of a shadow. Such a server refuses all changes, and has no Admin.
 type Shadow struct {
 	// Report returns the answer of GET /v1/shadow.
 	Report func() json.RawMessage

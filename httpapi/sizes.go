@@ -50,8 +50,8 @@ type shownSizes struct {
 
 // askSizes returns recent sizes. If topic is not nil, they are from after its creation.
 func (s *Server) askSizes(r *http.Request, topic *image.Topic) *shownSizes {
-	if asker, ok := s.config.Controller.(brokerAsker); ok {
-		if sizes := asker.ReplicaSizes(r.Context(), topic); sizes != nil {
+	if s.config.Admin != nil {
+		if sizes := s.config.Admin.ReplicaSizes(r.Context(), topic); sizes != nil {
 			return &shownSizes{Sizes: sizes}
 		}
 	}

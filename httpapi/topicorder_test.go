@@ -16,7 +16,7 @@ func TestTopicsAreSortedAcrossPages(t *testing.T) {
 		[]records.Record{brokerIn(1, "a")},
 		topicOn("a", 2, 1), topicOn("b", 10, 1), topicOn("c", 1, 1), topicOn("d", 2, 1), topicOn("e", 9, 1),
 		[]records.Record{offline})...)
-	s := New(Config{Controller: &fakeController{image: img}})
+	s := newServer(Config{Controller: &fakeController{image: img}})
 
 	for order, want := range map[string]string{
 		"name": "abcde", "-name": "edcba", "partitions": "cadeb", "-partitions": "beadc", "state": "dabce", "-state": "abced",

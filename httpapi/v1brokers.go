@@ -6,14 +6,12 @@ package httpapi
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
@@ -343,14 +341,6 @@ type retiredBrokerJSON struct {
 	Offset      int64 `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
 
-// brokerRetirer is the part of the controller that DELETE needs. It is not in Controller, because
-// other programs may implement that interface.
-type brokerRetirer interface {
-	RetireBroker(context.Context, access.Caller, int32) (plan.ManualResponse, error)
-}
-
-var _ brokerRetirer = (*controller.Controller)(nil)
-
 // retireBroker unregisters a broker that will not return. The controller checks the permission, and refuses while the
 // broker may be running or may have the only good copy of a partition.
 func (s *Server) retireBroker(r *changeRequest, _ noBody) (retiredBrokerJSON, error) {
@@ -358,12 +348,8 @@ func (s *Server) retireBroker(r *changeRequest, _ noBody) (retiredBrokerJSON, er
 	if failure != nil {
 		return retiredBrokerJSON{}, failure
 	}
-	retirer, ok := s.config.Controller.(brokerRetirer)
-	if !ok {
-		return retiredBrokerJSON{}, lacksMethod("RetireBroker")
-	}
 
-	response, err := retirer.RetireBroker(r.ctx, r.caller, id)
+	response, err := s.config.Admin.RetireBroker(r.ctx, r.caller, id)
 	if err != nil {
 		return retiredBrokerJSON{}, err
 	}

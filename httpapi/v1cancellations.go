@@ -208,11 +208,7 @@ func (s *Server) alterAssignments(r *changeRequest, req *kmsg.AlterPartitionAssi
 	if p := s.checkPermission(r.Request, access.Alter, access.Cluster); p != nil {
 		return nil, p
 	}
-	previewer, ok := s.config.Controller.(reassignmentPreviewer)
-	if !ok {
-		return nil, lacksMethod("PlanReassignments")
-	}
-	return previewer.PlanReassignments(r.ctx, r.caller, req)
+	return s.config.Admin.PlanReassignments(r.ctx, r.caller, req)
 }
 
 // describeCancellations returns the response after cancelReassignments.

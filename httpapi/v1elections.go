@@ -12,7 +12,6 @@ package httpapi
 // The code here finds the partitions that need an election, and sums up the outcome. The controller picks the leaders.
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -80,33 +79,6 @@ type electionJSON struct {
 	Detail    string `json:"detail" doc:"What is at risk, or why the election has failed."`
 }
 
-// The following interfaces are not part of Controller. Other programs may implement that one, and a further method
-// would break them.
-
-// electionHolder is a controller that asks the brokers about their logs before it elects. The last two arguments are
-// the broker that is to win unclean elections, or nil, and whether this is a dry run.
-type electionHolder interface {
-	HoldElections(context.Context, access.Caller, *kmsg.ElectLeadersRequest, *int32, bool) (controller.Elections, error)
-}
-
-// electionPlanner is a controller that can say what Kafka's ElectLeaders would do, without doing it.
-type electionPlanner interface {
-	PlanElections(context.Context, access.Caller, *kmsg.ElectLeadersRequest) (
-		*kmsg.ElectLeadersResponse, []records.Record, error)
-}
-
-// restoredElector is a controller that can end the waits after a restore. The last two arguments say whether to include the
-// partitions that may have moved, and whether this is a dry run.
-type restoredElector interface {
-	ElectRestored(context.Context, access.Caller, *kmsg.ElectLeadersRequest, bool, bool) (controller.Elections, error)
-}
-
-var (
-	_ restoredElector = (*controller.Controller)(nil)
-	_ electionPlanner = (*controller.Controller)(nil)
-	_ electionHolder  = (*controller.Controller)(nil)
-)
-
 const (
 	// electLeadersVersion is the newest version of Kafka's ElectLeaders.
 	electLeadersVersion = 2
@@ -119,7 +91,7 @@ const (
 
 // elect holds the elections that a request asks for, or only says what they would do.
 func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) {
-	// Unlike with other changes, the controller does not check this: HoldElections and PlanElections trust their caller.
+	// Unlike with other changes, the controller does not check this: HoldElections and ElectRestored trust their caller.
 	if p := s.checkPermission(r.Request, access.Alter, access.Cluster); p != nil {
 		return electionsJSON{}, p
 	}
@@ -298,40 +270,10 @@ func (e *electionRun) electLeadersRequest(partitions []image.Place) *kmsg.ElectL
 // send has the controller hold the elections, or only plan them in a dry run.
 func (e *electionRun) send(req *kmsg.ElectLeadersRequest) (controller.Elections, error) {
 	if e.restored {
-		elector, ok := e.server.config.Controller.(restoredElector)
-		if !ok {
-			return controller.Elections{}, lacksMethod("ElectRestored")
-		}
-		return elector.ElectRestored(e.request.ctx, e.request.caller, req, e.includeEmpty, e.result.DryRun)
+		return e.server.config.Admin.ElectRestored(e.request.ctx, e.request.caller, req, e.includeEmpty, e.result.DryRun)
 	}
 
-	holder, ok := e.server.config.Controller.(electionHolder)
-	if !ok {
-		return e.sendWithoutAskingBrokers(req)
-	}
-	return holder.HoldElections(e.request.ctx, e.request.caller, req, e.winner, e.result.DryRun)
-}
-
-// sendWithoutAskingBrokers is send for the Controller of another program, which cannot ask the brokers about their
-// logs. It falls back to Kafka's own elections.
-func (e *electionRun) sendWithoutAskingBrokers(req *kmsg.ElectLeadersRequest) (controller.Elections, error) {
-	// Kafka's request cannot name a winner, so another broker might be elected.
-	if e.winner != nil {
-		return controller.Elections{}, lacksMethod("HoldElections")
-	}
-
-	if e.result.DryRun {
-		planner, ok := e.server.config.Controller.(electionPlanner)
-		if !ok {
-			return controller.Elections{}, lacksMethod("PlanElections")
-		}
-		resp, planned, err := planner.PlanElections(e.request.ctx, e.request.caller, req)
-		return controller.Elections{Response: resp, Records: planned}, err
-	}
-
-	resp, err := e.server.config.Controller.Handle(e.request.ctx, e.request.caller, req)
-	elected, _ := resp.(*kmsg.ElectLeadersResponse) // After an error there is no response.
-	return controller.Elections{Response: elected}, err
+	return e.server.config.Admin.HoldElections(e.request.ctx, e.request.caller, req, e.winner, e.result.DryRun)
 }
 
 // addOutcomes adds each partition of the controller's response to the result.
@@ -355,7 +297,7 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 				e.noteWaiting(partition.ErrorCode, finding)
 			} else {
 				// A dry run leaves the image as it is. Its winners are in the planned records, one for each success
-				// and in the order of the response. Both electionHolder and electionPlanner must keep to that.
+				// and in the order of the response.
 				if e.result.DryRun {
 					outcome.Leader = planned[0].(*records.PartitionChange).Leader
 					planned = planned[1:]

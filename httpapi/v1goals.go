@@ -6,16 +6,12 @@ package httpapi
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"math"
 	"net/http"
 	"time"
 
-	"yakt/controller"
-	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/wire/minrate"
 )
@@ -47,19 +43,6 @@ func (s *Server) goalRoutes() []route {
 	}}
 }
 
-// balancer is the part of the controller that these routes need. It is not in Controller, because
-// other programs may implement that interface.
-type balancer interface {
-	// ChangeGoals previews a change of the goals, and stores it if the change says so.
-	ChangeGoals(context.Context, access.Caller, query.GoalChange) (query.Preview, *plan.Refusal, error)
-	// GoalProgress says how far the goals are. It returns nil unless this node is the active controller.
-	GoalProgress() *query.Progress
-	// BrokerLoads returns what each broker holds now and once the goals are reached. It reads all partitions.
-	BrokerLoads() []query.BrokerLoad
-}
-
-var _ balancer = (*controller.Controller)(nil)
-
 // goalsJSON is the response to GET /v1/goals.
 type goalsJSON struct {
 	query.Progress
@@ -81,17 +64,13 @@ func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 	if s.config.Shadow != nil {
 		return refusedByShadow("has no balancer")
 	}
-	b, ok := s.config.Controller.(balancer)
-	if !ok {
-		return lacksMethod("GoalProgress")
-	}
 	withBrokers, p := booleanParameter(r.URL.Query(), "brokers", true)
 	if p != nil {
 		return p
 	}
 
 	// Only the active controller knows the progress. So other nodes forward this request, although it is a read.
-	progress := b.GoalProgress()
+	progress := s.config.Admin.GoalProgress()
 	if progress == nil {
 		ctx, cancel := minrate.WithTimeout(r.Context(), progressTimeout)
 		defer cancel()
@@ -113,7 +92,7 @@ func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 		Offset:            v.image.EndOffset(),
 	}
 	if withBrokers {
-		result.Brokers = orEmpty(b.BrokerLoads())
+		result.Brokers = orEmpty(s.config.Admin.BrokerLoads())
 	}
 	writeJSON(w, http.StatusOK, result)
 	return nil
@@ -182,16 +161,12 @@ func (body goalsBody) toChange() (query.GoalChange, *problem) {
 
 // changeGoals returns what a change of the goals would move. It also stores the change if the body says so.
 func (s *Server) changeGoals(r *changeRequest, body goalsBody) (query.Preview, error) {
-	b, ok := s.config.Controller.(balancer)
-	if !ok {
-		return query.Preview{}, lacksMethod("ChangeGoals")
-	}
 	change, p := body.toChange()
 	if p != nil {
 		return query.Preview{}, p
 	}
 
-	preview, refusal, err := s.changeGoalsWithGuarantee(r, b, change)
+	preview, refusal, err := s.changeGoalsWithGuarantee(r, change)
 	if err != nil {
 		return query.Preview{}, err
 	}

@@ -12,7 +12,7 @@ import (
 	"yakt/controller/query"
 )
 
-// fakeBalancer adds the balancer's methods to a fakeController.
+// fakeBalancer adds a balancer to a fakeController.
 type fakeBalancer struct {
 	*fakeController
 	progress *query.Progress
@@ -87,7 +87,7 @@ func TestGoalsNameOnlyVisibleTopics(t *testing.T) {
 		Goals:   []query.Goal{{Kind: query.GoalReplicas, Topic: "secret", Replicas: 3}},
 		Running: []query.RunningMove{{Topic: "secret"}}, Blocked: blocked,
 	}, query.Preview{Blocked: blocked, Stalling: blocked}}
-	s.config.Controller = fake
+	s.config.Controller, s.config.Admin = fake, fake
 	for _, body := range []string{get(s, "/v1/goals").Body.String(), send(s, "POST", "/v1/goals", "{}").Body.String()} {
 		if strings.Contains(body, "secret") || !strings.Contains(body, `{"count":2,"first":[{"topic":"orders"`) {
 			t.Error(body)

@@ -5,14 +5,11 @@ package httpapi
 // checks the permissions for a change. Responses name only the protected topics that the caller may describe.
 
 import (
-	"context"
 	"maps"
 	"net/http"
 	"slices"
 	"time"
 
-	"yakt/controller"
-	"yakt/controller/access"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 )
@@ -41,24 +38,6 @@ func (s *Server) policyRoutes() []route {
 		change: changeOrPreviewBy(s.tryPolicies),
 	}}
 }
-
-// policyChanger is the part of the controller that POST needs. It is not in Controller, because
-// other programs may implement that interface.
-type policyChanger interface {
-	// ChangePolicies calls its last argument exactly once: with a refusal, or with nil when the change is committed.
-	ChangePolicies(context.Context, access.Caller, plan.PolicyChange, func(*plan.Refusal))
-}
-
-// policyTrier is the same for a trial.
-type policyTrier interface {
-	// TryPolicies returns what the policies would do under some assumptions.
-	TryPolicies(context.Context, access.Caller, query.TrialAssumptions) (query.PolicyTrial, *plan.Refusal)
-}
-
-var (
-	_ policyChanger = (*controller.Controller)(nil)
-	_ policyTrier   = (*controller.Controller)(nil)
-)
 
 // policiesJSON is the response of GET and POST /v1/policies.
 type policiesJSON struct {
@@ -130,17 +109,13 @@ func policyValues(set configValues) (map[string]string, *problem) {
 
 // changePolicies makes a change, all or nothing, and returns the policies after it.
 func (s *Server) changePolicies(r *changeRequest, body policiesBody) (policiesJSON, error) {
-	changer, ok := s.config.Controller.(policyChanger)
-	if !ok {
-		return policiesJSON{}, lacksMethod("ChangePolicies")
-	}
 	change, p := body.toChange()
 	if p != nil {
 		return policiesJSON{}, p
 	}
 
 	before := s.viewerOf(r.Request).policies().Policies
-	if err := commitPolicyChange(r, changer, change); err != nil {
+	if err := s.commitPolicyChange(r, change); err != nil {
 		return policiesJSON{}, err
 	}
 
@@ -152,10 +127,10 @@ func (s *Server) changePolicies(r *changeRequest, body policiesBody) (policiesJS
 
 // commitPolicyChange passes a change to the controller, and waits until it is committed or refused, or the request's
 // time is over.
-func commitPolicyChange(r *changeRequest, changer policyChanger, change plan.PolicyChange) error {
+func (s *Server) commitPolicyChange(r *changeRequest, change plan.PolicyChange) error {
 	// The channel has room for the answer, so that the controller does not block if nobody waits any more.
 	done := make(chan *plan.Refusal, 1)
-	changer.ChangePolicies(r.ctx, r.caller, change, func(refusal *plan.Refusal) { done <- refusal })
+	s.config.Admin.ChangePolicies(r.ctx, r.caller, change, func(refusal *plan.Refusal) { done <- refusal })
 
 	select {
 	case refusal := <-done:
@@ -200,16 +175,12 @@ func (trialBody) isPreview() bool { return true }
 
 // tryPolicies returns what the policies would do.
 func (s *Server) tryPolicies(r *changeRequest, body trialBody) (query.PolicyTrial, error) {
-	trier, ok := s.config.Controller.(policyTrier)
-	if !ok {
-		return query.PolicyTrial{}, lacksMethod("TryPolicies")
-	}
 	values, p := policyValues(body.Set)
 	if p != nil {
 		return query.PolicyTrial{}, p
 	}
 
-	trial, refusal := trier.TryPolicies(r.ctx, r.caller, query.TrialAssumptions{Set: values, Dead: body.Dead})
+	trial, refusal := s.config.Admin.TryPolicies(r.ctx, r.caller, query.TrialAssumptions{Set: values, Dead: body.Dead})
 	if refusal != nil {
 		return query.PolicyTrial{}, kafkaProblem(refusal.Err, refusal.Message)
 	}

@@ -2,27 +2,11 @@ package httpapi
 
 // This file has the route with which an operator ends the suspension of the controller's queries to a broker.
 
-import (
-	"context"
-
-	"yakt/controller"
-	"yakt/controller/access"
-	"yakt/controller/plan"
-)
-
 // resumedQueriesJSON is the response to POST /v1/brokers/{id}/resume-queries.
 type resumedQueriesJSON struct {
 	BrokerID int32 `json:"brokerId"`
 	Offset   int64 `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 }
-
-// queryResumer is the part of the controller that the route needs. It is not in Controller, because other programs may
-// implement that interface.
-type queryResumer interface {
-	ResumeQueries(context.Context, access.Caller, int32) (plan.ManualResponse, error)
-}
-
-var _ queryResumer = (*controller.Controller)(nil)
 
 // resumeQueries clears the mark of a broker. The controller checks the permission.
 func (s *Server) resumeQueries(r *changeRequest, _ noBody) (resumedQueriesJSON, error) {
@@ -30,12 +14,8 @@ func (s *Server) resumeQueries(r *changeRequest, _ noBody) (resumedQueriesJSON, 
 	if failure != nil {
 		return resumedQueriesJSON{}, failure
 	}
-	resumer, ok := s.config.Controller.(queryResumer)
-	if !ok {
-		return resumedQueriesJSON{}, lacksMethod("ResumeQueries")
-	}
 
-	response, err := resumer.ResumeQueries(r.ctx, r.caller, id)
+	response, err := s.config.Admin.ResumeQueries(r.ctx, r.caller, id)
 	if err != nil {
 		return resumedQueriesJSON{}, err
 	}

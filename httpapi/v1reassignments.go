@@ -4,7 +4,6 @@ package httpapi
 // AlterPartitionReassignments, so they set no throttle, unlike the goals of the balancer.
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"iter"
@@ -16,8 +15,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller"
-	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/query"
@@ -282,14 +279,6 @@ type startedReassignmentsJSON struct {
 	validationJSON
 }
 
-// reassigner is the part of the controller that POST needs. It is not in Controller, because other programs may
-// implement that interface.
-type reassigner interface {
-	Reassign(context.Context, access.Caller, plan.Reassignments) (plan.ManualResponse, error)
-}
-
-var _ reassigner = (*controller.Controller)(nil)
-
 // postReassignments starts reassignments, all or none.
 func (s *Server) postReassignments(r *changeRequest, body postReassignmentsBody) (startedReassignmentsJSON, error) {
 	if version := valueOr(body.Version, 1); version != 1 {
@@ -312,11 +301,7 @@ func (s *Server) postReassignments(r *changeRequest, body postReassignmentsBody)
 		req.Topics = appendAssignment(req.Topics, image.Place{Topic: a.Topic, Partition: a.Partition}, a.Replicas)
 	}
 
-	starter, ok := s.config.Controller.(reassigner)
-	if !ok {
-		return startedReassignmentsJSON{}, lacksMethod("Reassign")
-	}
-	response, err := starter.Reassign(r.ctx, r.caller, plan.Reassignments{Request: req, ValidateOnly: r.validateOnly})
+	response, err := s.config.Admin.Reassign(r.ctx, r.caller, plan.Reassignments{Request: req, ValidateOnly: r.validateOnly})
 	if err := manualError(response, err); err != nil {
 		return startedReassignmentsJSON{}, err
 	}

@@ -34,7 +34,7 @@ func TestTopicsHaveTheStateThatWhyGives(t *testing.T) {
 		1: {Condition: query.Serving}, 2: {Condition: query.Serving}, 3: {Condition: query.Silent},
 	}}}
 	leader.Role, leader.Reachable, leader.CaughtUp = "leader", true, true
-	s := New(Config{Controller: &fakeController{image: img}, Facts: func(context.Context) (Facts, error) {
+	s := newServer(Config{Controller: &fakeController{image: img}, Facts: func(context.Context) (Facts, error) {
 		return Facts{Source: health.Source{Time: time.Now()}, Members: []MemberFacts{leader}}, nil
 	}})
 

@@ -5,14 +5,12 @@ package httpapi
 // The controller checks the permissions for the changes.
 
 import (
-	"context"
 	"iter"
 	"net/http"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
@@ -276,14 +274,6 @@ type changedTopicJSON struct {
 	validationJSON
 }
 
-// topicChanger is the part of the controller that PATCH needs. It is not in Controller, because
-// other programs may implement that interface.
-type topicChanger interface {
-	ChangeTopic(context.Context, access.Caller, plan.TopicChange) (plan.ManualResponse, error)
-}
-
-var _ topicChanger = (*controller.Controller)(nil)
-
 // patchTopic changes the configs of a topic and adds partitions, all or nothing.
 func (s *Server) patchTopic(r *changeRequest, body patchTopicBody) (changedTopicJSON, error) {
 	values, p := body.Configs.texts()
@@ -293,14 +283,10 @@ func (s *Server) patchTopic(r *changeRequest, body patchTopicBody) (changedTopic
 	if values == nil && body.NumPartitions == nil {
 		return changedTopicJSON{}, badRequest("The body requests no change; add the field numPartitions, configs or both.")
 	}
-	changer, ok := s.config.Controller.(topicChanger)
-	if !ok {
-		return changedTopicJSON{}, lacksMethod("ChangeTopic")
-	}
 
 	name := pathParameter(r.Request, "name")
 	change := plan.TopicChange{Name: name, Configs: values, NumPartitions: body.NumPartitions, ValidateOnly: r.validateOnly}
-	response, err := changer.ChangeTopic(r.ctx, r.caller, change)
+	response, err := s.config.Admin.ChangeTopic(r.ctx, r.caller, change)
 	if err := manualError(response, err); err != nil {
 		return changedTopicJSON{}, err
 	}
@@ -337,20 +323,9 @@ func (s *Server) deleteTopic(r *changeRequest, _ noBody) (changedTopicJSON, erro
 	return changedTopicJSON{Name: name, TopicID: deleted.TopicID, Offset: offset}, nil
 }
 
-// topicDeletionValidator is the part of the controller that a DELETE with validateOnly needs. See topicChanger.
-type topicDeletionValidator interface {
-	ValidateTopicDeletion(ctx context.Context, from access.Caller, name string) (plan.ManualResponse, error)
-}
-
-var _ topicDeletionValidator = (*controller.Controller)(nil)
-
 // validateTopicDeletion answers as deleteTopic would, and deletes nothing.
 func (s *Server) validateTopicDeletion(r *changeRequest, name string) (changedTopicJSON, error) {
-	validator, ok := s.config.Controller.(topicDeletionValidator)
-	if !ok {
-		return changedTopicJSON{}, lacksMethod("ValidateTopicDeletion")
-	}
-	response, err := validator.ValidateTopicDeletion(r.ctx, r.caller, name)
+	response, err := s.config.Admin.ValidateTopicDeletion(r.ctx, r.caller, name)
 	if err := manualError(response, err); err != nil {
 		return changedTopicJSON{}, err
 	}

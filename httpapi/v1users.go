@@ -4,7 +4,6 @@ package httpapi
 // (KIP-554) for one or both mechanisms. No response has a salt or a key. passwords.go parses the body of a PUT.
 
 import (
-	"context"
 	"fmt"
 	"iter"
 	"net/http"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
@@ -217,14 +215,6 @@ func (s *Server) deleteUser(r *changeRequest, _ noBody) (changedUserJSON, error)
 	return s.changeUser(r, change)
 }
 
-// userChanger is the part of the controller that changes users. It is not in Controller, because other programs may
-// implement that interface.
-type userChanger interface {
-	ChangeUser(context.Context, access.Caller, plan.UserChange) (plan.ManualResponse, error)
-}
-
-var _ userChanger = (*controller.Controller)(nil)
-
 // changeUser applies a change to the user in the path.
 func (s *Server) changeUser(r *changeRequest, change plan.UserChange) (changedUserJSON, error) {
 	change.Name = pathParameter(r.Request, "name")
@@ -232,12 +222,7 @@ func (s *Server) changeUser(r *changeRequest, change plan.UserChange) (changedUs
 		return s.validateUserChange(r, change)
 	}
 
-	changer, ok := s.config.Controller.(userChanger)
-	if !ok {
-		return changedUserJSON{}, lacksMethod("ChangeUser")
-	}
-
-	response, err := changer.ChangeUser(r.ctx, r.caller, change)
+	response, err := s.config.Admin.ChangeUser(r.ctx, r.caller, change)
 	if err := manualError(response, err); err != nil {
 		return changedUserJSON{}, err
 	}

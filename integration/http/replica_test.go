@@ -185,7 +185,7 @@ func (r *replica) clientMetadata() any {
 
 // fixedController returns one image and its leader. All other methods panic.
 type fixedController struct {
-	httpapi.Controller
+	httpapi.Reader
 	img    *image.Image
 	leader int32
 }

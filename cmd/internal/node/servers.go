@@ -111,6 +111,7 @@ func (n *Node) httpConfig() httpapi.Config {
 	return httpapi.Config{
 		NodeID:     settings.NodeID,
 		Controller: n.controller,
+		Admin:      n.controller,
 		History:    n.History(),
 		Ready:      n.Ready,
 		Starting:   n.whyNoLog,

@@ -102,9 +102,8 @@ func (s *shadow) reportJSON() json.RawMessage {
 	return text
 }
 
-// reader is the controller of the HTTP server. That server refuses all changes, so it calls no other methods.
+// reader is the httpapi.Reader of a shadow.
 type reader struct {
-	httpapi.Controller
 	shadow *shadow
 }
 

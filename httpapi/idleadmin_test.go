@@ -1,0 +1,87 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller"
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// idleAdmin has the methods of Admin that fakeController does not model. It fails each change, and knows no goal and no broker.
+type idleAdmin struct{}
+
+var (
+	errIdle     = newProblem(http.StatusInternalServerError, "The test's controller does not do this.")
+	idleRefusal = &plan.Refusal{Err: kerr.UnknownServerError, Message: errIdle.Detail}
+)
+
+func (idleAdmin) RetireBroker(context.Context, access.Caller, int32) (plan.ManualResponse, error) {
+	return plan.ManualResponse{}, errIdle
+}
+
+func (idleAdmin) ResumeQueries(context.Context, access.Caller, int32) (plan.ManualResponse, error) {
+	return plan.ManualResponse{}, errIdle
+}
+
+func (idleAdmin) ValidateTopicDeletion(context.Context, access.Caller, string) (plan.ManualResponse, error) {
+	return plan.ManualResponse{}, errIdle
+}
+
+func (idleAdmin) Reassign(context.Context, access.Caller, plan.Reassignments) (plan.ManualResponse, error) {
+	return plan.ManualResponse{}, errIdle
+}
+
+func (idleAdmin) ChangeUser(context.Context, access.Caller, plan.UserChange) (plan.ManualResponse, error) {
+	return plan.ManualResponse{}, errIdle
+}
+
+func (idleAdmin) PlanReassignments(context.Context, access.Caller, *kmsg.AlterPartitionAssignmentsRequest) (kmsg.Response, error) {
+	return nil, errIdle
+}
+
+func (idleAdmin) HoldElections(context.Context, access.Caller, *kmsg.ElectLeadersRequest, *int32, bool) (controller.Elections, error) {
+	return controller.Elections{}, errIdle
+}
+
+func (idleAdmin) ElectRestored(context.Context, access.Caller, *kmsg.ElectLeadersRequest, bool, bool) (controller.Elections, error) {
+	return controller.Elections{}, errIdle
+}
+
+func (idleAdmin) ChangeGoals(context.Context, access.Caller, query.GoalChange) (query.Preview, *plan.Refusal, error) {
+	return query.Preview{}, nil, errIdle
+}
+
+func (idleAdmin) ChangePolicies(_ context.Context, _ access.Caller, _ plan.PolicyChange, done func(*plan.Refusal)) {
+	done(idleRefusal)
+}
+
+func (idleAdmin) TryPolicies(context.Context, access.Caller, query.TrialAssumptions) (query.PolicyTrial, *plan.Refusal) {
+	return query.PolicyTrial{}, idleRefusal
+}
+
+func (idleAdmin) PlanUserChange(*image.Image, access.Caller, plan.UserChange) (plan.ManualResponse, []records.Record) {
+	return plan.ManualResponse{Refusal: idleRefusal}, nil
+}
+
+func (idleAdmin) PlanACLs(*image.Image, access.Caller, kmsg.Request) (kmsg.Response, []records.Record, error) {
+	return nil, nil, errIdle
+}
+
+func (idleAdmin) ForecastReassignments(context.Context, []query.PartitionOrder) query.Forecast {
+	return query.Forecast{}
+}
+
+func (idleAdmin) PlanFeatures(*image.Image, *kmsg.UpdateFeaturesRequest) []records.Record { return nil }
+func (idleAdmin) GoalProgress() *query.Progress                                           { return new(query.Progress) }
+func (idleAdmin) BrokerLoads() []query.BrokerLoad                                         { return nil }
+func (idleAdmin) ReplicaSizes(context.Context, *image.Topic) *query.Sizes                 { return nil }
+func (idleAdmin) BrokerConfigs(context.Context, []int32) *query.ConfigAnswers             { return nil }
+func (idleAdmin) BrokersWithoutAuthorizer() []int32                                       { return nil }
