@@ -70,22 +70,13 @@ func (h *History) export(ctx context.Context, from, to, since int64) ([]byte, er
 	return nil, nil
 }
 
-// encodeAnswer encodes the newest frames twice: first in the format of earlier releases (fullFrame), and then as they
-// are stored. It stops at a quarter of maxAnswer, which leaves room for the second copy. The peer asks again for the rest.
+// encodeAnswer encodes the newest frames as they are stored. It stops at half of maxAnswer, which leaves room for the
+// frame that crosses that limit. The peer asks again for the rest.
 func encodeAnswer(sum checksum, frames []frame) []byte {
-	var inFull []frame
-	size := 0
-	for _, f := range slices.Backward(frames) {
-		if size >= maxAnswer/4 {
-			break
-		}
-		full := f.inFull()
-		inFull = append(inFull, full)
-		size += len(full.payload)
+	first, size := len(frames), 0
+	for first > 0 && size < maxAnswer/2 {
+		first--
+		size += frameHeader + len(frames[first].payload)
 	}
-	slices.Reverse(inFull)
-	asStored := frames[len(frames)-len(inFull):]
-
-	data := sum.appendFrames(nil, inFull)
-	return sum.appendFrames(data, asStored)
+	return sum.appendFrames(nil, frames[first:])
 }

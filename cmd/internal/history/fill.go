@@ -6,9 +6,9 @@ package history
 // A node asks for the events of a gap one segment at a time, the newest first:
 //
 //	question   from int64 │ to int64 │ the oldest timestamp of interest int64
-//	answer     length int32; -1: ask again soon │ frames in full │ the same frames as stored
+//	answer     length int32; -1: ask again soon │ frames as stored
 //
-// Earlier releases send the frames in full alone, and ignore what follows them.
+// The previous release sends a copy of the frames in full before them. It also accepts an answer without that copy.
 
 import (
 	"context"
@@ -286,12 +286,12 @@ func readAnswer(answer io.Reader) ([]byte, error) {
 }
 
 // segmentOfAnswer returns the segment in an answer, or nil if that is damaged. It prefers the frames as the peer
-// stores them, which are smaller and have all fields, to the frames in full that precede them.
+// stores them, which are smaller and have all fields, to the frames in full that may precede them.
 func segmentOfAnswer(sum checksum, data []byte) *segment {
-	inFull := sum.rowFrames(data)
-	asStored := sum.rowFrames(data[sizeOf(inFull):])
-	if asStored == nil {
-		return segmentOf(sum, inFull)
+	firstCopy := sum.rowFrames(data)
+	secondCopy := sum.rowFrames(data[sizeOf(firstCopy):])
+	if secondCopy == nil {
+		return segmentOf(sum, firstCopy)
 	}
-	return segmentOf(sum, asStored)
+	return segmentOf(sum, secondCopy)
 }

@@ -235,20 +235,6 @@ func (f frame) validRows() []row {
 	return rows
 }
 
-// inFull returns a frame of a segment in the form that earlier releases can read.
-func (f frame) inFull() frame {
-	rows := f.validRows()
-	c := codec{full: true}
-	for i := range rows {
-		c.row(&rows[i])
-	}
-
-	f.kind = fullFrame
-	f.payload = c.data
-	f.thinned = false // Earlier releases would take the kind in lower case for damage.
-	return f
-}
-
 // sizeOf returns the size of some frames when they are encoded.
 func sizeOf(frames []frame) (bytes int) {
 	for _, f := range frames {

@@ -130,22 +130,33 @@ func TestGapIsFilledFromTheRelease(t *testing.T) {
 	})
 }
 
-// TestReleaseGetsTheBytesThatItWouldHaveWritten stores the sample in the present format. The release
-// reads the frames at the beginning of an answer.
-func TestReleaseGetsTheBytesThatItWouldHaveWritten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := open(t, t.TempDir(), new(image.Image))
-		synctest.Wait()
-		for _, want := range slices.Concat(releasedFrames(t)...) {
-			l.store.change(func() { l.store.append(want.span, must(decodeRows(want))) })
-			if len(want.payload) == 0 {
-				continue
-			}
-			got := l.store.sum.rowFrames(must(l.export(t.Context(), want.from, want.to, 0)))
-			if len(got) != 1 || got[0].kind != fullFrame || !bytes.Equal(got[0].payload, want.payload) {
-				t.Errorf("got %+v, want %+v", got, want)
-			}
+// inFull returns a frame of a segment as a fullFrame.
+func inFull(f frame) frame {
+	rows := f.validRows()
+	c := codec{full: true}
+	for i := range rows {
+		c.row(&rows[i])
+	}
+
+	f.kind = fullFrame
+	f.payload = c.data
+	f.thinned = false
+	return f
+}
+
+// The previous release sends each frame twice, and only the second copy has all fields.
+func TestAnswerWithOneCopyOrTwoGivesTheStoredFrames(t *testing.T) {
+	sum := checksumOf("cluster")
+	first, _ := encode(span{from: 1, to: 2}, []row{{Event: events.Event{Offset: 1, Time: timeOf(5), ForwardedBy: "User:broker"}}})
+	second, _ := encode(span{from: 2, to: 3}, []row{{Event: events.Event{Offset: 2, Time: timeOf(6), Topic: "orders"}}})
+	stored := sum.appendFrames(nil, []frame{first, second})
+
+	for name, answer := range map[string][]byte{
+		"one copy":   encodeAnswer(sum, []frame{first, second}),
+		"two copies": sum.appendFrames(nil, []frame{inFull(first), inFull(second), first, second}),
+	} {
+		if seg := segmentOfAnswer(sum, answer); seg == nil || !bytes.Equal(seg.data, stored) {
+			t.Errorf("%s: got %+v, want the data %v", name, seg, stored)
 		}
-		l.wantReleased()
-	})
+	}
 }
