@@ -93,6 +93,25 @@ func TestRemedyKeepsItsPlaceholdersForAHiddenTopic(t *testing.T) {
 	}
 }
 
+// The controller holds the minimum at 1 while a single replica is copied. Advice by that value would name a factor of 2.
+func TestRemedyLeavesAHeldTopicToItsMove(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree[:1], allThree[:1])
+	w.setMinISR(image.ConfigTopic, "t", 1)
+	remedy := func() string { return remedyOf(t, Status(w.img, w.Facts, seesAll).Checks, "NEXT_BROKER_FAILURE") }
+	if got := remedy(); !strings.Contains(got, "`yakt replicas t 2 --yes`") {
+		t.Errorf("with a minimum of its own: got %q, want a factor of 2", got)
+	}
+
+	w.replay(&records.Config{
+		ResourceType: image.ConfigBroker, ResourceName: "2147483647",
+		Name: "yakt.balance.policy.minisr.held." + topicID.String(), Value: new("1"),
+	})
+	if got := remedy(); !strings.Contains(got, "`yakt replicas TOPIC N --yes`") {
+		t.Errorf("with a held minimum: got %q, want no command for the topic", got)
+	}
+}
+
 func remedyOf(t *testing.T, checks []Check, code string) string {
 	t.Helper()
 	i := slices.IndexFunc(checks, func(c Check) bool { return c.Code == code })
