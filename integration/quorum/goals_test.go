@@ -173,7 +173,8 @@ func TestHandBackWaitsForTheBalancer(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
 	y := harness.StartYakt(t)
-	drainForEver(t, y, `"follower.replication.throttled.replicas": "0:7, 1:7"`)
+	// Without a minimum of its own, the topic would be held, which refuses a rollback too.
+	drainForEver(t, y, `"min.insync.replicas": "1", "follower.replication.throttled.replicas": "0:7, 1:7"`)
 	succeed(t, "goals", "--pause", "--server", y.Addr)
 	handBack(t, y, false, yes, "yakt goals --pause", "--undo", "NOT READY")
 
