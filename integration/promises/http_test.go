@@ -82,7 +82,8 @@ func servesRoutes(t *testing.T, commit string) {
 // observe returns what the scripts for a release can rely on in the answers of a program.
 func observe(t *testing.T, p program, commit string, requests []request) names {
 	facts := names{}
-	y := p.serve(t, newDir(t), withSecurity...)
+	// With this minimum, the topics are outside the guarantee in each release, so their descriptions have reasons.
+	y := p.serve(t, newDir(t), append([]string{"min.insync.replicas=1"}, withSecurity...)...)
 	send := func(r request) {
 		status, body := call(t, y, r.method, r.path, r.body)
 		name := fmt.Sprintf("%s %s %s: status %d", r.method, r.path, r.body, status)
