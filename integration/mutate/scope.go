@@ -27,6 +27,7 @@ var scope = []part{
 			"brokers.go", "clearelr.go", "crashes.go", "demotions.go", "directories.go", "earlyfencing.go", "elections.go", "electleaders.go",
 			"heartbeats.go", "lastknownelr.go", "lastleaders.go", "lostdirectories.go", "newdirectories.go", "partitionchange.go",
 			"partitions.go", "reassignments.go", "shutdowndelays.go", "transitions.go", "unassigned.go", "uncleanrecovery.go",
+			"defaults.go", "minisrholds.go", "recentisr.go", "restoreelections.go", "restorereview.go",
 		},
 		alsoTestedIn: []string{"controller", "controller/internal/recovery", "controller/internal/demotion", "controller/internal/balance"},
 	},
