@@ -302,7 +302,9 @@ func (o *oracle) checkElection(k *call, unclean bool, partition findPartition, c
 			eligible := p.InISR(p.Preferred()) && replicaOnline(s.Image, &p, p.Preferred())
 			// Under faults, any broker may look silent or crashed. Another leader then stays.
 			spared := p.HasLeader() && (!o.w.faultsOver || o.w.now < o.w.recovery.began+2*o.w.pace.session)
-			return ok && p.Leader != p.Preferred() && (!eligible || spared)
+			// Without ELR, the last member of an ISR leads again after a crash only once the logs are compared.
+			awaitsLogs := !p.HasLeader() && hasCrashedMember(s.Image, &p)
+			return ok && p.Leader != p.Preferred() && (!eligible || spared || awaitsLogs)
 		})
 	case kerr.EligibleLeadersNotAvailable.Code:
 		o.checkClaim(k, "no replica can lead", func(s state) bool {

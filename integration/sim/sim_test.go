@@ -146,7 +146,7 @@ func seeds() (first uint64, count int) {
 
 // pinnedSeeds have failed before.
 var pinnedSeeds = map[Scenario][]uint64{
-	Chaos:      {127, 130589177},
+	Chaos:      {127, 130589177, 777001231},
 	Disks:      {249779505},
 	Judgements: {1825, 1970, 2162, 249779437, 922884500},
 	Moves:      {687286918},
