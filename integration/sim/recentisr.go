@@ -45,6 +45,13 @@ func (c *changeCheck) checkRecentReplicasAreAwaited() {
 	}
 
 	past, winner := w.pastOf(key), w.broker(c.record.Leader)
+
+	// Between the steps of its fencing, a dead process can be elected once more. It never leads, and the log on its disk belongs
+	// to the next process, whose own election is checked.
+	if registered, ok := c.o.head.Broker(winner.id); ok && registered.IncarnationID != winner.processID {
+		return
+	}
+
 	lost := winner.unexplainedLosses(key, c.before.LeaderEpoch)
 	for _, id := range c.before.Replicas {
 		leftAt, hasLeft := past.leftAt[id]

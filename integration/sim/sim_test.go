@@ -147,7 +147,7 @@ func seeds() (first uint64, count int) {
 // pinnedSeeds have failed before.
 var pinnedSeeds = map[Scenario][]uint64{
 	Chaos:      {127, 130589177, 777001231},
-	Disks:      {249779505},
+	Disks:      {249779505, 777001030, 777001262},
 	Judgements: {1825, 1970, 2162, 249779437, 922884500},
 	Moves:      {687286918},
 	Policies: {9976012, 9976068, 9976074, 9976612, 249779332, 256619704, 522951516, 522951780, 687286628, 796637479,

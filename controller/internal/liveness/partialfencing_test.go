@@ -47,14 +47,16 @@ func TestPartialFencingIsCompletedOnceEachPartitionHasTwoSuccessors(t *testing.T
 }
 
 func TestPartialFencingCountsAgainstTheLimits(t *testing.T) {
-	c, crashed, second, third := partlyFenced(t)
+	c, _, second, third := partlyFenced(t)
 	third.crash()
 	c.pass(time.Second, second)
 	if third.registered().Fenced || c.logged("only one rack") != 1 {
 		t.Errorf("a second broker is fenced early: %s", &c.log)
 	}
+}
 
-	c, crashed, second, third = partlyFenced(t)
+func TestProcessThatReturnsFromAPartialFencingIsNotFencedEarlyAgain(t *testing.T) {
+	c, crashed, second, third := partlyFenced(t)
 	crashed.connect()
 	crashed.beat(nil)
 	c.growISR()
