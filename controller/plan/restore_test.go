@@ -61,6 +61,7 @@ func TestRestoreKeepsOnlyALeaderThatNoOtherCanHaveReplaced(t *testing.T) {
 		partition  records.Partition
 		minISR     string
 		fenced     []int32
+		diesLater  []int32
 		continuity map[int32]Continuity
 		anyAhead   bool
 		unclean    bool
@@ -69,6 +70,7 @@ func TestRestoreKeepsOnlyALeaderThatNoOtherCanHaveReplaced(t *testing.T) {
 		"all have run throughout":       {partition: inSyncOnThree(), minISR: "1", keeps: true},
 		"another broker is ahead":       {partition: inSyncOnThree(), minISR: "2", anyAhead: true},
 		"the leader has restarted":      {partition: inSyncOnThree(), minISR: "2", continuity: map[int32]Continuity{1: MetadataKept}},
+		"the leader has died since":     {partition: inSyncOnThree(), minISR: "2", diesLater: idList(1)},
 		"a follower is back":            {partition: inSyncOnThree(), minISR: "1", continuity: map[int32]Continuity{2: MetadataKept}, keeps: true},
 		"one is away, and two it takes": {partition: inSyncOnThree(), minISR: "2", continuity: map[int32]Continuity{2: away}, keeps: true},
 		"one is away, and one it takes": {partition: inSyncOnThree(), minISR: "1", continuity: map[int32]Continuity{2: away}},
@@ -91,6 +93,9 @@ func TestRestoreKeepsOnlyALeaderThatNoOtherCanHaveReplaced(t *testing.T) {
 			request(s, FenceBroker, id)
 		}
 		s.loseRecords(restoreTime)
+		for _, id := range test.diesLater {
+			request(s, FenceBroker, id)
+		}
 		s.doAll(continuities(test.continuity), reviewWith(test.anyAhead))
 
 		restore := s.image.Restore()

@@ -234,6 +234,9 @@ func (s *story) checkInvariants() {
 		bad := func(format string, a ...any) {
 			s.tb.Errorf("%s-%d %s: %s", t.Name, id, partitionText(p), fmt.Sprintf(format, a...))
 		}
+		if s.image.Restore().IsUnreviewed(p) {
+			return true // It does not follow the states of its brokers.
+		}
 		if p.HasLeader() {
 			b, ok := s.image.Broker(p.Leader)
 			switch {

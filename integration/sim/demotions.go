@@ -118,7 +118,8 @@ func (b *broker) waitingFollowers(r *replica, img *image.Image) (count int) {
 // checkSidelining checks a change of a partition by the policy. The scenario has no reassignments, so an AlterPartition
 // elects for no other reason.
 func (c *changeCheck) checkSidelining() {
-	elects := c.record.Leader != records.LeaderUnchanged
+	// A record that repeats the leader only raises the leader epoch.
+	elects := c.record.Leader != records.LeaderUnchanged && c.record.Leader != c.before.Leader
 	if c.api != demotionAPI && (c.api != "AlterPartition" || !elects) {
 		return
 	}

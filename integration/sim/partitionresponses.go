@@ -82,6 +82,12 @@ func (o *oracle) checkAlterPartition(k *call, req *kmsg.AlterPartitionRequest, r
 		}))
 	case kerr.OperationNotAttempted.Code:
 		o.checkClaim(k, "a restore awaits its review", awaitsReview)
+	case kerr.NotController.Code:
+		// Otherwise a broker knows only committed changes, and so does the leader.
+		o.checkClaim(k, "the broker knows an epoch that a restore has lost", func(s state) bool {
+			p, ok := partition(s)
+			return ok && s.Restore() != nil && (p.LeaderEpoch < asked.LeaderEpoch || p.PartitionEpoch < asked.PartitionEpoch)
+		})
 	case kerr.NewLeaderElected.Code:
 		o.checkClaim(k, "a completed reassignment or a demotion replaced the leader", partition.is(
 			func(p *image.Partition) bool {
@@ -91,8 +97,6 @@ func (o *oracle) checkAlterPartition(k *call, req *kmsg.AlterPartitionRequest, r
 	case kerr.IneligibleReplica.Code:
 		o.checkClaim(k, "a member of the ISR could not lead", ineligibleMember(asked, partition))
 	default:
-		// This includes NOT_CONTROLLER for a partition. A broker knows only committed changes, and
-		// so does the leader.
 		o.unexpectedError(k, told.ErrorCode)
 	}
 }

@@ -48,7 +48,7 @@ func (c *changeCheck) checkRecentReplicasAreAwaited() {
 
 	// Between the steps of its fencing, a dead process can be elected once more. It never leads, and the log on its disk belongs
 	// to the next process, whose own election is checked.
-	if registered, ok := c.o.head.Broker(winner.id); ok && registered.IncarnationID != winner.processID {
+	if winner.isRegisteredProcessGone() {
 		return
 	}
 
@@ -70,4 +70,10 @@ func (c *changeCheck) checkRecentReplicasAreAwaited() {
 				"acknowledged records that the winner lacks", id, leftAt, past.wait.offlineSince, len(saved)))
 		}
 	}
+}
+
+// isRegisteredProcessGone reports whether the process that the metadata names has ended.
+func (b *broker) isRegisteredProcessGone() bool {
+	registered, ok := b.w.oracle.head.Broker(b.id)
+	return ok && (b.state == brokerDown || registered.IncarnationID != b.processID)
 }

@@ -274,6 +274,13 @@ func (c *changeCheck) checkChangeInDoubt(now *image.Image, by author) {
 // that it lacks needs a cause.
 func (w *world) checkLeaderAfterRestore(key partitionKey, p *image.Partition, leader int32, by author) {
 	past := w.pastOf(key)
+
+	// The winner has died since it described its log, and never leads. The guarantee's check judges the next leader.
+	if w.broker(leader).isRegisteredProcessGone() {
+		w.count("winners that died before their election")
+		return
+	}
+
 	var replicas []*replica
 	for _, id := range p.Replicas {
 		if r := w.broker(id).storage.replica(key); r != nil {

@@ -154,6 +154,8 @@ var pinnedSeeds = map[Scenario][]uint64{
 		796637624, 796637966, 954203063, 955106700, 1058367720, 1058367793, 1058368008, 1058368077, 1058368179,
 		1058368552},
 	Slowness: {256619887, 1058367868},
+	Sickness: {777001075},
+	Restores: {777001003, 777001004},
 }
 
 func runSeeds(t *testing.T, scenario Scenario) {
