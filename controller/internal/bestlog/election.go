@@ -153,7 +153,14 @@ func (e *Election) replica(broker int32) (_ Replica, found bool) {
 // mayTellMore reports whether there is time for a replica to finish its answer. Until then, a wide range of epochs must not
 // settle the election in favor of a worse log.
 func (e *Election) mayTellMore(r Replica) bool {
-	return r.Unfinished && (e.DefaultCandidate == records.NoLeader || e.waitsFor(r))
+	return r.Unfinished && !e.hasWon(r) && (e.DefaultCandidate == records.NoLeader || e.waitsFor(r))
+}
+
+// hasWon reports whether a replica is the default candidate, and provably better than all others. No further answer of it can
+// change the outcome, so one that never finishes must not keep the partition offline.
+func (e *Election) hasWon(r Replica) bool {
+	isRival := func(other Replica) bool { return other.Broker != r.Broker && !r.beats(other) }
+	return r.Broker == e.DefaultCandidate && !slices.ContainsFunc(e.Replicas, isRival)
 }
 
 // withoutUnfinishedLogs returns a copy in which the logs of the replicas that may tell more are unknown.

@@ -199,6 +199,17 @@ func TestElectionWaitsForEachReplicaThatCouldChangeTheWinner(t *testing.T) {
 	})
 }
 
+func TestUnfinishedCandidateIsAwaitedOnlyIfItsAnswerMatters(t *testing.T) {
+	owesAnswer := func(r *Replica) { r.Unfinished, r.Required, r.WasRead = true, true, true }
+	candidate := like(replicaWith(1, 3, 3), owesAnswer)
+	worse, better := replicaWith(2, 3), replicaWith(3, 3, 3, 3)
+	checkDecisions(t, Election{DefaultCandidate: 1}, map[string]decision{
+		"it beats all others":      {[]Replica{candidate, worse}, Waiting, elects(1)},
+		"it beats only one of two": {[]Replica{candidate, worse, better}, TimedOut, awaits(LimitReached, 1)},
+		"a rival beats all others": {[]Replica{replicaWith(1, 3), like(better, owesAnswer)}, TimedOut, awaits(LimitReached, 3)},
+	})
+}
+
 func TestUncleanElectionPutsALeaderAboveTheRecords(t *testing.T) {
 	first, better := replicaWith(1, 3, 3), replicaWith(2, 3, 3, 3)
 	checkDecisions(t, Election{DefaultCandidate: 1, Unclean: true}, map[string]decision{
