@@ -114,7 +114,8 @@ func (s *Settings) layers(img *image.Image) configs.Layers {
 // canonical returns one spelling for all ways to write a value, such as TRUE and true, or a set in any order.
 func canonical(key, text string) string {
 	text = strings.TrimSpace(text)
-	switch key {
+	keyWithoutRevision, _, _ := strings.Cut(key, " ")
+	switch keyWithoutRevision {
 	case superUsersKey:
 		principals, _ := access.Principals(text) // A node with an invalid list does not start.
 		return joinSet(principals, ";")
