@@ -263,8 +263,8 @@ func appendThreats(threats []Replica, winner Replica, rivals []Replica) []Replic
 		}
 	}
 
-	// The winner's own log matters once there is another to compare it with.
-	if winner.Log == nil && slices.ContainsFunc(rivals, func(r Replica) bool { return r.Log != nil }) {
+	// The winner's own log matters once there is another to compare it with. An empty one beats no log.
+	if winner.Log == nil && slices.ContainsFunc(rivals, func(r Replica) bool { return r.Log != nil && r.Log.End > 0 }) {
 		threats = append(threats, winner)
 	}
 	return threats

@@ -138,6 +138,7 @@ func silent(r *Replica)      { r.Log, r.Unfenced = nil, true }
 func down(r *Replica)        { r.CanLead, r.Runs = false, false }
 func cannotLead(r *Replica)  { r.CanLead = false }
 func notExpected(r *Replica) { r.Expected = false }
+func empty(r *Replica)       { r.Log = &Log{MinEpoch: NoEpoch, MaxEpoch: NoEpoch} }
 func inDoubt(r *Replica)     { r.Log = &Log{End: r.Log.End, MinEpoch: r.Log.MinEpoch, MaxEpoch: 5} }
 
 type decision struct {
@@ -180,6 +181,7 @@ func TestElectionWaitsForEachReplicaThatCouldChangeTheWinner(t *testing.T) {
 		"the candidate never will":      {[]Replica{like(first, silent, notExpected), best}, Waiting, elects(1)},
 		"it has answered before":        {[]Replica{like(first, notExpected), best}, Waiting, elects(3)},
 		"the candidate is silent":       {[]Replica{like(first, silent), best}, Waiting, awaits(TimedOut, 1)},
+		"it is silent, the other empty": {[]Replica{like(first, silent), like(best, empty)}, Waiting, elects(1)},
 		"it is silent and alone":        {[]Replica{like(first, silent)}, Waiting, elects(1)},
 		"both are silent":               {[]Replica{like(first, silent), like(best, silent)}, Waiting, awaits(TimedOut, 3)},
 		"a worse log is unfinished":     {[]Replica{first, like(replicaWith(2, 3), unfinished)}, Waiting, awaits(TimedOut, 2)},
