@@ -1,4 +1,4 @@
-# Builds a release into dist/; see docs/install.md. Nothing here depends on the time or the machine, so
+# Builds a release into dist/; see docs/install/package.md. Nothing here depends on the time or the machine, so
 # two builds of one commit with one version of Go are identical.
 version: 2
 project_name: yakt
@@ -36,7 +36,7 @@ archives:
       mode: 0755
       mtime: &time '{{ if ne .FullCommit "none" }}{{ .CommitDate }}{{ else }}2026-01-01T00:00:00Z{{ end }}'
     files:
-      - src: "{LICENSE,README.md,SECURITY.md,CONTRIBUTING.md,compose.yaml,docs/**}"
+      - src: "{LICENSE,README.md,CHANGELOG.md,SECURITY.md,CONTRIBUTING.md,compose.yaml,docs/**}"
         info: &archived {owner: root, group: root, mode: 0644, mtime: *time}
       - {src: dist/THIRD-PARTY.txt, strip_parent: true, info: *archived}
       - {src: dist/yakt.1, dst: man, strip_parent: true, info: *archived}
@@ -89,6 +89,7 @@ nfpms:
       # The manual has the layout of the repository, so that its relative links resolve.
       - {src: docs/, dst: /usr/share/doc/yakt/docs, file_info: *packaged}
       - {src: README.md, dst: /usr/share/doc/yakt/README.md, file_info: *packaged}
+      - {src: CHANGELOG.md, dst: /usr/share/doc/yakt/CHANGELOG.md, file_info: *packaged}
       - {src: SECURITY.md, dst: /usr/share/doc/yakt/SECURITY.md, file_info: *packaged}
       - {src: CONTRIBUTING.md, dst: /usr/share/doc/yakt/CONTRIBUTING.md, file_info: *packaged}
       - {src: LICENSE, dst: /usr/share/doc/yakt/LICENSE, file_info: *packaged}

@@ -1,4 +1,4 @@
-# The image of a controller; see docs/install.md. It takes its files from a release in dist/. With
+# The image of a controller; see docs/install/package.md. It takes its files from a release in dist/. With
 # `--target compiled` it compiles them instead, so that the machine needs neither Go nor goreleaser.
 
 FROM scratch AS empty

@@ -39,5 +39,5 @@ release: ## Build a release into dist/, with the newest patch of the Go version 
 mutate: ## Plant SIZE bugs, drawn by SEED, in the code that keeps data safe, and see which the tests catch
 	go run ./integration/mutate -seed $(SEED) -size $(SIZE)
 
-measure: ## Compare with Apache's controllers on loopback, and print the tables of docs/performance.md
+measure: ## Compare with Apache's controllers on loopback, and print the tables of docs/reference/performance.md
 	@.ci/measure $(TABLES)

@@ -2,7 +2,7 @@ package httpapi
 
 // This file has the routes of /v1/goals, which are behind commands such as `yakt drain`. A *goal* is a state that an
 // operator asks for, such as "broker 104 is empty". The balancer in the active controller then moves replicas and
-// leaders until it is reached (docs/balancing.md). The controller checks the permissions for a change.
+// leaders until it is reached (docs/operate/balancing.md). The controller checks the permissions for a change.
 
 import (
 	"bytes"

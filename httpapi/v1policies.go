@@ -1,7 +1,7 @@
 package httpapi
 
 // This file has the routes of /v1/policies. A *policy* is a rule by which the controller acts without being asked, or
-// refuses requests: it may drain a dead broker, or protect topics against deletion (docs/policies.md). The controller
+// refuses requests: it may drain a dead broker, or protect topics against deletion (docs/operate/policies.md). The controller
 // checks the permissions for a change. Responses name only the protected topics that the caller may describe.
 
 import (

@@ -97,7 +97,7 @@ func parseSources(t *testing.T) []source {
 // topLevel lists the files and folders at the top of the module.
 var topLevel = []string{
 	"cmd", "controller", "docs", "httpapi", "integration", "raftlog", "records", "wire",
-	"CONTRIBUTING.md", "LICENSE", "README.md", "SECURITY.md", "go.mod", "go.sum", ".ci", ".gitignore",
+	"CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "README.md", "SECURITY.md", "go.mod", "go.sum", ".ci", ".gitignore",
 	"Dockerfile", ".dockerignore", "compose.yaml", ".goreleaser.yaml", "Makefile", ".github",
 }
 

@@ -22,7 +22,7 @@ const (
 // firstQuestion is the lowest kind that is not reserved for requests about the quorum.
 const firstQuestion = 128
 
-// TestRPCKindsAreUniqueAndDocumented compares the constants of both files with the table in docs/internals/formats.md.
+// TestRPCKindsAreUniqueAndDocumented compares the constants of both files with the table in docs/design/formats.md.
 func TestRPCKindsAreUniqueAndDocumented(t *testing.T) {
 	declared := declaredKinds(t)
 	names := map[int][]string{}
@@ -44,7 +44,7 @@ func TestRPCKindsAreUniqueAndDocumented(t *testing.T) {
 	}
 
 	if documented := documentedKinds(t); !maps.Equal(declared, documented) {
-		t.Errorf("the code has the kinds\n%v\nbut docs/internals/formats.md has\n%v", declared, documented)
+		t.Errorf("the code has the kinds\n%v\nbut docs/design/formats.md has\n%v", declared, documented)
 	}
 }
 
@@ -93,9 +93,9 @@ func declaredKinds(t *testing.T) map[string]int {
 	return kinds
 }
 
-// documentedKinds returns the rows of the table in docs/internals/formats.md, by PACKAGE.NAME.
+// documentedKinds returns the rows of the table in docs/design/formats.md, by PACKAGE.NAME.
 func documentedKinds(t *testing.T) map[string]int {
-	page, err := os.ReadFile("../docs/internals/formats.md")
+	page, err := os.ReadFile("../docs/design/formats.md")
 	if err != nil {
 		t.Fatal(err)
 	}

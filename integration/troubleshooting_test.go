@@ -10,7 +10,7 @@ import (
 
 // TestTroubleshootingQuotesRealMessages fails when a message is reworded and the page is not.
 func TestTroubleshootingQuotesRealMessages(t *testing.T) {
-	page, err := os.ReadFile("../docs/troubleshooting.md")
+	page, err := os.ReadFile("../docs/recover/troubleshooting.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,11 +25,11 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 	}
 	rows := regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllSubmatch(page, -1)
 	if len(rows) == 0 {
-		t.Fatal("docs/troubleshooting.md quotes no message")
+		t.Fatal("docs/recover/troubleshooting.md quotes no message")
 	}
 	for _, row := range rows {
 		if !strings.Contains(literals.String(), string(row[1])) {
-			t.Errorf("docs/troubleshooting.md quotes %q, but no message contains it", row[1])
+			t.Errorf("docs/recover/troubleshooting.md quotes %q, but no message contains it", row[1])
 		}
 	}
 }

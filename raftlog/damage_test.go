@@ -38,7 +38,7 @@ func must(err error) {
 	}
 }
 
-// databaseKey returns the key of a raft entry in the database, see docs/internals/formats.md.
+// databaseKey returns the key of a raft entry in the database, see docs/design/formats.md.
 func databaseKey(index uint64) []byte { return binary.BigEndian.AppendUint64([]byte{'e'}, index) }
 
 type quietLogger struct{}

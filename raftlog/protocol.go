@@ -19,7 +19,7 @@ package raftlog
 //
 //	version u8 = 1 │ kind u8, 128 or more │ anything
 //
-// A node that does not know the kind closes the connection. docs/internals/formats.md lists all kinds.
+// A node that does not know the kind closes the connection. docs/design/formats.md lists all kinds.
 
 import (
 	"errors"

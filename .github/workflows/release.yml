@@ -180,7 +180,7 @@ jobs:
           TAG: ${{ github.ref_name }}
         run: |
           sha256sum --check checksums.txt
-          notes="Before you upgrade, read the [upgrade notes]($GITHUB_SERVER_URL/$GH_REPO/blob/$TAG/docs/reference/upgrade-notes.md)."
+          notes="Before you upgrade, read the [changelog]($GITHUB_SERVER_URL/$GH_REPO/blob/$TAG/CHANGELOG.md)."
           flags=(--verify-tag --title "YAKt $TAG" --notes "$notes")
           [[ $TAG != *-* ]] || flags+=(--prerelease)
           gh release create "$TAG" "${flags[@]}" ./*

@@ -21,7 +21,7 @@ var (
 		"The partition's state may be out of date after a restore, so its replicas cannot change yet; see `yakt status`.")
 	errMayHaveMoved = refuse(kerr.EligibleLeadersNotAvailable,
 		"Its empty logs suggest that it has moved to other brokers, which keep the records in folders named *-stray. "+
-			`Copy those as in "Partitions that wait after a restore" in docs/recovery.md, or add --include-empty if there are none.`)
+			`Copy those as in "Partitions that wait after a restore" in docs/recover/disasters.md, or add --include-empty if there are none.`)
 	errNoRestoredLeader = refuse(kerr.EligibleLeadersNotAvailable,
 		"The backup's leader is not running, and no running replica's log is known; "+
 			"start that broker, or choose another one with `yakt elect TOPIC PARTITION --unclean --broker ID --yes`.")
@@ -202,7 +202,7 @@ func (v *View) checkForcedElection(e *bestlog.Election, includeEmpty bool) *Refu
 		switch {
 		case v.continuityOf(r.Broker) == MetadataAhead:
 			return refuse(kerr.EligibleLeadersNotAvailable, "Broker %d has newer metadata, and may still serve the partition; "+
-				`follow "Reset the brokers" in docs/recovery.md.`, r.Broker)
+				`follow "Reset the brokers" in docs/recover/disasters.md.`, r.Broker)
 		case r.Runs && !r.Unfenced && !v.isDummy(r.Broker):
 			return refuse(kerr.EligibleLeadersNotAvailable,
 				"Broker %d may be starting, and its log may be the best; try again once it has started, or stop it.", r.Broker)

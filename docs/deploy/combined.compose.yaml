@@ -1,5 +1,5 @@
 # Three nodes of YAKt beside the combined nodes kafka-1 to kafka-3 of docker-compose.yml.
-# docs/migration-combined.md has the steps.
+# docs/migrate/combined-nodes.md has the steps.
 
 x-yakt: &yakt
   image: yakt

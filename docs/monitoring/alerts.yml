@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/monitoring.md explains how to load them, and docs/reference/metrics.md lists them.
+# Alert rules for Prometheus. docs/operate/monitoring.md explains how to load them, and docs/reference/metrics.md lists them.
 # All controllers of one cluster must have the same job, and no other target may have it. A shadow needs its own job.
 #
 # The rules work with scrape intervals of up to a minute. A sample stays visible until the next scrape, so a critical
@@ -77,7 +77,7 @@ groups:
         annotations:
           summary: No controller reports the health of the cluster
           description: All controllers are down, stuck or missing from Prometheus. Run yakt status, and check the scrape targets.
-          runbook: docs/monitoring.md#when-a-cluster-disappears
+          runbook: docs/operate/monitoring.md#when-a-cluster-disappears
       # The guess above can be wrong, so somebody should confirm it.
       - alert: YaktControllersReplaced
         expr: last_over_time(job:kafka_controllers_replaced:bool[1h]) == 1
@@ -86,7 +86,7 @@ groups:
         annotations:
           summary: The controllers of this job have stopped, and those of another job have begun
           description: This is expected after a migration or a rollback. Otherwise the cluster is down, and no other alert says so.
-          runbook: docs/monitoring.md#during-a-migration-or-a-rollback
+          runbook: docs/operate/monitoring.md#during-a-migration-or-a-rollback
       # A shadow has no counter for KafkaUncleanElections.
       - alert: YaktShadowSeesLoss
         expr: max by (job) (job:yakt_health_check:max{code="RECORDS_MAY_BE_LOST"}) and on (job) yakt_shadow_offset
@@ -102,7 +102,7 @@ groups:
         annotations:
           summary: The shadow does not report the health of the cluster
           description: The shadow is stopped, or has not caught up since its start. Kafka is not affected. Check the shadow's log.
-          runbook: docs/shadow.md
+          runbook: docs/migrate/shadow.md
       - alert: YaktHealthReportOld
         expr: yakt_health_report_age_seconds >= 120
         for: 1m

@@ -29,7 +29,7 @@ var combinedClusters = []combined{
 	{name: "Passwords", version: Current, nodes: 3, dynamic: true, security: "scram"},
 }
 
-// TestCombinedNodesMoveInAndOut follows docs/migration-combined.md under load: in, a failover, a restart of
+// TestCombinedNodesMoveInAndOut follows docs/migrate/combined-nodes.md under load: in, a failover, a restart of
 // an old node, and back. It then repeats the move.
 func TestCombinedNodesMoveInAndOut(t *testing.T) {
 	tier.Soak(t, "combined")
@@ -254,7 +254,7 @@ func (c *besideCluster) cause(t *testing.T, fault string, actor, victim int) fun
 	}
 }
 
-// rescue follows "When the election cannot finish" in docs/migration-combined.md.
+// rescue follows "When the election cannot finish" in docs/migrate/combined-nodes.md.
 func (c *besideCluster) rescue(t *testing.T) {
 	var newest []string
 	var end [2]int64

@@ -1,6 +1,6 @@
 package apache
 
-// This file prints what the benchmarks measure for both kinds of controllers as the tables of docs/performance.md.
+// This file prints what the benchmarks measure for both kinds of controllers as the tables of docs/reference/performance.md.
 
 import (
 	"fmt"

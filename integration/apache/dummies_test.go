@@ -85,7 +85,7 @@ func awaitSpreadDummies(t *testing.T, q *harness.Quorum) {
 	})
 }
 
-// createAfterKill creates a topic in the way that docs/testing.md gives for the library, and without a refresh for franz-go.
+// createAfterKill creates a topic in the way that docs/start/test-cluster.md gives for the library, and without a refresh for franz-go.
 func (a *application) createAfterKill(t *testing.T) {
 	create := func() error {
 		a.topics++ // an attempt that failed may still have created its topic

@@ -125,7 +125,7 @@ var upgrades = []migration{
 	{name: "Secured", version: kafka39, brokers: 2, patient: true, secured: true},
 }
 
-// TestKafka39MovesToYaktAndIsUpgraded follows docs/kafka-3.9.md while clients create topics, produce and consume: a shadow,
+// TestKafka39MovesToYaktAndIsUpgraded follows docs/migrate/kafka-3.9.md while clients create topics, produce and consume: a shadow,
 // the take-over, the upgrade of the brokers, and ELR. TestRollingRestartMovesInAndOut has the rollback to Kafka 3.9.
 func TestKafka39MovesToYaktAndIsUpgraded(t *testing.T) {
 	tier.Soak(t, "versions")

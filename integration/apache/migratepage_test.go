@@ -39,13 +39,13 @@ type network struct {
 	quorum    Controllers
 }
 
-// TestMigrationPageWorks runs docs/migration.md line by line, with Apache's controllers. After the
+// TestMigrationPageWorks runs docs/migrate/online.md line by line, with Apache's controllers. After the
 // way back it repeats the step.
 func TestMigrationPageWorks(t *testing.T) {
 	tier.Soak(t, "migrations")
 	t.Parallel()
 	needJava(t)
-	blocks := readPage(t, "../../docs/migration.md")
+	blocks := readPage(t, "../../docs/migrate/online.md")
 	if len(blocks) < 4 {
 		t.Fatalf("the page has %d blocks", len(blocks))
 	}
@@ -59,12 +59,12 @@ func TestMigrationPageWorks(t *testing.T) {
 	n.waitForLeader(t)
 }
 
-// TestMigrationByHandWorks does the same for docs/migration-by-hand.md.
+// TestMigrationByHandWorks does the same for docs/migrate/offline.md.
 func TestMigrationByHandWorks(t *testing.T) {
 	tier.Soak(t, "offline_migrations")
 	t.Parallel()
 	needJava(t)
-	blocks := readPage(t, "../../docs/migration-by-hand.md")
+	blocks := readPage(t, "../../docs/migrate/offline.md")
 	commands := 0
 	runSections := func(n *network, names ...string) {
 		for len(blocks) > 0 && slices.Contains(names, blocks[0].section) {

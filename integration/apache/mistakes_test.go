@@ -159,7 +159,7 @@ func TestRunningBrokerReplacesALostController(t *testing.T) {
 		t.Fatal(out)
 	}
 
-	// The steps of docs/recovery.md.
+	// The steps of docs/recover/disasters.md.
 	data, copied := filepath.Join(filepath.Dir(b.file), "data"), filepath.Join(work, "copy")
 	const log = "__cluster_metadata-0"
 	identity, err := os.ReadFile(filepath.Join(data, "meta.properties"))

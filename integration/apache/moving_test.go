@@ -208,7 +208,7 @@ func (c *movingCluster) startCommand(t *testing.T, args ...string) *harness.Proc
 	return harness.StartProcess(t, "yakt "+args[0], exec.Command(harness.Binary(t), append(args, c.asAdmin...)...))
 }
 
-// in moves the cluster to YAKt, as docs/migration-by-hand.md tells it. With follows, it takes
+// in moves the cluster to YAKt, as docs/migrate/offline.md tells it. With follows, it takes
 // the way of the shorter pause.
 func (c *movingCluster) in(t *testing.T, follows bool) {
 	t.Helper()

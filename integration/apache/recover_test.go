@@ -111,7 +111,7 @@ func TestRecoveryUnderWritesKeepsTheLeaders(t *testing.T) {
 	consume(t, ctx, brokers[0].Client(t, kgo.ConsumeTopics(steady.topic)), steady.stop(t))
 }
 
-// copyNewestMetadata copies the longest metadata log among some brokers into a folder, as docs/recovery.md says.
+// copyNewestMetadata copies the longest metadata log among some brokers into a folder, as docs/recover/disasters.md says.
 func copyNewestMetadata(t *testing.T, brokers []*Broker, to string) {
 	t.Helper()
 	const log = "__cluster_metadata-0"
@@ -235,7 +235,7 @@ func TestRestoreElectsTheLogsThatHaveTheMessages(t *testing.T) {
 		t.Fatalf("the command does not skip the partition that has moved:\n%s", out)
 	}
 
-	// The steps of docs/recovery.md.
+	// The steps of docs/recover/disasters.md.
 	strays, _ := filepath.Glob(filepath.Join(second.dataDir(), "moved-0.*-stray"))
 	if len(strays) != 1 {
 		t.Fatalf("the stray folders are %v", strays)

@@ -13,7 +13,7 @@ import (
 )
 
 // BenchmarkRestoreOutage restores a backup under three brokers, and restarts them together, as
-// docs/recovery.md says. It reports the longest wait of a producer with acks=all, also as a
+// docs/recover/disasters.md says. It reports the longest wait of a producer with acks=all, also as a
 // multiple of the time that the brokers need to start.
 func BenchmarkRestoreOutage(b *testing.B) {
 	y := harness.StartYakt(b)

@@ -73,7 +73,7 @@ func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
 		t.Fatal(kept, err)
 	}
 
-	// The steps of docs/recovery.md serve these messages again.
+	// The steps of docs/recover/disasters.md serve these messages again.
 	if err := createOn(ctx, client, "later", b.ID); err != nil {
 		t.Fatal(err)
 	}

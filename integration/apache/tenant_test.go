@@ -35,7 +35,7 @@ type tenantCluster struct {
 	tools   *Toolbox
 }
 
-// TestTenantIsOnboardedWithoutKafkasTools follows "Onboard a tenant" in docs/administration.md.
+// TestTenantIsOnboardedWithoutKafkasTools follows "Onboard a tenant" in docs/operate/administration.md.
 func TestTenantIsOnboardedWithoutKafkasTools(t *testing.T) {
 	tier.Soak(t, "tools")
 	t.Parallel()
@@ -66,7 +66,7 @@ func startTenantCluster(t *testing.T) *tenantCluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The controllers query the broker as alice, who gets only the permissions that docs/security.md lists.
+	// The controllers query the broker as alice, who gets only the permissions that docs/operate/security.md lists.
 	controller, err := os.ReadFile(files.File("controller"))
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +89,7 @@ func startTenantCluster(t *testing.T) *tenantCluster {
 
 // onboardingCommands returns the arguments of the manual's commands.
 func onboardingCommands(t *testing.T) (commands []string) {
-	page, err := os.ReadFile("../../docs/administration.md")
+	page, err := os.ReadFile("../../docs/operate/administration.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// AskForRaft asks the node to speak raft on a new connection, as docs/internals/formats.md describes it. It
+// AskForRaft asks the node to speak raft on a new connection, as docs/design/formats.md describes it. It
 // returns the reason if the node refuses the credentials. It names no member, which a node only notices
 // after it has accepted those.
 func (y *Yakt) AskForRaft(conn net.Conn) (refusal string, err error) {

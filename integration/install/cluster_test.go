@@ -35,7 +35,7 @@ const (
 	apiProxy = "http://localhost:8001"
 )
 
-// cluster is a Kubernetes cluster in which an operator follows docs/kubernetes.md.
+// cluster is a Kubernetes cluster in which an operator follows docs/install/kubernetes.md.
 type cluster struct {
 	*operator
 	nodes  int
@@ -70,10 +70,10 @@ func (c *cluster) startKubernetes() {
 		for pod in $(kubectl get pods -o name); do echo == $pod; kubectl logs --tail 30 $pod || true; done`)
 }
 
-// commands returns a block of commands of docs/kubernetes.md; see manual.
+// commands returns a block of commands of docs/install/kubernetes.md; see manual.
 func (c *cluster) commands(heading string, block int, places ...string) string {
 	c.t.Helper()
-	return manual(c.t, "kubernetes.md", heading, block, places...)
+	return manual(c.t, "install/kubernetes.md", heading, block, places...)
 }
 
 // follow runs those commands.

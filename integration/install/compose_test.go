@@ -125,7 +125,7 @@ func TestComposeRunsAClusterThatSurvivesALostVolume(t *testing.T) {
 	o.refused("docker compose exec controller-1 yakt probe", "controller-2")
 
 	// `yakt status` fails until the brokers have created the new topic's replicas.
-	commands, status, _ := strings.Cut(manual(t, "install.md", "Compose", 0), "\ndocker compose exec")
+	commands, status, _ := strings.Cut(manual(t, "install/package.md", "Compose", 0), "\ndocker compose exec")
 	o.sh(commands)
 	o.retry("docker compose exec" + status)
 	mustContain(t, o.page("http://localhost:19093/"), "<title>")
@@ -178,7 +178,7 @@ func TestImageTakesOverTheVolumesOfApachesControllers(t *testing.T) {
 
 func TestCombinedNodesOfComposeMoveToYAKtAndBack(t *testing.T) {
 	tier.Soak(t, "containers")
-	const page, broker = "migration-combined.md", "localhost:29092"
+	const page, broker = "migrate/combined-nodes.md", "localhost:29092"
 	o := startDocker(t)
 	o.buildKafka()
 	run(t, "", "cp", "testdata/docker-compose.yml", "../../docs/deploy/combined.compose.yaml", o.dir)

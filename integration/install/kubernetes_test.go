@@ -1,6 +1,6 @@
 package install
 
-// This file follows the sections of docs/kubernetes.md, with real pods.
+// This file follows the sections of docs/install/kubernetes.md, with real pods.
 
 import (
 	"fmt"
@@ -81,7 +81,7 @@ func (c *cluster) checkScrape() {
 // drain returns the command that drains the node of a pod, with a time limit.
 func (c *cluster) drain(pod, timeout string) string {
 	c.t.Helper()
-	command := inlineCommand(c.t, "kubernetes.md", "kubectl drain")
+	command := inlineCommand(c.t, "install/kubernetes.md", "kubectl drain")
 	return strings.Replace(command, "NODE", c.pod(pod).Spec.NodeName, 1) + " --timeout=" + timeout
 }
 
@@ -145,7 +145,7 @@ func TestDrainsPowerLossAndScalingKeepTheMajority(t *testing.T) {
 	tier.Soak(t, "kubernetes")
 	c := startCluster(t, 3)
 	c.install("")
-	forward := inlineCommand(t, "kubernetes.md", "kubectl port-forward")
+	forward := inlineCommand(t, "install/kubernetes.md", "kubectl port-forward")
 	harness.StartProcess(t, forward, c.rig.Command(strings.Fields(forward)...))
 	mustContain(t, c.page("http://localhost:9093/"), "<title>")
 	check := c.keepChanging()

@@ -11,7 +11,7 @@
 //	compose_test.go     both Compose files
 //	chart_test.go       the chart without pods
 //	cluster_test.go     installs the chart in Kubernetes, and watches its pods
-//	kubernetes_test.go  the sections of docs/kubernetes.md
+//	kubernetes_test.go  the sections of docs/install/kubernetes.md
 //	addresses_test.go   brokers whose controllers all get new addresses
 //	publish_test.go     the image and the chart from a registry
 //

@@ -140,7 +140,7 @@ func (o *operator) page(url string) string {
 // buildImage builds the image "yakt" from the release.
 func (o *operator) buildImage() {
 	o.t.Helper()
-	fromRelease, _, _ := strings.Cut(manual(o.t, "install.md", "Image", 0), "\n")
+	fromRelease, _, _ := strings.Cut(manual(o.t, "install/package.md", "Image", 0), "\n")
 	o.sh("cd " + localRelease(o.t) + "\n" + fromRelease)
 }
 

@@ -124,7 +124,7 @@ func TestPublishedChartServesAMessage(t *testing.T) {
 	// The node has a loopback of its own. It pulls from a second registry with the same data, which is public.
 	harness.StartProcess(t, "node's registry", c.rig.NodeCommand(1, c.registryCommand()...))
 
-	install := manual(t, "install.md", "From a published release", 1, "ghcr.io/OWNER/REPOSITORY", publishedImage, "VERSION", version, "=ID", "="+clusterID,
+	install := manual(t, "install/package.md", "From a published release", 1, "ghcr.io/OWNER/REPOSITORY", publishedImage, "VERSION", version, "=ID", "="+clusterID,
 		"tls.secretName=SECRET", "insecure=true")
 	c.sh(install + " --plain-http --set spreadOverNodes=ScheduleAnyway")
 	c.buildKafka()

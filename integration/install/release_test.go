@@ -86,7 +86,7 @@ func TestArchiveInstallsAsTheManualSays(t *testing.T) {
 	dir := harness.TempDir(t)
 	run(t, dir, "cp", artifact(t, platform+".tar.gz"), ".")
 
-	commands := manual(t, "install.md", "Archive", 0, "linux_amd64", platform, "sudo ", "")
+	commands := manual(t, "install/package.md", "Archive", 0, "linux_amd64", platform, "sudo ", "")
 	checkVersion(t, m.sh(t, "cd "+dir+"; PATH=/usr/local/bin:$PATH\n"+commands))
 }
 
@@ -115,7 +115,7 @@ func TestGoInstallServesABroker(t *testing.T) {
 	t.Setenv("GOBIN", bin)
 	dir := clone(t, harness.TempDir(t))
 	t.Setenv("CGO_ENABLED", "1") // the default on a machine with a C compiler
-	run(t, dir, "sh", "-ec", manual(t, "install.md", "Go", 0, "install", "install -buildvcs=true"))
+	run(t, dir, "sh", "-ec", manual(t, "install/package.md", "Go", 0, "install", "install -buildvcs=true"))
 	checkStatic(t, filepath.Join(bin, "yakt"))
 	checkProgram(t, filepath.Join(bin, "yakt"))
 }

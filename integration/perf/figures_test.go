@@ -1,6 +1,6 @@
 package perf
 
-// This file turns the results of several runs into the cells of the tables in docs/performance.md.
+// This file turns the results of several runs into the cells of the tables in docs/reference/performance.md.
 
 import (
 	"fmt"

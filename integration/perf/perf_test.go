@@ -1,4 +1,4 @@
-// Package perf measures the built program from outside. docs/performance.md has the results.
+// Package perf measures the built program from outside. docs/reference/performance.md has the results.
 //
 //	perf_test.go          time to the first response, memory of an idle node
 //	transactions_test.go  operations that need a metadata transaction

@@ -17,7 +17,7 @@ var failoverFlag = flag.Duration("failover", 0, "interval at which Recovery kill
 
 // BenchmarkRecovery kills all brokers of a storm's cluster and starts them again, in turn without and with elections by the
 // logs. -fleet sets the number of brokers, and -failover kills the active controller at an interval meanwhile. It prints
-// a table, described in docs/performance.md.
+// a table, described in docs/reference/performance.md.
 func BenchmarkRecovery(b *testing.B) {
 	if *fleetFlag < racks {
 		b.Skipf("set -fleet to at least %d brokers", racks)

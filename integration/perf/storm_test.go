@@ -71,7 +71,7 @@ var stormRows = []string{
 
 // BenchmarkStorm lets a rack of simulated brokers fail and return, and then restarts all of them without their
 // metadata. Each phase ends when all running brokers know the new state. The systems take turns, and each storm has new
-// controllers. -fleet sets the number of brokers. It prints a table for docs/performance.md.
+// controllers. -fleet sets the number of brokers. It prints a table for docs/reference/performance.md.
 // With -bench Storm/yakt it measures no other system, and prints only the figures of each run.
 //
 // Each topic has four partitions, with one replica in each of three racks. The brokers have the timing of real ones, but do

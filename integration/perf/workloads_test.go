@@ -88,7 +88,7 @@ type result struct {
 }
 
 // BenchmarkWorkloads compares three of YAKt's controllers with three of Apache's, or with the systems of -against. The
-// systems take turns, and each run has new nodes. It prints tables for docs/performance.md.
+// systems take turns, and each run has new nodes. It prints tables for docs/reference/performance.md.
 //
 // YAKt has its default settings, including the history. Apache's JVMs have the options of Kafka's scripts and a 1 GiB heap.
 // With -topics 0,200000, a further table shows how much of its rate each system keeps at the larger size.

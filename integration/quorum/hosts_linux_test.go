@@ -28,7 +28,7 @@ type hostQuorum struct {
 	t *testing.T
 }
 
-// startHostQuorum follows the steps in docs/reference/security.md. hosts has those at which the nodes listen.
+// startHostQuorum follows the steps in docs/reference/access-control.md. hosts has those at which the nodes listen.
 func startHostQuorum(t *testing.T, program string, hosts ...string) hostQuorum {
 	q := hostQuorum{Quorum: &harness.Quorum{}, t: t}
 	for i, host := range hosts {

@@ -47,7 +47,7 @@ type securedSetUp struct {
 	lacksBackups bool
 }
 
-// securedSetUps has the set-ups of docs/production.md, docs/security.md, its reference, the chart and Strimzi.
+// securedSetUps has the set-ups of docs/install/production.md, docs/operate/security.md, its reference, the chart and Strimzi.
 var securedSetUps = map[string]securedSetUp{
 	"chart":                  {properties: mutualTLS},
 	"production and Strimzi": {properties: slices.Concat(mutualTLS, withAuthorizer)},
@@ -203,7 +203,7 @@ func TestSecuredQuorumUpgradesUnderWrites(t *testing.T) {
 	}
 }
 
-// TestRunningQuorumChangesToPlain takes the two rolls of docs/security.md. Afterwards the certificate alone is worth nothing.
+// TestRunningQuorumChangesToPlain takes the two rolls of docs/operate/security.md. Afterwards the certificate alone is worth nothing.
 func TestRunningQuorumChangesToPlain(t *testing.T) {
 	tier.Soak(t, "quorum")
 	t.Parallel()

@@ -164,7 +164,7 @@ func backUpUnconfirmed(t *testing.T, source string, flags ...string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "rescued.backup")
 	out, status := yakt(t, append([]string{"backup", file, "--timeout", "1s"}, flags...)...)
-	if status != 0 || !strings.Contains(out, "docs/recovery.md") || !strings.Contains(out, source) {
+	if status != 0 || !strings.Contains(out, "docs/recover/disasters.md") || !strings.Contains(out, source) {
 		t.Fatalf("expected a backup from %q, got status %d:\n%s", source, status, out)
 	}
 	return file

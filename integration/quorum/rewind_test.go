@@ -28,7 +28,7 @@ func awaitSetAside(t *testing.T, y *harness.Yakt) {
 	})
 }
 
-// restoreQuorumFrom follows "Recover from quorum loss" in docs/recovery.md. All nodes must be stopped.
+// restoreQuorumFrom follows "Recover from quorum loss" in docs/recover/disasters.md. All nodes must be stopped.
 func restoreQuorumFrom(t *testing.T, q *harness.Quorum, chosen *harness.Yakt) {
 	t.Helper()
 	dry := succeed(t, "quorum", "recover", chosen.Dir)

@@ -114,7 +114,7 @@ func upgradeNodeByNode(t *testing.T, before, after string) {
 	u.step("the new node leads again", func() { u.lead(first) })
 	u.step("an old node moves, the new node leads", func() { u.move(second, addrs[1]) })
 	u.step("second node upgraded", func() { u.restart(second, after) })
-	if !strings.HasSuffix(before, harness.FirstRelease()) { // docs/reference/upgrade-notes.md allows no return to that one
+	if !strings.HasSuffix(before, harness.FirstRelease()) { // CHANGELOG.md allows no return to that one
 		u.step("first node back on the old build", func() { u.restart(first, before) })
 		u.step("the old build leads again", func() { u.lead(first) })
 		u.step("first node upgraded again", func() { u.restart(first, after) })

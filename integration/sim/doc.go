@@ -78,7 +78,7 @@
 //
 // # Flags
 //
-// docs/internals/simulation.md introduces the tests. They accept these flags:
+// docs/design/simulation.md introduces the tests. They accept these flags:
 //
 //   - -seeds N runs N seeds instead of 60, beginning with -from. -seed N runs one seed, and prints its result.
 //   - -steps N sets the number of events with faults. -minutes N and -hours N set a simulated time instead, with Kafka's

@@ -1,4 +1,4 @@
-// Package strimzi follows docs/strimzi.md with Strimzi's real operator, in the Kubernetes cluster of package rig.
+// Package strimzi follows docs/install/strimzi.md with Strimzi's real operator, in the Kubernetes cluster of package rig.
 //
 //	operator_test.go  builds and starts the operator, and runs the manual's examples
 //	cluster_test.go   waits for the operator, and looks at the pods
@@ -156,7 +156,7 @@ var codeBlock = regexp.MustCompile("(?s)```[a-z]+\n(.*?)```")
 func example(t *testing.T, fragment string) string {
 	t.Helper()
 	var found []string
-	for _, groups := range codeBlock.FindAllStringSubmatch(read(t, "../../docs/strimzi.md"), -1) {
+	for _, groups := range codeBlock.FindAllStringSubmatch(read(t, "../../docs/install/strimzi.md"), -1) {
 		if strings.Contains(groups[1], fragment) {
 			found = append(found, groups[1])
 		}

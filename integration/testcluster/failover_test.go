@@ -67,7 +67,7 @@ func TestNoCallFailsAfterAFailover(t *testing.T) {
 	}
 }
 
-// refresh is the call of docs/testing.md.
+// refresh is the call of docs/start/test-cluster.md.
 func refresh(cluster *yakttest.Cluster, client *kgo.Client) {
 	cluster.Refresh(func(ctx context.Context) error {
 		_, err := client.Request(ctx, kmsg.NewPtrMetadataRequest())

@@ -26,10 +26,10 @@ func read(t *testing.T, path ...string) string {
 	return string(text)
 }
 
-// exampleWith returns the first block of Go in docs/testing.md that contains a text.
+// exampleWith returns the first block of Go in docs/start/test-cluster.md that contains a text.
 func exampleWith(t *testing.T, text string) string {
 	t.Helper()
-	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read(t, root, "docs/testing.md"), -1) {
+	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read(t, root, "docs/start/test-cluster.md"), -1) {
 		if strings.Contains(block[1], text) {
 			return block[1]
 		}
@@ -134,7 +134,7 @@ func TestCopyFindsTheProgramOnThePath(t *testing.T) {
 	m.expectPasses(2)
 }
 
-// TestExampleOfTheManualPassesWithACopy follows docs/testing.md in a module with older dependencies. It repeats the example to
+// TestExampleOfTheManualPassesWithACopy follows docs/start/test-cluster.md in a module with older dependencies. It repeats the example to
 // show that it is not flaky.
 func TestExampleOfTheManualPassesWithACopy(t *testing.T) {
 	tier.Soak(t, "dummies")

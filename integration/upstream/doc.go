@@ -1,6 +1,6 @@
 // Package upstream runs Apache Kafka's own integration tests, unchanged, with YAKt as their
 // controller. The tests come from Maven's test jars, and a Java agent makes the exchange.
-// docs/internals/tested.md summarizes the results.
+// docs/design/tested.md summarizes the results.
 //
 //	YAKT_TIER=soak go test -v -timeout 0 ./integration/upstream -run '^TestSuite$' -out /tmp/upstream
 //

@@ -8,7 +8,7 @@
 //	cluster.Kill(cluster.Leader())
 //
 // Copy this folder into your own module, and put the program yakt on the PATH. The folder needs only Go 1.23 and the standard
-// library, and its exported names keep working in later releases. YAKt's docs/testing.md has the steps.
+// library, and its exported names keep working in later releases. YAKt's docs/start/test-cluster.md has the steps.
 //
 // The folder contains no tests, whose imports would break your module. YAKt has them in integration/testcluster.
 package yakttest

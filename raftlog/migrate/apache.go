@@ -140,7 +140,7 @@ func readApache(fs vfs.FS, dir string) (*Apache, error) {
 }
 
 // useAnotherLog ends the error about a damaged log. That may be a broker's or a backup's, when no controller is left.
-const useAnotherLog = "use the log of another controller; if none is left, see docs/recovery.md for the logs of brokers and backups"
+const useAnotherLog = "use the log of another controller; if none is left, see docs/recover/disasters.md for the logs of brokers and backups"
 
 // scanLog reads the newest checkpoint and all batches after it, and stores the end of the log and its voters in a.
 // It refuses a log that is damaged, has a gap or is empty.

@@ -2,7 +2,7 @@
 //
 // Both sides have the same batches at the same offsets, because brokers know them. The new side
 // starts in a much higher epoch, so that no broker follows an old controller any more. The old directory is
-// sealed, so that no controller starts on it again. docs/internals/formats.md describes all files.
+// sealed, so that no controller starts on it again. docs/design/formats.md describes all files.
 //
 // From Apache's controllers to YAKt:
 //

@@ -292,7 +292,7 @@ func (h *HandBack) removeNodeFiles() error {
 	return removeNames(h.fs, h.noteDir, []string{handBackNote + tmpSuffix, handBackNote})
 }
 
-// nodeFileNames has the fixed names in a data directory, apart from the note of the hand-back. docs/internals/formats.md
+// nodeFileNames has the fixed names in a data directory, apart from the note of the hand-back. docs/design/formats.md
 // describes them under "A node's directory" and "The seal".
 var nodeFileNames = []string{
 	store.MetaFile, store.DatabaseDir, store.MetadataDir,

@@ -162,7 +162,7 @@ func checkNeverLed(fs vfs.FS, dir string) error {
 	if !written.Unused() {
 		return fmt.Errorf("a node has started on %s since the migration, so --undo could lose its changes; "+
 			"preview a rollback with `yakt migrate out`. If it imported the wrong log, "+
-			"see \"After a migration from the wrong directory\" in docs/recovery.md", dir)
+			"see \"After a migration from the wrong directory\" in docs/recover/disasters.md", dir)
 	}
 	return nil
 }

@@ -143,7 +143,7 @@ func (m move) check() (moveState, error) {
 	}
 	if state.hasNew {
 		return state, fmt.Errorf("%s already exists and is not empty. To replace a controller's data, first archive that "+
-			"directory, as docs/recovery.md describes. Otherwise choose another directory, or a new folder in this one", m.newDir)
+			"directory, as docs/recover/disasters.md describes. Otherwise choose another directory, or a new folder in this one", m.newDir)
 	}
 	return state, nil
 }

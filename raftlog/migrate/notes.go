@@ -1,7 +1,7 @@
 package migrate
 
 // A note is a small JSON file in which a node or a command keeps some state for a later process, such as how far a
-// migration has got. This file reads and writes the frame that all notes share. docs/internals/formats.md lists the notes.
+// migration has got. This file reads and writes the frame that all notes share. docs/design/formats.md lists the notes.
 
 import (
 	"encoding/json"

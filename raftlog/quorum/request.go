@@ -29,7 +29,7 @@ type Request struct {
 // RequestKind is the kind of a Request.
 type RequestKind byte
 
-// Kinds of requests. The numbers are sent between nodes, and docs/internals/formats.md lists them.
+// Kinds of requests. The numbers are sent between nodes, and docs/design/formats.md lists them.
 const (
 	// MayJoin asks whether the quorum would admit the caller. It changes nothing.
 	MayJoin RequestKind = rpckind.MayJoin

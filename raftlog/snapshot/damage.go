@@ -103,7 +103,7 @@ func (s *Store) moveFile(from, to string) error {
 }
 
 // CheckLog reads the whole log of a data directory. It returns an error if the log is damaged or
-// does not continue a snapshot. docs/internals/formats.md lists the damage that it cannot detect. CheckLog
+// does not continue a snapshot. docs/design/formats.md lists the damage that it cannot detect. CheckLog
 // also returns the last KRaftVoters record, committed or not, or nil if there is none.
 func CheckLog(dir string, log *store.Store, snapshots *Store) (*records.KRaftVoters, error) {
 	base, err := checkLogMeetsSnapshots(dir, log, snapshots)

@@ -172,7 +172,7 @@ func AdviceOnDamage() string {
 	return "This node must not vote with an incomplete log. Keep its directory, which may have the last copy of some changes. " +
 		"If the other controllers have a leader, move the directory elsewhere, and start the node " +
 		"with an empty directory and with the other controllers listed, as in --peers. " +
-		"If not, first see docs/recovery.md for logs that may be newer; `yakt backup FILE --dir DIR` saves what is left for `yakt restore`"
+		"If not, first see docs/recover/disasters.md for logs that may be newer; `yakt backup FILE --dir DIR` saves what is left for `yakt restore`"
 }
 
 // Open opens or creates the database in dir, the DatabaseDir of a locked data directory. onFail

@@ -1,6 +1,6 @@
 // Package brokerclient is the client with which the active controller asks brokers for what the metadata lacks: the sizes of
 // their replicas and disks (DescribeLogDirs), and where their logs end (ListOffsets, Fetch). The balancer, the policies
-// and elections need that. See "Connect the controllers to the brokers" in docs/security.md.
+// and elections need that. See "Connect the controllers to the brokers" in docs/operate/security.md.
 //
 //	brokers.go       its settings, and the requests for sizes and offsets
 //	configs.go       the request for a broker's configs

@@ -121,7 +121,7 @@ func checkImageProperties(properties map[string]string) error {
 		onlyInBitnamiForm := properties["cfg."+key] != "" && properties[key] == ""
 		if onlyInBitnamiForm {
 			return errors.New("the variables KAFKA_CFG_* are for Bitnami's image, but this image uses the variables of " +
-				"apache/kafka. Rename them to KAFKA_*; docs/install.md lists the other changes")
+				"apache/kafka. Rename them to KAFKA_*; docs/install/package.md lists the other changes")
 		}
 	}
 	return nil
@@ -155,4 +155,4 @@ const twoServicesAdvice = `, but YAKt is only a controller. Run two services ins
     controller:
 
 Keep your other variables and your volume with the broker, and give both the same CLUSTER_ID.
-If the volume already has a cluster, take it over as in docs/migration-combined.md`
+If the volume already has a cluster, take it over as in docs/migrate/combined-nodes.md`

@@ -105,7 +105,7 @@ func TestValuesOutOfRangeAreRefused(t *testing.T) {
 		"broker.session.timeout.ms=0":                       "at least 1",
 		"leader.imbalance.check.interval.seconds=0":         "at least 1",
 		"unclean.leader.election.enable=yes":                "use true or false",
-		"process.roles=broker,controller":                   "docs/migration-combined.md",
+		"process.roles=broker,controller":                   "docs/migrate/combined-nodes.md",
 		"listeners=127.0.0.1:9093":                          "NAME://HOST:PORT",
 		"listeners=CONTROLLER://127.0.0.1":                  "HOST:PORT",
 		"listeners=CONTROLLER://h:1,CONTROLLER://h:2":       "CONTROLLER is listed twice",

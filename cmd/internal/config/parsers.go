@@ -29,7 +29,7 @@ func checkRoles(text string) error {
 	roles := SplitList(text)
 	if len(roles) != 1 || roles[0] != "controller" {
 		return fmt.Errorf("%q is not supported; use controller, and run the broker as a separate process. "+
-			"To take over from combined nodes, see docs/migration-combined.md", text)
+			"To take over from combined nodes, see docs/migrate/combined-nodes.md", text)
 	}
 	return nil
 }

@@ -283,7 +283,7 @@ func brokerSection(s *Settings) section {
 		{Key: BrokerClientListenerKey, OldKey: "yakt.sizes.listener.name", Common: true, Revision: 1,
 			Value: optional(text(&s.BrokerClientListener)), DefaultNote: "any with PLAINTEXT or SSL",
 			Meaning: "The broker listener that the controller connects to, to [query logs, disks and " +
-				"configs](../security.md#connect-the-controllers-to-the-brokers)."},
+				"configs](../operate/security.md#connect-the-controllers-to-the-brokers)."},
 		{Key: BrokerClientConfigKey, OldKey: "yakt.sizes.client.config",
 			Value: optional(parsed(&s.BrokerClientConfig, "file", verbatim)),
 			Meaning: "Client properties file with the controller's TLS and SASL credentials for that listener. " +
@@ -308,7 +308,7 @@ func metadataLogSection(s *Settings) section {
 		{Key: "metadata.log.max.snapshot.interval.ms", Value: duration(&s.SnapshotInterval, ms, 0, maxLong),
 			Default: "3600000", Meaning: "Take a snapshot at least this often. 0: only by size."},
 		{Key: "yakt.history.retention.ms", Value: duration(&s.HistoryAge, ms, 1000, maxLong), Default: "2592000000",
-			Meaning: "How long to keep events in the [history](../history.md)."},
+			Meaning: "How long to keep events in the [history](../operate/audit-log.md)."},
 		{Key: "yakt.history.retention.bytes", Value: number(&s.HistoryBytes, 0, maxLong), Default: "1073741824",
 			Meaning: "Maximum size of the history. 0: no history."},
 	}}
@@ -325,7 +325,7 @@ func securitySection(s *Settings) section {
 			Meaning: "Whether a resource without any ACL is open to all."},
 		{Key: ControllersKey,
 			Value: optional(parsed(&s.ControllerPrincipals, "principals, separated by `;`", parseControllerPrincipals)),
-			Meaning: "The principals of all controllers. They [need it](security.md#which-principals-count-as-controllers) " +
+			Meaning: "The principals of all controllers. They [need it](access-control.md#which-principals-count-as-controllers) " +
 				"for certificates on SASL_SSL, and if they are no super users."},
 		{Key: PlaintextKey, Value: boolean(&s.AcceptPlaintext), Default: "false",
 			Meaning: "Accept plaintext as well as TLS, while you turn TLS on or off in a running cluster."},

@@ -101,7 +101,7 @@ func (s *Settings) checkBeside() error {
 	switch {
 	case len(missing) > 0:
 		return fmt.Errorf("node %d is also a broker, so it keeps running, and YAKt must run as a separate node. Give YAKt %s; "+
-			"see docs/migration-combined.md", s.Beside.NodeID, strings.Join(missing, ", and "))
+			"see docs/migrate/combined-nodes.md", s.Beside.NodeID, strings.Join(missing, ", and "))
 	case len(s.Beside.Servers) == 0:
 		return errors.New("the properties list no controller; add controller.quorum.bootstrap.servers")
 	case s.Standalone || s.Wait:

@@ -41,6 +41,6 @@ func TestFileOfACombinedNodeLeadsToItsPage(t *testing.T) {
 		{"--take-over", "-i", "1", "-a", "127.0.0.1:9094", "-d", "yakt"}, {"--take-over", "-i", "11", "-a", "127.0.0.1:9094"},
 	} {
 		_, err := cmdtest.ParseSettings(t, combinedFile, flags...)
-		cmdtest.CheckRefused(t, err, "docs/migration-combined.md")
+		cmdtest.CheckRefused(t, err, "docs/migrate/combined-nodes.md")
 	}
 }

@@ -25,7 +25,7 @@ import (
 var pluginAlternatives = map[string]string{
 	"principal.builder.class":        "derive principals with ssl.principal.mapping.rules",
 	"security.providers":             "use stores in PEM, PKCS12 or JKS",
-	"create.topic.policy.class.name": "set limits for new topics with `yakt policy`, as docs/policies.md describes",
+	"create.topic.policy.class.name": "set limits for new topics with `yakt policy`, as docs/operate/policies.md describes",
 	"alter.config.policy.class.name": "limit who changes configs with ACLs",
 	"client.quota.callback.class":    "set quotas with `yakt quotas set --user NAME KEY=VALUE`",
 }

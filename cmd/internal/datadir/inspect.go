@@ -165,6 +165,6 @@ func apacheDirError(dir string) error {
 	}
 
 	return fmt.Errorf("the data directory %s belongs to Apache Kafka. To migrate its cluster, add --take-over "+
-		"(YAKT_TAKE_OVER=true); see docs/migration.md. To start a new cluster, choose an empty "+
+		"(YAKT_TAKE_OVER=true); see docs/migrate/online.md. To start a new cluster, choose an empty "+
 		"directory with -d (log.dirs); YAKt needs no formatting step", dir)
 }

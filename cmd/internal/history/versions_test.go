@@ -43,7 +43,7 @@ func peersOf(answer func(net.Conn)) Peers {
 	}
 }
 
-// greeted plays the accepting side of a connection between controllers (docs/internals/formats.md).
+// greeted plays the accepting side of a connection between controllers (docs/design/formats.md).
 func greeted(c net.Conn) bool {
 	hello := make([]byte, len("YAKtraft")+4) // without ids, which suits both directions
 	_, err := io.ReadFull(c, hello)

@@ -7,7 +7,7 @@
 //	kafka.Kafka FILE ...                   runs a dedicated controller
 //	anything else                          goes to the real Java
 //
-// Strimzi starts its nodes with those scripts too. See docs/java-home.md.
+// Strimzi starts its nodes with those scripts too. See docs/install/java-home.md.
 //
 //	javahome.go   decides whose command line it is
 //	jvm.go        splits the command line of a JVM

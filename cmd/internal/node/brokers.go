@@ -77,7 +77,7 @@ func persistWaitingBrokers(cfg *controller.Config, dir string, logger *slog.Logg
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		logger.Warn("cannot read the list of brokers whose metadata log is ahead of the quorum's", "err", err,
 			"advice", "such a broker may go undetected; if `yakt status` listed one before this start, follow "+
-				"\"A broker's metadata log is ahead\" in docs/recovery.md")
+				"\"A broker's metadata log is ahead\" in docs/recover/disasters.md")
 	}
 
 	onTask := cfg.OnTask

@@ -40,7 +40,7 @@ func (s serving) ready() error {
 	waitingBrokers := n.controller.WaitingBrokers()
 	if len(waitingBrokers) > 0 {
 		return fmt.Errorf("the brokers %v get no metadata updates, because their metadata log is ahead of the quorum's; see \"A broker's "+
-			"metadata log is ahead\" in docs/recovery.md", waitingBrokers)
+			"metadata log is ahead\" in docs/recover/disasters.md", waitingBrokers)
 	}
 	return nil
 }

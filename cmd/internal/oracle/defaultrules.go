@@ -18,7 +18,7 @@ const (
 	ruleAutomaticMinISR = "a `min.insync.replicas` that nobody has chosen"
 )
 
-// These name the configs in which YAKt stores which values it has set; see docs/internals/formats.md.
+// These name the configs in which YAKt stores which values it has set; see docs/design/formats.md.
 const (
 	ownStateBroker = "2147483647"
 	automaticKey   = "yakt.balance.policy.minisr.automatic"

@@ -6,7 +6,7 @@ package peers
 // so a released number never changes, and is never given to another RPC.
 //
 // The log takes its own kinds from the same 256 numbers, in raftlog/internal/rpckind, and has all those below 128. A
-// handler from here would silently replace the log's handler of the same kind. docs/internals/formats.md lists all kinds in one
+// handler from here would silently replace the log's handler of the same kind. docs/design/formats.md lists all kinds in one
 // table. TestRPCKindsAreUniqueAndDocumented in package integration compares both files with that table, and fails if
 // a number is used twice.
 

@@ -1,6 +1,6 @@
 package peers
 
-// This file has both ends of YAKt's own RPCs, which raftlog and docs/internals/formats.md call questions. Each call uses a new
+// This file has both ends of YAKt's own RPCs, which raftlog and docs/design/formats.md call questions. Each call uses a new
 // connection of the protocol between controllers:
 //
 //  1. Both sides introduce themselves with a link.Hello.

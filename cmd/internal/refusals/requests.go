@@ -166,7 +166,7 @@ func (r *Recorder) explain(from wire.Caller, key requestKey, code int16) string 
 			key.epoch, b.Epoch)
 	case staleHeartbeat:
 		return "STALE_BROKER_EPOCH: It sends heartbeats, but its registration is gone. If you have unregistered it, a restart registers " +
-			"it again. If not, keep it running, because it may have the last copy of lost metadata; see docs/recovery.md."
+			"it again. If not, keep it running, because it may have the last copy of lost metadata; see docs/recover/disasters.md."
 	}
 	return ""
 }

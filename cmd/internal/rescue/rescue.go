@@ -48,7 +48,7 @@ func FromDirectory(dir string) (Metadata, error) {
 	}
 	if img.EndOffset() == 0 {
 		return Metadata{}, fmt.Errorf("%s has neither a snapshot nor the beginning of a log; use another controller's directory, a "+
-			"broker's metadata log or an earlier backup, as in docs/recovery.md", dir)
+			"broker's metadata log or an earlier backup, as in docs/recover/disasters.md", dir)
 	}
 	if remains.Cluster == "" {
 		return Metadata{}, fmt.Errorf("%s has lost its cluster id; copy a broker's %s into it", dir, store.MetaFile)

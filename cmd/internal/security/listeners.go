@@ -1,5 +1,5 @@
 // Package security loads TLS and SASL for the listeners of a node. It decides who counts as a
-// controller, connects to other controllers, and authenticates HTTP requests. docs/security.md is the operator's view.
+// controller, connects to other controllers, and authenticates HTTP requests. docs/operate/security.md is the operator's view.
 //
 //	listeners.go     loads TLS and SASL of each listener
 //	readings.go      secrets outside ASCII, which can be read in two ways

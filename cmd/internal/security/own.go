@@ -13,7 +13,7 @@ import (
 )
 
 // plainRemedy is the way for controllers that cannot be told from brokers by their certificates.
-const plainRemedy = "give the controllers a PLAIN user, and set " + controllerMechanismKey + "=PLAIN (see docs/security.md)"
+const plainRemedy = "give the controllers a PLAIN user, and set " + controllerMechanismKey + "=PLAIN (see docs/operate/security.md)"
 
 // CheckControllers returns an error if the controllers that the settings name could not recognize each other.
 func (n *Node) CheckControllers() error {

@@ -85,7 +85,7 @@ func (q *fakeQuorum) checkRequests() {
 		}
 	}
 
-	// docs/shadow.md promises this list.
+	// docs/migrate/shadow.md promises this list.
 	reads := []string{"ApiVersions", "DescribeCluster", "DescribeConfigs", "DescribeQuorum", "Fetch", "FetchSnapshot"}
 	if got := slices.Sorted(maps.Keys(sent)); !slices.Equal(got, reads) {
 		q.t.Errorf("the shadow has sent %v, want %v", got, reads)

@@ -1,7 +1,7 @@
 package goals
 
 // This file names, parses and stores the cluster's policies, and the protections of topics against deletion.
-// docs/policies.md says what they do. Package policies acts on those that move replicas, and package plan enforces the
+// docs/operate/policies.md says what they do. Package policies acts on those that move replicas, and package plan enforces the
 // limits and protections.
 
 import (

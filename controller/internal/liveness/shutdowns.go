@@ -2,7 +2,7 @@ package liveness
 
 // This file has the policy max.shutdown.delay. It holds back the controlled shutdown of a healthy broker while one of its
 // partitions waits for another replica (catchingup.go), up to the operator's time. The broker repeats its request with each
-// heartbeat, and each is decided anew. See docs/reference/policies.md#delayed-shutdowns.
+// heartbeat, and each is decided anew. See docs/reference/policy-rules.md#delayed-shutdowns.
 //
 // The time counts from the broker's first request, because the broker stops without a handover five minutes after that.
 

@@ -191,11 +191,11 @@ func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequ
 	s.logger.Error("broker's metadata log is ahead of the quorum's; it keeps serving clients, but gets no metadata updates",
 		"broker", id, "host", from.Host, "offset", asked.FetchOffset, "epoch", asked.LastFetchedEpoch,
 		"step", "to keep the newer metadata, leave the broker running, and restore the controllers from a newer log: the directory of "+
-			"another old controller, or a copy of this broker's __cluster_metadata-0 (docs/recovery.md, "+
+			"another old controller, or a copy of this broker's __cluster_metadata-0 (docs/recover/disasters.md, "+
 			"\"A broker's metadata log is ahead\")",
 		"otherwise", "discard the broker's newer metadata: stop all affected brokers together, "+
 			"move each broker's __cluster_metadata-0 out of its log directory to a backup location, and start the brokers again; "+
-			"after a restore from a backup, follow \"Reset the brokers\" in docs/recovery.md instead")
+			"after a restore from a backup, follow \"Reset the brokers\" in docs/recover/disasters.md instead")
 }
 
 // IsWaiting reports whether a broker waits: it fetches, but cannot follow the log because it has

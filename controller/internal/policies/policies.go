@@ -1,6 +1,6 @@
 // Package policies decides when the active controller moves replicas without being asked, and which. A repair drains a
 // broker that has been dead for repair.after. A relief takes replicas off a disk that is fuller than relieve.above.
-// docs/reference/policies.md describes both.
+// docs/reference/policy-rules.md describes both.
 //
 // A policy moves nothing itself. It sets a goal, and removes the goal when its cause is gone (decision 33). Package
 // balance gets the tasks for those goals from Plan, and asks WhyMoveWaits before it starts each. Nothing here writes to

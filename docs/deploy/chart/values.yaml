@@ -1,4 +1,4 @@
-# docs/kubernetes.md describes the chart, with upgrades, backups and rescues.
+# docs/install/kubernetes.md describes the chart, with upgrades, backups and rescues.
 
 image:
   # A published chart names its image here. With the chart of a clone, build the image, push it to your

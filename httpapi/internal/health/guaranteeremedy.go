@@ -229,7 +229,7 @@ func (c *cluster) remedyForELR() remedy {
 		fix.hint = "ELR needs metadata.version 4.0, so raise that first, which cannot be undone."
 	}
 	if c.hasKafka39Broker() {
-		fix.hint = "Kafka 3.9 has no ELR, so upgrade the brokers first; see docs/kafka-3.9.md."
+		fix.hint = "Kafka 3.9 has no ELR, so upgrade the brokers first; see docs/migrate/kafka-3.9.md."
 	}
 	return fix
 }

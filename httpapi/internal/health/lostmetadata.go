@@ -92,7 +92,7 @@ func (c *cluster) checkLostMetadata(checks *checkList) {
 	if !c.hasRealBrokers() {
 		summary += " No broker is registered, so the controllers may have started on empty directories."
 		fix.hint = "If the controllers' old volumes exist, stop all controllers and start them on the old volumes. " +
-			`If not, see "Rebuild the quorum from a broker" in docs/recovery.md. ` +
+			`If not, see "Rebuild the quorum from a broker" in docs/recover/disasters.md. ` +
 			"If this is meant to be a new cluster, the listed brokers belong to another one; " +
 			"correct their controller.quorum.bootstrap.servers."
 	}
@@ -130,7 +130,7 @@ func (c *cluster) protectLastCopies(checks checkList) {
 		if fix.has(stopsUnknownBroker) && !c.hasRealBrokers() {
 			fix.hint = strings.TrimSpace(fix.hint + " However, if this cluster used to have brokers, its controllers have lost " +
 				"their data: " +
-				`leave the brokers running, and see "Rebuild the quorum from a broker" in docs/recovery.md.`)
+				`leave the brokers running, and see "Rebuild the quorum from a broker" in docs/recover/disasters.md.`)
 		}
 	}
 }

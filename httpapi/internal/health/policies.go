@@ -2,7 +2,7 @@ package health
 
 // This file checks the brokers' disks and the policies. A policy is a rule by which the active controller moves
 // replicas without being asked: repair.after drains a broker that has died, and relieve.above frees space on a full
-// disk. The checks put that controller's report, a query.Watch, into words. See docs/policies.md.
+// disk. The checks put that controller's report, a query.Watch, into words. See docs/operate/policies.md.
 
 import (
 	"cmp"

@@ -67,7 +67,7 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 	caveat := "This node will load its metadata from disk once a controller is active."
 	if c.facts.Offset != 0 {
 		caveat = "Brokers and partitions are shown as of this node's latest metadata."
-		fix.hint = `Only if their data directories are lost, see "Recover from quorum loss" in docs/recovery.md.`
+		fix.hint = `Only if their data directories are lost, see "Recover from quorum loss" in docs/recover/disasters.md.`
 	}
 
 	// If no voter is missing, the check names this node.

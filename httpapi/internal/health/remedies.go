@@ -133,29 +133,29 @@ var sentences = []struct {
 		"if an empty replica is elected, the other replicas delete their records."},
 
 	{SaveMetadata, "Do not stop NODES: the only copy of the metadata may be in memory. Save it with `yakt backup FILE`, " +
-		`and then see "A controller has lost files" in docs/recovery.md.`},
+		`and then see "A controller has lost files" in docs/recover/disasters.md.`},
 	{RestoreQuorum, "Stop all controllers, back up each data directory, and run `yakt quorum recover DIR` on the " +
-		`one that you trust, first as a preview and then with --yes; see "Resolve a split brain" in docs/recovery.md.`},
+		`one that you trust, first as a preview and then with --yes; see "Resolve a split brain" in docs/recover/disasters.md.`},
 	{RecoverQuorum, "Leave the brokers running, and do not delete any directory. " +
 		"If the controllers' original volumes exist, start the controllers on them; nothing is lost that way. " +
 		"Otherwise stop all controllers, and run `yakt quorum recover DIR` on the newest data directory, first as a preview " +
-		`and then with --yes. Start the controllers as that command says; see "Recover from quorum loss" in docs/recovery.md.`},
+		`and then with --yes. Start the controllers as that command says; see "Recover from quorum loss" in docs/recover/disasters.md.`},
 	{KeepBrokers, "Leave the brokers running, because one of them may have the only copy of some metadata. " +
 		"Check again once the controllers' metadata is restored."},
-	{ResetMetadata, `Do not restart NODES yet; see "A broker's metadata log is ahead" in docs/recovery.md.`},
+	{ResetMetadata, `Do not restart NODES yet; see "A broker's metadata log is ahead" in docs/recover/disasters.md.`},
 	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other clusters, " +
 		"move their data directories elsewhere, and start them with empty directories and with --peers listing the controllers to " +
 		"join. Keep the old directories: they may have the only copy of some changes."},
 	{ReplaceDirectory, "A controller on an older data directory rejoins within a minute if the active controller can verify its " +
 		"log. Otherwise start NODES on the original volume, or stop the node, move its data directory elsewhere, " +
 		"and start it with an empty directory and with --peers listing the other controllers. Never delete the old directory: " +
-		"if topics are missing, it may have the only copy; see docs/recovery.md."},
+		"if topics are missing, it may have the only copy; see docs/recover/disasters.md."},
 	{ListMembers, "Make the configuration change that the check CONTROLLER_OUTDATED shows for NODES, " +
 		"and restart only the changed controllers, with the same data."},
 	{SetAside, "If there is an active controller to join, stop NODES, move the data directory elsewhere, " +
 		"and start the node with an empty directory and with --peers listing the other controllers. " +
 		"Never delete the old directory: it may have the only copy of some changes. " +
-		"To keep this node's metadata instead of the quorum's, see docs/recovery.md."},
+		"To keep this node's metadata instead of the quorum's, see docs/recover/disasters.md."},
 	{Readmit, "If the data directory of NODES is the original and not a clone, " +
 		"end the quarantine with `yakt quorum readmit ID/HOST:PORT`; upgrade the node first if it runs an older release. " +
 		"If the node runs on a cloned disk, stop it."},
@@ -189,7 +189,7 @@ var sentences = []struct {
 	{ResumeQueries, "Check the disks of NODES. If all work, run `yakt brokers resume-queries ID`. " +
 		"If one hangs, ask `yakt can-stop ID`, and stop the broker until the repair."},
 	{FixLogin, "Give NODES a password or certificate that all controllers accept, and restart the process; " +
-		`see "Change the brokers' password" in docs/security.md.`},
+		`see "Change the brokers' password" in docs/operate/security.md.`},
 	{FixLoginAtHost, "Correct the password, certificate or security protocol of the process at that address, or stop it."},
 	{FixBroker, "Fix the reported cause on NODES, or stop the process."},
 	{AllowTopic, "Fix the reported cause. The brokers then create the topic automatically."},
@@ -220,7 +220,7 @@ var sentences = []struct {
 	{ReplaceRules, "Create each listed ACL, quota or config again as suggested, which takes effect at once, " +
 		"and then delete the original; see RULES_WITHOUT_EFFECT in docs/health.md."},
 	{ReplaceConfigs, "Change or delete each config before you upgrade the brokers, as in `yakt topics alter TOPIC --delete KEY`; " +
-		"see docs/kafka-3.9.md."},
+		"see docs/migrate/kafka-3.9.md."},
 	{AlignListeners, "Unless the difference is intended, correct listeners, advertised.listeners and " +
 		"listener.security.protocol.map of NODES, and restart each changed broker."},
 	{RemoveBroker, "If NODES will not return, decommission the old id: run `yakt drain ID --yes --wait` and then " +
@@ -244,7 +244,7 @@ var sentences = []struct {
 	{MakeRoom, "Free disk space on NODES: grow the disk, shorten the retention of large topics, or move replicas away. " +
 		"Preview the moves with `yakt rebalance`, or set the policy relieve.above."},
 	{AllowSizes, `Fix the reported cause for each broker; ` +
-		`see "Connect the controllers to the brokers" in docs/security.md.`},
+		`see "Connect the controllers to the brokers" in docs/operate/security.md.`},
 	{EnableRecovery, "Unless it is off on purpose, remove yakt.unclean.recovery.enable=false from the controllers' settings, " +
 		"and restart them one at a time."},
 	{EnableFencing, "Unless it is off on purpose, remove yakt.early.fencing.enable=false from the controllers' settings, and " +

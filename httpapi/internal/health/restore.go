@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	restoreGuide = `"Partitions that wait after a restore" in docs/recovery.md`
+	restoreGuide = `"Partitions that wait after a restore" in docs/recover/disasters.md`
 	// forcedElection is the way out of each such wait.
 	forcedElection = "`yakt elect --restored` previews the election of the backup's leaders, which can lose acknowledged records."
 )
@@ -108,7 +108,7 @@ func (c *cluster) restoreHint(fix remedy) string {
 	var sentences []string
 	if awaitsAnswer || waits.Incomparable > 0 {
 		sentences = append(sentences, "If the brokers are running and the wait lasts, give the controllers access to them, "+
-			`with Describe and Read on all topics; see "Connect the controllers to the brokers" in docs/security.md.`)
+			`with Describe and Read on all topics; see "Connect the controllers to the brokers" in docs/operate/security.md.`)
 	}
 	if waits.MayHaveMoved > 0 {
 		sentences = append(sentences, "Empty logs suggest that "+counted(waits.MayHaveMoved, "partition")+" may have moved. "+

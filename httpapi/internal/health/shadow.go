@@ -157,7 +157,7 @@ var kafkaSentences = map[Action]string{
 	ElectUnclean:   "If you accept the loss of records, run `kafka-leader-election.sh --election-type unclean`.",
 	AddReplicas:    "Give each topic more replicas than its min.insync.replicas, with `kafka-reassign-partitions.sh`.",
 	Rebalance:      "Rebalance the replicas with `kafka-reassign-partitions.sh`.",
-	ReplaceConfigs: "Change or delete each config with kafka-configs.sh before you upgrade the brokers; see docs/kafka-3.9.md.",
+	ReplaceConfigs: "Change or delete each config with kafka-configs.sh before you upgrade the brokers; see docs/migrate/kafka-3.9.md.",
 	SetMinISR: "Make the value N that the brokers already use (by default 1) the dynamic cluster default: `kafka-configs.sh " +
 		"--bootstrap-server BROKER --alter --entity-type brokers --entity-default --add-config min.insync.replicas=N`.",
 	RepairDisk: "Repair the failed disk of NODES, and restart the process. " +

@@ -37,7 +37,7 @@ func TestShadowCallsAHealthyClusterOKAndSaysWhatIsUnchecked(t *testing.T) {
 }
 
 func TestShadowAdvisesNothingThatNeedsYAKt(t *testing.T) {
-	needsYAKt := regexp.MustCompile(`yakt (drain|elect|unregister|replicas|rebalance|quorum|goals|policy|(topics|brokers) alter)|recovery\.md|ontroller -1`)
+	needsYAKt := regexp.MustCompile(`yakt (drain|elect|unregister|replicas|rebalance|quorum|goals|policy|(topics|brokers) alter)|disasters\.md|ontroller -1`)
 	for name, trouble := range map[string]func(*world){
 		"a fenced broker":   func(w *world) { w.fence(true, 101) },
 		"an offline topic":  func(w *world) { w.fence(true, 101, 102, 103); w.fence(false, 101) },

@@ -1,5 +1,5 @@
 # Three combined nodes with the names and listeners of Apache's example, and with the volumes that
-# docs/migration-combined.md asks for.
+# docs/migrate/combined-nodes.md asks for.
 
 x-variables: &variables
   CLUSTER_ID: 4L6g3nShT-eMCtK--X86sw

@@ -12,7 +12,7 @@ import (
 	"yakt/integration/harness"
 )
 
-// procedure is planned work of an operator, with the steps that docs/quorum.md or docs/recovery.md
+// procedure is planned work of an operator, with the steps that docs/operate/quorum.md or docs/recover/disasters.md
 // gives. It may leave the quorum in an unusual state, which the other fault of the round then meets.
 // finish runs once that fault has ended, and leads back to the three usual controllers. It may be nil.
 type procedure func(r *round, m *machine) (finish func() error, err error)

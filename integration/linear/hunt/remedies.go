@@ -137,7 +137,7 @@ func (r *round) replaceDirectories(controllers []*machine) error {
 }
 
 // resetMetadata lets brokers give up metadata that a restore or a recovery has lost. They stop
-// together, as docs/recovery.md says.
+// together, as docs/recover/disasters.md says.
 func (r *round) resetMetadata(brokers []*machine) {
 	// A broker that has started since cannot know lost metadata.
 	brokers = slices.DeleteFunc(brokers, func(m *machine) bool { return m.startedAt > r.rebuiltAt })

@@ -87,7 +87,7 @@ func (c *cluster) configure(m *machine) error {
 		lines = append(lines,
 			"process.roles=broker",
 			"listeners=PLAINTEXT://"+m.address().String(),
-			"controller.socket.timeout.ms=5000", // as docs/production.md advises
+			"controller.socket.timeout.ms=5000", // as docs/install/production.md advises
 			"initial.broker.registration.timeout.ms=600000",
 			"log.cleaner.dedupe.buffer.size=2000000",
 			"log.index.size.max.bytes=4096",

@@ -2,7 +2,7 @@
 // do no harm, and also that they happen: a policy that waits for ever would pass each check of safety.
 //
 // It shares no code with the controller, and does not listen to its reasons. It goes by what the simulator knows to be
-// true, and by the promises of docs/reference/policies.md.
+// true, and by the promises of docs/reference/policy-rules.md.
 //
 //	cluster.go   the facts that the simulator passes in
 //	search.go    whether a safe move exists

@@ -1,7 +1,7 @@
 package policycheck
 
 // This file keeps a clock for each broker that is dead or has a full disk. The clock runs while a safe move exists and no
-// hold of docs/reference/policies.md applies. The policy has to finish its work before the clock reaches a limit.
+// hold of docs/reference/policy-rules.md applies. The policy has to finish its work before the clock reaches a limit.
 
 import (
 	"slices"

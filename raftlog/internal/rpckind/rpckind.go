@@ -4,7 +4,7 @@
 // so a released number never changes, and is never given to another RPC.
 //
 // The other parts of a node take their kinds from the same 256 numbers, in cmd/internal/peers/kinds.go.
-// docs/internals/formats.md lists all of them in one table. TestRPCKindsAreUniqueAndDocumented in package integration compares
+// docs/design/formats.md lists all of them in one table. TestRPCKindsAreUniqueAndDocumented in package integration compares
 // both files with that table, and fails if a number is used twice.
 package rpckind
 

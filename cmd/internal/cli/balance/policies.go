@@ -1,7 +1,7 @@
 package balance
 
 // This file has `yakt policy` and `yakt protect`. A policy is a rule by which the active controller acts without being
-// asked: it drains a dead broker, moves replicas off a full disk, or refuses a request. docs/policies.md explains them.
+// asked: it drains a dead broker, moves replicas off a full disk, or refuses a request. docs/operate/policies.md explains them.
 // All these commands use one route of the HTTP API, and print the policies that are in force afterwards.
 
 import (
@@ -57,7 +57,7 @@ type SetPolicies struct {
 
 // Help implements kong.HelpProvider.
 func (*SetPolicies) Help() string {
-	return "`yakt policy` lists the names, and docs/policies.md explains them."
+	return "`yakt policy` lists the names, and docs/operate/policies.md explains them."
 }
 
 // Run implements cli.Command.

@@ -25,7 +25,7 @@ import (
 )
 
 // resetBrokersGuide has the steps for the brokers. Messages do not summarize them, because a skipped step can lose messages.
-const resetBrokersGuide = `"Reset the brokers" in docs/recovery.md`
+const resetBrokersGuide = `"Reset the brokers" in docs/recover/disasters.md`
 
 // Restore writes a data directory from a backup. Its node leads alone, and other nodes can join
 // it. Without --yes the command only reports.
@@ -290,7 +290,7 @@ Each broker has its own metadata log, which may be newer. Leave the brokers runn
 and %[5]s from one broker's log directory into an empty folder, and inspect that first:
   yakt migrate in FOLDER -d %[1]s -i %d -a %s
 If it prints an end offset above %d, use that log instead of this backup, unless you want to discard the
-later changes; see "Rebuild the quorum from a broker" in docs/recovery.md.
+later changes; see "Rebuild the quorum from a broker" in docs/recover/disasters.md.
 
 Restoring loses all changes made after the backup:
 - Brokers do not serve topics and partitions that are newer. They keep the data in folders named *-stray.

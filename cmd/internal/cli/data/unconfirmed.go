@@ -63,7 +63,7 @@ func (s savedBackup) warnIfUnconfirmed(w io.Writer) {
 	}
 	cli.Line(w, "This backup may be stale, because no active controller provided it. It comes from %s.", s.Unconfirmed)
 	fmt.Fprintln(w, "It may be missing changes made after the time above, or end with changes that were never committed.\nBefore you "+
-		"restore it, see docs/recovery.md: another controller or a broker may have a newer log.")
+		"restore it, see docs/recover/disasters.md: another controller or a broker may have a newer log.")
 }
 
 // failIfUnconfirmed ends a backup to a series or a stream. Those run unattended, where only a failure tells anybody that

@@ -116,7 +116,7 @@ func (r rehearsedOut) Text(w io.Writer) {
 		fmt.Fprintln(w, "\nREADY. Nothing has changed. With --yes, metadata changes pause until Apache's controllers run.")
 		if len(strimziPods(r.Nodes)) > 0 {
 			fmt.Fprintln(w, "Before --yes, pause Strimzi's reconciliation, and remove the JAVA_HOME that starts YAKt from the node "+
-				"pool, as in docs/strimzi.md.")
+				"pool, as in docs/install/strimzi.md.")
 		}
 	}
 
@@ -170,7 +170,7 @@ func (h handedBackLive) printNextStep(w io.Writer) {
 			names = append(names, pod.Name)
 		}
 		// kubectl can wait forever for several pods that return under their names (Kubernetes issue 135562).
-		fmt.Fprintf(w, "\nLet Strimzi update its pod set without JAVA_HOME, as in docs/strimzi.md. Then run\n"+
+		fmt.Fprintf(w, "\nLet Strimzi update its pod set without JAVA_HOME, as in docs/install/strimzi.md. Then run\n"+
 			"  kubectl delete pod -n %s %s --wait=false\nThese pods return with Apache's controller",
 			pods[0].Namespace, strings.Join(names, " "))
 		if h.Kafka != "" {

@@ -1,5 +1,5 @@
 // Package migration has the commands that migrate a cluster between Apache's controllers and YAKt.
-// docs/migration.md leads to the procedures, and the packages in cmd/internal/migration do the work.
+// docs/migrate/online.md leads to the procedures, and the packages in cmd/internal/migration do the work.
 package migration
 
 // This file lists the commands below `yakt migrate`, and has the results that several of them share.

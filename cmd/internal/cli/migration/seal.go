@@ -19,7 +19,7 @@ import (
 // again and elect a leader of their own beside the new ones.
 type Seal struct {
 	Dirs []string `arg:"" name:"dir" help:"Directories of stopped controllers, with meta.properties in them."`
-	Undo bool     `help:"Unseal the directories. If the new controllers have been active, read docs/recovery.md first."`
+	Undo bool     `help:"Unseal the directories. If the new controllers have been active, read docs/recover/disasters.md first."`
 	cli.Format
 }
 

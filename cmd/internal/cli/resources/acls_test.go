@@ -155,7 +155,7 @@ func TestCheckNamesWhatDecides(t *testing.T) {
 }
 
 func TestOnboardingATenantPrintsNoWarning(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/administration.md")
+	page, err := os.ReadFile("../../../../docs/operate/administration.md")
 	commands := regexp.MustCompile(`(?m)^    admin (.*)$`).FindAllStringSubmatch(string(page), -1)
 	if len(commands) < 4 {
 		t.Fatalf("the manual has the commands %q: %v", commands, err)

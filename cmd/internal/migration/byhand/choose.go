@@ -184,7 +184,7 @@ const unprovenIn = `
 Warning: this log is not proven complete, because %v.
 Compare epoch and end on the other controllers before you start the node. If their log is newer, repeat this command with --undo.
 After the start, brokers with a newer metadata log keep serving clients, and "yakt quorum status" lists them. Then see
-"After a migration from the wrong directory" in docs/recovery.md.
+"After a migration from the wrong directory" in docs/recover/disasters.md.
 `
 
 // choose returns the log to continue without --from, and takes the node's id and address from the first directory.

@@ -3,7 +3,7 @@
 // `yakt migrate in` converts the newest log of Apache's stopped controllers to a data directory, and seals their
 // directories, so that they cannot start again. With --from it copies the log while they still run, which shortens the
 // pause. No election chooses the log here, so much of this package decides whether a log is proven to have every
-// acknowledged change. See docs/migration-by-hand.md.
+// acknowledged change. See docs/migrate/offline.md.
 //
 //	in.go       writes a data directory that continues the log of an Apache controller
 //	choose.go   chooses the log to continue

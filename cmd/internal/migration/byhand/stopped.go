@@ -66,7 +66,7 @@ controllers. If their log is newer, repeat this command with --undo.
 	continuedOut = `
 Warning: this log is not proven complete, because it was restored or imported at offset %d. Apache's controllers
 halt each broker that has later records of the earlier log. If "yakt quorum status" has listed such a broker, repeat this
-command with --undo, and see "A broker's metadata log is ahead" in docs/recovery.md.
+command with --undo, and see "A broker's metadata log is ahead" in docs/recover/disasters.md.
 `
 )
 

@@ -279,7 +279,7 @@ func (l *localLog) checkUsable() error {
 	for _, v := range l.electorate.Voters {
 		if _, isBroker := img.Broker(v.ID); !isBroker {
 			return fmt.Errorf("the voter %d is not a broker. If it is a YAKt node, list it with --peers; "+
-				"otherwise see docs/migration.md", v.ID)
+				"otherwise see docs/migrate/online.md", v.ID)
 		}
 	}
 	return datadir.CheckEnd(img, election.IDs(l.electorate.Voters))

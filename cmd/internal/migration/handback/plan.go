@@ -207,7 +207,7 @@ func (m *Member) checkOldControllers(plan *Plan, running []string) {
 // checkBrokers looks for brokers that know records which the log lacks. YAKt lets them wait, but
 // Apache's controllers would halt them.
 func (m *Member) checkBrokers(plan *Plan, img *image.Image) {
-	const advice = `see "A broker's metadata log is ahead" in docs/recovery.md`
+	const advice = `see "A broker's metadata log is ahead" in docs/recover/disasters.md`
 	waiting := m.controller.WaitingBrokers()
 	if len(waiting) > 0 {
 		plan.Problems = append(plan.Problems, fmt.Sprintf(

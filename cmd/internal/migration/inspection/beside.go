@@ -15,9 +15,9 @@ import (
 
 const (
 	// lastResortBeside ends the steps that may not lead on.
-	lastResortBeside = `If that does not help, see "When the election cannot finish" in docs/migration-combined.md.`
+	lastResortBeside = `If that does not help, see "When the election cannot finish" in docs/migrate/combined-nodes.md.`
 	// seeLostVolumes ends the steps after one side has lost its directories.
-	seeLostVolumes = `see "When directories are lost" in docs/migration-combined.md.`
+	seeLostVolumes = `see "When directories are lost" in docs/migrate/combined-nodes.md.`
 )
 
 // nextBeside is NextStep for combined nodes, and YAKt's nodes beside them. The most urgent step comes first.
@@ -37,7 +37,7 @@ func (r *Report) nextBeside() (step string, complete bool) {
 	// Such a broker does not follow either, but neither the network nor a restart would help it.
 	if len(r.Lost) > 0 {
 		return fmt.Sprintf("The metadata log of the brokers %s is ahead of YAKt's. Do not restart them, and see \"Continue from the copy "+
-			"of a broker\" in docs/migration-combined.md.", idList(r.Lost)), false
+			"of a broker\" in docs/migrate/combined-nodes.md.", idList(r.Lost)), false
 	}
 	if step, ok := r.nextForAbsentCombinedNode(); ok {
 		return step, false
@@ -173,7 +173,7 @@ func (r *Report) nextBeforeTakeOver() string {
 	candidate, anyWaits := r.bestCandidate()
 	if !anyWaits {
 		return "Nothing, if the cluster stays with Apache's controllers. To migrate, start YAKt's nodes beside the combined nodes, " +
-			"as in docs/migration-combined.md, and repeat this command with a YAKt node as --server." + r.adviceOnRegistrations()
+			"as in docs/migrate/combined-nodes.md, and repeat this command with a YAKt node as --server." + r.adviceOnRegistrations()
 	}
 
 	if blocked, ok := r.find(func(c Controller) bool { return c.facts.Blocks }); ok {

@@ -1,7 +1,7 @@
 package inspection
 
 // A combined node is both broker and controller. Such nodes are not replaced in a migration: YAKt's nodes start beside
-// them, and take over by an election. This file recognizes them in a search. See docs/migration-combined.md.
+// them, and take over by an election. This file recognizes them in a search. See docs/migrate/combined-nodes.md.
 
 import (
 	"context"

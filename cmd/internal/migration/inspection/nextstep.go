@@ -15,7 +15,7 @@ import (
 const replace = "On node {node}, stop and disable Apache's controller, and run `yakt server --config FILE --take-over`."
 
 // lastResort ends the steps that may not lead on.
-const lastResort = `If that does not help, see "When a take-over cannot finish" in docs/recovery.md.`
+const lastResort = `If that does not help, see "When a take-over cannot finish" in docs/recover/disasters.md.`
 
 // stepTexts has the words for each action. {node} and {address} stand for the controller that it concerns.
 var stepTexts = map[agreement.Action]string{
@@ -40,7 +40,7 @@ var stepTexts = map[agreement.Action]string{
 		"and start Apache's controller. " + lastResort,
 	agreement.FollowAdvice: "Node {node} waits; its line above gives the reason. " + lastResort,
 	agreement.Recover: "Wait until the nodes have a leader; their /readyz says why they have none. If a majority has lost its data, see " +
-		"\"Recover from quorum loss\" in docs/recovery.md.",
+		"\"Recover from quorum loss\" in docs/recover/disasters.md.",
 	agreement.AwaitVote: "Wait until node {node} votes; its /readyz says why it does not. If it still " +
 		"waits to join after a minute, restart it.",
 }
@@ -98,7 +98,7 @@ func (r *Report) nextForBrokers() (step string, complete bool) {
 	switch {
 	case len(r.Lost) > 0:
 		return fmt.Sprintf("The metadata log of the brokers %s is ahead of the quorum's. Do not restart them, and see \"After a "+
-			"migration from the wrong directory\" in docs/recovery.md.", idList(r.Lost)), false
+			"migration from the wrong directory\" in docs/recover/disasters.md.", idList(r.Lost)), false
 	case len(r.Missing) > 0:
 		return fmt.Sprintf("Start the brokers %s. If they run, give them a minute to find the new controllers, and then check that their "+
 			"static config lists a controller's address.", idList(r.Missing)), false

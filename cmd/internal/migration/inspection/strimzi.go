@@ -23,9 +23,9 @@ const (
 // strimziStepTexts replaces some of stepTexts. {handedBack} stands for the pods of all nodes that have handed back.
 var strimziStepTexts = map[agreement.Action]string{
 	agreement.StartApache: "Take JAVA_HOME out of the node pool, and let Strimzi update its pod set, as in " +
-		"docs/strimzi.md. Then run `kubectl delete pod -n {namespace} {handedBack} --wait=false`.",
+		"docs/install/strimzi.md. Then run `kubectl delete pod -n {namespace} {handedBack} --wait=false`.",
 	agreement.StayOrReplace: "Nothing, if the cluster stays with Apache's controllers. To migrate, add JAVA_HOME to " +
-		"their node pool, as in docs/strimzi.md. Strimzi then replaces the first pod.",
+		"their node pool, as in docs/install/strimzi.md. Strimzi then replaces the first pod.",
 	agreement.Replace: replacePod,
 	agreement.MountOrReplace: "Reattach the volume of the waiting node; its line above names the directory. " +
 		"Only if it is permanently lost: " + replacePod,

@@ -28,7 +28,7 @@ func (r *Report) checkKafka39Brokers() {
 	if len(ids) > 0 {
 		r.addNote("Kafka 3.9, which has no eligible leader replicas (ELR), runs on these brokers: %s. "+
 			"YAKt's guarantee against losing acknowledged records applies only after you upgrade the brokers and turn ELR on; "+
-			"see docs/kafka-3.9.md.", nameOwners(ids))
+			"see docs/migrate/kafka-3.9.md.", nameOwners(ids))
 	}
 }
 

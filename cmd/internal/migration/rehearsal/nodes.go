@@ -108,7 +108,7 @@ func (r *Report) checkCombined() {
 			"or later; upgrade these nodes first%s", onKafka39, ifFormer)
 	case r.combined && hasControllersFile:
 		r.addProblem("the voters %v are also brokers; pass the properties file of one of them with --config, "+
-			"as in docs/migration-combined.md%s",
+			"as in docs/migrate/combined-nodes.md%s",
 			combined, ifFormer)
 	}
 }

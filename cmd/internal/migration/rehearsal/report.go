@@ -15,7 +15,7 @@ import (
 	"yakt/controller/query"
 )
 
-// restOfPause is the pause of a migration beside the time to copy the log. See docs/performance.md.
+// restOfPause is the pause of a migration beside the time to copy the log. See docs/reference/performance.md.
 const restOfPause = 2 * time.Second
 
 // MarshalJSON says whether the cluster is ready, and why not.
@@ -108,7 +108,7 @@ func printList(w io.Writer, list []string) {
 func (r *Report) printSteps(w io.Writer) {
 	if r.combined {
 		fmt.Fprint(w, "\nThe controllers are brokers too. They keep running, and YAKt's nodes start beside them with new ids and "+
-			"ports.\nNext, as in docs/migration-combined.md: on each host run this, with that host's own new id (here 11, 12 or 13)\n"+
+			"ports.\nNext, as in docs/migrate/combined-nodes.md: on each host run this, with that host's own new id (here 11, 12 or 13)\n"+
 			"  yakt server --config FILE --take-over -i 11 -a HOST:9094 -d /var/lib/yakt -e 11/HOST:9094,12/…,13/…\n"+
 			"and then once, first as a preview and then with --yes,\n"+
 			"  yakt migrate take-over --server HOST:9094\n")
@@ -119,7 +119,7 @@ func (r *Report) printSteps(w io.Writer) {
 	next := "on one controller at a time, stop and disable Apache Kafka, and run in its place\n  yakt server --config FILE --take-over"
 	if r.isUnderStrimzi() {
 		delay = "the time until a new pod runs and DNS has its address"
-		next = "give the cluster an image with YAKt, and then add JAVA_HOME to the controllers' node pool,\nas in docs/strimzi.md. From " +
+		next = "give the cluster an image with YAKt, and then add JAVA_HOME to the controllers' node pool,\nas in docs/install/strimzi.md. From " +
 			"there on, `yakt migrate status` prints each step."
 	}
 

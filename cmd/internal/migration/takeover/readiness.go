@@ -123,7 +123,7 @@ func (t *Takeover) whyAgreementWaits(f facts) error {
 			quorum, s.ApacheDir))
 	case agreement.LacksRecords:
 		return f.withPeers(fmt.Errorf("%s, but the quorum at %s has imported a log that ends before that offset. "+
-			"See \"When a take-over cannot finish\" in docs/recovery.md, or restart this node with --accept-loss to join that quorum "+
+			"See \"When a take-over cannot finish\" in docs/recover/disasters.md, or restart this node with --accept-loss to join that quorum "+
 			"without those records",
 			f.describeEvidence(), quorum))
 	case agreement.NotAlone:
@@ -133,7 +133,7 @@ func (t *Takeover) whyAgreementWaits(f facts) error {
 	case agreement.Superseded:
 		return f.withPeers(fmt.Errorf("%s reports that another migration has imported the log in %s, "+
 			"so this node waits until the quorum of that migration runs YAKt, and then joins it. If that quorum is permanently lost, "+
-			"see \"When a take-over cannot finish\" in docs/recovery.md",
+			"see \"When a take-over cannot finish\" in docs/recover/disasters.md",
 			f.committed.Source, s.ApacheDir))
 	case agreement.Vetoed:
 		return f.withPeers(fmt.Errorf("%s, and the logs of the waiting nodes end before that offset, so a volume may be an old copy. "+
@@ -201,7 +201,7 @@ func (f facts) describePeer(addr string) string {
 		return fmt.Sprintf("; %s belongs to the cluster %q", addr, status.Cluster)
 	case status.Role == RoleYAKt:
 		return fmt.Sprintf("; %s runs YAKt, but did not import this log "+
-			`(see "A node does not join after a rollback" in docs/recovery.md)`, addr)
+			`(see "A node does not join after a rollback" in docs/recover/disasters.md)`, addr)
 	case status.Role == Waiting && isUnfitWithLog:
 		// The peer's problem may be all that this node waits for, so the operator should see it here too.
 		// It is only quoted up to its remedy, which is for that host.

@@ -9,7 +9,7 @@ var brokerCodes = []codeEntry{
 		meaning: `A registered broker leads no partitions and is hidden from clients. It has shut down, crashed, lost its session,
 			or is still starting. {yakt events --broker ID} shows which.`,
 		action: `If it is starting, wait: log recovery after a crash can take long. Otherwise start it with its data, or
-			[decommission it](balancing.md#decommission-a-broker). If it is running and makes no progress, check its log and its
+			[decommission it](operate/balancing.md#decommission-a-broker). If it is running and makes no progress, check its log and its
 			network path to the controllers. If it is running and also listed under {BROKER_KNOWS_LOST_RECORDS}, {BROKER_REFUSED} or
 			{BROKER_LOGIN_FAILED}, follow that check instead.`,
 	},
@@ -122,7 +122,7 @@ var brokerCodes = []codeEntry{
 			The check shows the directory's path, or its {directory.id} from {meta.properties} if the controller cannot ask the broker.`,
 		action: `Repair or replace the disk, and restart the broker. If
 			{PARTITIONS_OFFLINE} is also raised, try to save the disk first: it may hold the only complete replicas, and
-			[those partitions stay offline](offline-partitions.md#when-a-broker-returns-with-a-new-disk) with a new disk.
+			[those partitions stay offline](recover/offline-partitions.md#when-a-broker-returns-with-a-new-disk) with a new disk.
 
 			The check also reports an in-sync replica that cannot lead because it is assigned to a directory that the broker no longer
 			has. The active controller corrects such assignments once it has heard
@@ -136,10 +136,10 @@ var brokerCodes = []codeEntry{
 		action: `| reason | what to do |
 			| --- | --- |
 			| different cluster id, or {INCONSISTENT_CLUSTER_ID} in the broker's log | The id is in each log directory's {meta.properties}. If the broker has data, point it to its own cluster. Only if it has none, empty and reformat its directories. |
-			| Kafka release too old | Upgrade the broker. If the cluster is new and empty, you can instead [create it again](kafka-3.9.md#start-a-new-cluster) with a lower {--metadata-version}. |
+			| Kafka release too old | Upgrade the broker. If the cluster is new and empty, you can instead [create it again](migrate/kafka-3.9.md#start-a-new-cluster) with a lower {--metadata-version}. |
 			| duplicate broker id ({DUPLICATE_BROKER_REGISTRATION}) | Stop one of the two processes. After a crash, this clears when the previous session expires. |
 			| {STALE_BROKER_EPOCH} | The id was unregistered or taken by another process. Restart the broker, or stop it permanently. |
-			| {CLUSTER_AUTHORIZATION_FAILED} | [Grant](reference/security.md#authorization) its principal {ClusterAction}. |
+			| {CLUSTER_AUTHORIZATION_FAILED} | [Grant](reference/access-control.md#authorization) its principal {ClusterAction}. |
 			| {PRINCIPAL_DESERIALIZATION_FAILURE} | The broker cannot forward requests. Its {principal.builder.class} must serialize principals as Kafka's default builder does. |`,
 	},
 	{
@@ -165,7 +165,7 @@ var brokerCodes = []codeEntry{
 		meaning: `A broker keeps failing to authenticate with a controller, because of its password, certificate, SASL mechanism or
 			security protocol. The check [may identify only the host](reference/status.md#whose-login-has-failed). It clears after a
 			successful login, or 20 seconds after the last failure.`,
-		action: `[Correct the broker's settings](security.md#change-the-brokers-password) for the controller listener, and restart it.`,
+		action: `[Correct the broker's settings](operate/security.md#change-the-brokers-password) for the controller listener, and restart it.`,
 	},
 	{
 		code: "BROKER_LOGIN_OUTDATED", severity: health.Note, except: exception{health.Warning, "if the user was deleted"},
@@ -182,13 +182,13 @@ var brokerCodes = []codeEntry{
 			The check includes unregistered brokers seen by any controller. A broker with another cluster id counts only while no real
 			broker is registered; otherwise it appears under {BROKER_REFUSED}.`,
 		action: `**Do not restart the broker yet**: it may hold the only copy of that metadata. Other checks withhold remedies that
-			would restart it. [Decide whether to keep the metadata](recovery.md#a-brokers-metadata-log-is-ahead).`,
+			would restart it. [Decide whether to keep the metadata](recover/disasters.md#a-brokers-metadata-log-is-ahead).`,
 	},
 	{
 		code: "NEXT_BROKER_FAILURE", severity: health.Warning, except: exception{health.Note, "if only the replication factor is too low"},
 		meaning: `If one of the listed brokers fails, partitions go offline or fall below {min.insync.replicas}.`,
 		action: `Do not stop these brokers, and bring back the missing replicas. Give each topic more replicas than its
-			{min.insync.replicas}, for example with [{yakt replicas TOPIC 3 --yes}](balancing.md#change-the-replication-factor).`,
+			{min.insync.replicas}, for example with [{yakt replicas TOPIC 3 --yes}](operate/balancing.md#change-the-replication-factor).`,
 	},
 	{
 		code: "EARLY_FENCING_OFF", severity: health.Note,
@@ -228,7 +228,7 @@ var brokerCodes = []codeEntry{
 
 			Each controller [tests its own access](reference/failures.md#how-the-controllers-test-their-access) while the broker runs.
 			A missing permission on only some topics is reported as {TOPICS_OUTSIDE_GUARANTEE}.`,
-		action: `[Connect the controllers to the brokers](security.md#connect-the-controllers-to-the-brokers). Restart a controller
+		action: `[Connect the controllers to the brokers](operate/security.md#connect-the-controllers-to-the-brokers). Restart a controller
 			after you correct its file. The note clears in about a minute, but stays while the brokers are down.
 			If you cannot fix it during an outage, copy the replicas' log directories before you start the brokers.`,
 	},
@@ -254,7 +254,7 @@ var clientCodes = []codeEntry{
 		code: "INTERNAL_TOPIC_EXPANDED", severity: health.Warning,
 		meaning: `Partitions were added to {__consumer_offsets}, {__transaction_state} or {__share_group_state}. A broker maps
 			groups and transactional ids to partitions by the number that it read at its start, so after a restart it no longer finds
-			most committed offsets and open transactions. The check relies on the [history](history.md). It clears once all brokers
+			most committed offsets and open transactions. The check relies on the [history](operate/audit-log.md). It clears once all brokers
 			have restarted and the addition is a day old.`,
 		action: `Partitions cannot be removed. Stop the consumers and transactional producers, and save the offsets of each group
 			with {kafka-consumer-groups.sh --reset-offsets --all-topics --to-current --dry-run --export}. Restart all brokers, and
@@ -278,11 +278,11 @@ var clientCodes = []codeEntry{
 		code: "INTERNAL_TOPIC_DELETED", severity: health.Warning,
 		meaning: `An internal topic was deleted within the last 12 hours. Brokers create it again, but without its records: the
 			committed offsets, the state of transactions or share groups, or the list of segments in tiered storage. The check relies
-			on the [history](history.md).`,
+			on the [history](operate/audit-log.md).`,
 		action: `The records cannot be restored. Running consumers commit their offsets again as they consume. Before you start a stopped
 			one, set its offsets with {kafka-consumer-groups.sh --reset-offsets}; otherwise {auto.offset.reset} decides. Restart
 			transactional producers, and look for hanging transactions with {kafka-transactions.sh find-hanging}.
-			{yakt events --topic TOPIC} shows who deleted the topic, and [protection](policies.md#protect-topics-from-deletion) prevents a repeat.`,
+			{yakt events --topic TOPIC} shows who deleted the topic, and [protection](operate/policies.md#protect-topics-from-deletion) prevents a repeat.`,
 	},
 	{
 		code: "TOPIC_NEEDS_BROKERS", severity: health.Note,
@@ -301,7 +301,7 @@ var clientCodes = []codeEntry{
 	},
 	{
 		code: "BROKERS_MIXED", severity: health.Warning,
-		meaning: `The cluster has both real brokers and dummies from [{--dummy-brokers}](testing.md) or {POST /register_broker}. An
+		meaning: `The cluster has both real brokers and dummies from [{--dummy-brokers}](start/test-cluster.md) or {POST /register_broker}. An
 			unfenced dummy counts as healthy, but accepts no writes and stores no messages. Dummies registered over HTTP even get
 			replicas of new topics.`,
 		action: `Run {yakt unregister ID} for each dummy. If a partition has only dummies in sync, the command fails. Delete
@@ -323,7 +323,7 @@ var clientCodes = []codeEntry{
 		code: "BROKER_ADDRESS_REUSED", severity: health.Note,
 		meaning: `A broker with a new {node.id} runs at the address of a fenced broker, for example after a machine was rebuilt. It
 			does not inherit the replicas.`,
-		action: `[Decommission the old id](balancing.md#decommission-a-broker) to move them.`,
+		action: `[Decommission the old id](operate/balancing.md#decommission-a-broker) to move them.`,
 	},
 	{
 		code: "BROKERS_CORDONED", severity: health.Note,

@@ -23,11 +23,11 @@ var rewrite = flag.Bool("rewrite", false, "write docs/health.md")
 
 const pageIntro = `# Health checks
 
-	[{yakt status}](operations.md#check-the-health) and {yakt can-stop} print a code for each problem, such as {BROKER_FENCED}.
+	[{yakt status}](operate/operations.md#check-the-health) and {yakt can-stop} print a code for each problem, such as {BROKER_FENCED}.
 	Start with the remedy in their output, which lists the affected nodes. Most partition checks clear automatically once the
 	nodes are back. This page is generated from {httpapi/internal/health/codes}.
 
-	- A *failure* means that some requests fail. With the [alert rules](monitoring.md), it pages someone after two minutes.
+	- A *failure* means that some requests fail. With the [alert rules](operate/monitoring.md), it pages someone after two minutes.
 	- A *warning* means that someone should act.
 	- A *note* may be intended, and leaves the verdict *ok*.`
 

@@ -13,16 +13,16 @@ var controllerCodes = []codeEntry{
 			If a majority is reachable, an election takes seconds; if it takes longer, read the controllers' logs.
 
 			Voters with an empty or different data directory do not count, because only an active controller can admit them. Mount
-			their original volumes. Use [Recovery](recovery.md) only if most directories are damaged, lost or quarantined.
+			their original volumes. Use [Recovery](recover/disasters.md) only if most directories are damaged, lost or quarantined.
 
 			A shorter {controller.quorum.voters} does not shrink the quorum. Start the stopped voters again, and
-			[remove them one at a time](quorum.md#remove-a-controller).`,
+			[remove them one at a time](operate/quorum.md#remove-a-controller).`,
 	},
 	{
 		code: "CONTROLLER_NOT_ADMITTED", severity: health.Warning, except: exception{health.Failure, "on that controller itself"},
 		meaning: `A controller runs at a new address that the quorum has not accepted. It knows only the old addresses of its peers,
 			so if it is a clone, the rest of its status describes the original cluster.`,
-		action: `In a [cloned cluster](quorum.md#clone-a-cluster), or if all controllers have moved, configure only the
+		action: `In a [cloned cluster](operate/quorum.md#clone-a-cluster), or if all controllers have moved, configure only the
 			new addresses and restart the controllers. If only one has moved, see {CONTROLLER_MOVED}.`,
 	},
 	{
@@ -30,7 +30,7 @@ var controllerCodes = []codeEntry{
 		meaning: `A data file of a running controller was deleted, emptied or replaced. Within a minute, the controller stops
 			leading, voting and answering Kafka clients. It fails {/readyz} but passes {/livez}.`,
 		action: `**Do not stop it while there is no active controller**: its memory may hold the only copy of the metadata. See
-			[A controller has lost files](recovery.md#a-controller-has-lost-files).`,
+			[A controller has lost files](recover/disasters.md#a-controller-has-lost-files).`,
 	},
 	{
 		code: "CONTROLLER_SET_ASIDE", severity: health.Failure,
@@ -40,16 +40,16 @@ var controllerCodes = []codeEntry{
 
 			| reason | what to do |
 			| --- | --- |
-			| Its committed log has diverged from the majority's, or the active controller is missing changes that it committed. | [Choose a side](recovery.md#resolve-a-split-brain). |
+			| Its committed log has diverged from the majority's, or the active controller is missing changes that it committed. | [Choose a side](recover/disasters.md#resolve-a-split-brain). |
 			| A backup was restored on several controllers, and another one runs the cluster. | Choose a side in the same way. |
-			| It is a clone: the majority reaches another process with the same ids at its address. | Stop it, and [clone with other addresses](quorum.md#clone-a-cluster). If it is the real voter, [readmit it](quorum.md#readmit-a-voter). |`,
+			| It is a clone: the majority reaches another process with the same ids at its address. | Stop it, and [clone with other addresses](operate/quorum.md#clone-a-cluster). If it is the real voter, [readmit it](operate/quorum.md#readmit-a-voter). |`,
 	},
 	{
 		code: "LOGS_DIFFER", severity: health.Failure,
 		meaning: `Split brain: the committed logs of two controllers have diverged, and neither has a majority. Both keep running
 			and may give different answers. A standby that differs from the active controller fails {/readyz}.`,
 		action: `Run {yakt backup FILE}, and start the controllers that are down so that a majority can decide. If all are running and
-			still disagree, stop them, copy each directory, and [recover the quorum](recovery.md#recover-from-quorum-loss) from the one you trust.`,
+			still disagree, stop them, copy each directory, and [recover the quorum](recover/disasters.md#recover-from-quorum-loss) from the one you trust.`,
 	},
 	{
 		code: "OTHER_CLUSTER", severity: health.Failure,
@@ -64,7 +64,7 @@ var controllerCodes = []codeEntry{
 		action: `Start it with its data, or repair the network. If it is running, {curl HOST:PORT/readyz} shows what it is waiting
 			for. If authentication fails, compare {sasl.jaas.config}, key stores and trust stores with those of the reporting controller.
 
-			If its disk or machine is lost, [replace it](quorum.md#replace-a-disk-or-a-machine), or remove it with {yakt quorum remove ID}.`,
+			If its disk or machine is lost, [replace it](operate/quorum.md#replace-a-disk-or-a-machine), or remove it with {yakt quorum remove ID}.`,
 	},
 	{
 		code: "CONTROLLER_STUCK", severity: health.Warning, except: exception{health.Failure, "for the active controller"},
@@ -85,10 +85,10 @@ var controllerCodes = []codeEntry{
 	{
 		code: "CONTROLLER_OTHER_DIRECTORY", severity: health.Warning,
 		meaning: `A controller runs on a different data directory than the quorum has recorded. An earlier directory
-			[may rejoin automatically](quorum.md#return-to-an-older-volume). If it has not after a minute, the active controller's log says why.`,
+			[may rejoin automatically](operate/quorum.md#return-to-an-older-volume). If it has not after a minute, the active controller's log says why.`,
 		action: `Start the controller on its original volume, or stop it, move the directory away and
-			[start with an empty one](quorum.md#replace-a-disk-or-a-machine). **Never delete the directory.** If topics are missing,
-			you may need it to [recover the quorum](recovery.md#recover-from-quorum-loss).`,
+			[start with an empty one](operate/quorum.md#replace-a-disk-or-a-machine). **Never delete the directory.** If topics are missing,
+			you may need it to [recover the quorum](recover/disasters.md#recover-from-quorum-loss).`,
 	},
 	{
 		code: "CONTROLLER_OUTDATED", severity: health.Warning,
@@ -99,14 +99,14 @@ var controllerCodes = []codeEntry{
 		code: "CONTROLLER_MOVED", severity: health.Warning,
 		meaning: `A voter is missing at its old address, and a controller with its ids runs at a new one. The quorum cannot tell a
 			move from a clone.`,
-		action: `[Confirm the new address](quorum.md#move-a-controller), or stop the clone.`,
+		action: `[Confirm the new address](operate/quorum.md#move-a-controller), or stop the clone.`,
 	},
 	{
 		code: "CONTROLLER_COPY", severity: health.Note,
 		meaning: `The quorum rejected a clone of a voter, because the voter is still running or the clone is missing acknowledged
 			changes. The clone does no harm.`,
 		action: `Stop or isolate the clone. To replace the voter with it, move its directory away and
-			[start it with an empty one](quorum.md#replace-a-disk-or-a-machine).`,
+			[start it with an empty one](operate/quorum.md#replace-a-disk-or-a-machine).`,
 	},
 	{
 		code: "CREDENTIAL_REFUSED", severity: health.Warning, except: exception{health.Note, "while all other voters accept the credential"},
@@ -141,7 +141,7 @@ var controllerCodes = []codeEntry{
 	{
 		code: "CONTROLLER_UNCHECKED", severity: health.Warning,
 		meaning: `A working voter does not report its disk and certificate status, so other checks may miss problems.`,
-		action: `If it runs an older YAKt, [finish the upgrade](upgrade.md). If it denies the request, grant the controllers'
+		action: `If it runs an older YAKt, [finish the upgrade](operate/upgrade.md). If it denies the request, grant the controllers'
 			principal Describe on the cluster.`,
 	},
 	{
@@ -152,12 +152,12 @@ var controllerCodes = []codeEntry{
 	{
 		code: "STALE_ANSWER", severity: health.Warning,
 		meaning: `The command could not reach the active controller. The responding node is behind or was removed from the quorum,
-			so the result may be out of date. A [shadow](shadow.md) reports why it is behind.`,
+			so the result may be out of date. A [shadow](migrate/shadow.md) reports why it is behind.`,
 		action: `Retry with the active controller's address in {--server}.`,
 	},
 	{
 		code: "QUORUM_UNKNOWN", severity: health.Warning,
-		meaning: `A [shadow](shadow.md#what-a-shadow-cannot-see) cannot reach an active controller. Either the controllers are down, or
+		meaning: `A [shadow](migrate/shadow.md#what-a-shadow-cannot-see) cannot reach an active controller. Either the controllers are down, or
 			the shadow is cut off or rejected. The rest of the result describes the last metadata that the shadow received.`,
 		action: `Check the quorum from another host with {kafka-metadata-quorum.sh describe --status}. If it is healthy, check the
 			shadow's network and credentials.`,
@@ -170,7 +170,7 @@ var controllerCodes = []codeEntry{
 	},
 	{
 		code: "SHADOW_UNCHECKED", severity: health.Note,
-		meaning: `The result comes from a shadow, which [cannot check everything](shadow.md#what-a-shadow-cannot-see).`,
+		meaning: `The result comes from a shadow, which [cannot check everything](migrate/shadow.md#what-a-shadow-cannot-see).`,
 		action:  `Keep your existing monitoring.`,
 	},
 	{
@@ -190,7 +190,7 @@ var controllerCodes = []codeEntry{
 		code: "CERTIFICATE_EXPIRED", severity: health.Failure,
 		meaning: `The certificate of a broker or controller, or an intermediate CA in its chain, has expired. Only new
 			connections fail, so the cluster degrades as nodes reconnect.`,
-		action: `[Renew the certificate](security.md#certificate-rotation).`,
+		action: `[Renew the certificate](operate/security.md#certificate-rotation).`,
 	},
 	{
 		code: "CERTIFICATE_EXPIRING", severity: health.Warning,
@@ -198,9 +198,9 @@ var controllerCodes = []codeEntry{
 
 			The active controller reads each broker's certificates with a TLS handshake on every TLS listener that it can reach: after
 			the broker's start, then hourly, and every minute in the last week. It is anonymous except on the listeners
-			[that get its credentials](reference/security.md#credentials-for-the-brokers), so others that require a client certificate
+			[that get its credentials](reference/access-control.md#credentials-for-the-brokers), so others that require a client certificate
 			log it as a failed login.`,
-		action: `[Renew it](security.md#certificate-rotation).`,
+		action: `[Renew it](operate/security.md#certificate-rotation).`,
 	},
 	{
 		code: "TASK_FAILING", severity: health.Warning,
@@ -220,11 +220,11 @@ var controllerCodes = []codeEntry{
 			| store the shadow's results | {yakt shadow report} is incomplete after a restart. |
 			| run an operation, such as {BalanceLeaders} | That work is not done. This is a bug. |`,
 		action: `Fix the reported error, usually the permissions or the disk of the data directory. The node retries automatically.
-			If an operation fails, [report the bug](troubleshooting.md#report-a-bug).`,
+			If an operation fails, [report the bug](recover/troubleshooting.md#report-a-bug).`,
 	},
 	{
 		code: "OLD_CONTROLLER", severity: health.Warning,
-		meaning: `An Apache controller [is running after the migration](migration-by-hand.md#when-an-old-controller-starts-again).
+		meaning: `An Apache controller [is running after the migration](migrate/offline.md#when-an-old-controller-starts-again).
 			Changes that reach it succeed but have no effect.`,
 		action: `Stop it. Then run {yakt server --config FILE --take-over} on its host, or {yakt migrate seal DIR} if you no longer
 			need the host.`,
@@ -235,6 +235,6 @@ var controllerCodes = []codeEntry{
 			with UNKNOWN_SERVER_ERROR. Earlier steps of a multi-step change stay applied. If a broker sent the request,
 			it may be unable to change its ISRs.`,
 		action: `Find {request panicked} in the controller's log, stop the sender from repeating the request, and
-			[report the bug](troubleshooting.md#report-a-bug). A restart clears the warning, but is not required.`,
+			[report the bug](recover/troubleshooting.md#report-a-bug). A restart clears the warning, but is not required.`,
 	},
 }

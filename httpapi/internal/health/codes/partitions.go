@@ -9,14 +9,14 @@ var partitionCodes = []codeEntry{
 		meaning: `Partitions have no leader, so clients cannot read or write them. The replicas with all acknowledged messages are
 			down or starting, and electing another replica could lose messages. After a crash of all replicas,
 			[unclean recovery](reference/failures.md#unclean-recovery) waits for them, by default with no time limit.`,
-		action: `Start **all** brokers in the remedy, with their data, and see [Recover an offline partition](offline-partitions.md).`,
+		action: `Start **all** brokers in the remedy, with their data, and see [Recover an offline partition](recover/offline-partitions.md).`,
 	},
 	{
 		code: "RESTORE_AWAITS_LOGS", severity: health.Failure,
 		meaning: `After a restore or a recovery of the quorum, the leaders and ISRs of these partitions may be out of date. They stay
 			offline until the logs of all their replicas show which one has all acknowledged messages. No timer ends that.`,
-		action: `Bring back all their brokers, and [give the controllers access](security.md#connect-the-controllers-to-the-brokers) to them.
-			For empty logs, or a broker that is lost, see [Partitions that wait after a restore](recovery.md#partitions-that-wait-after-a-restore).`,
+		action: `Bring back all their brokers, and [give the controllers access](operate/security.md#connect-the-controllers-to-the-brokers) to them.
+			For empty logs, or a broker that is lost, see [Partitions that wait after a restore](recover/disasters.md#partitions-that-wait-after-a-restore).`,
 	},
 	{
 		code: "PARTITIONS_BELOW_MIN_ISR", severity: health.Failure,
@@ -41,7 +41,7 @@ var partitionCodes = []codeEntry{
 	{
 		code: "REASSIGNMENT_STUCK", severity: health.Warning,
 		meaning: `A reassignment is waiting for a broker or disk that is down, cannot end by itself, or has run for over an hour. A large partition may
-			just be slow. The hour does not apply to the [balancer's](balancing.md) moves while it knows the partition sizes.`,
+			just be slow. The hour does not apply to the [balancer's](operate/balancing.md) moves while it knows the partition sizes.`,
 		action: `Bring back the broker, raise the replication throttle, or run {yakt reassign cancel TOPIC PARTITION}. For the
 			balancer's moves, use {yakt goals --rate RATE} or {--undo} instead; the balancer replaces a target broker that stays down.
 			If it cannot end by itself, run the command in the remedy.`,
@@ -60,7 +60,7 @@ var partitionCodes = []codeEntry{
 			with [a few exceptions](decisions/0038-elections-by-the-logs.md).`,
 		action: `The cluster cannot recover the messages, but a broker that has been down since the election may still have them.
 			**Copy its log directories before you start it**, because it truncates its logs to the new leader's.
-			The remedy names such brokers; see [Save the last copy](offline-partitions.md#save-the-last-copy).
+			The remedy names such brokers; see [Save the last copy](recover/offline-partitions.md#save-the-last-copy).
 			Find the topics with {yakt events --type partitions.unclean}, and inform their owners.`,
 	},
 }
@@ -99,7 +99,7 @@ var balancerCodes = []codeEntry{
 		code: "GOALS_REACHED", severity: health.Note,
 		meaning: `A drain or demotion is complete and still in effect: the broker is skipped for new partitions or in elections.`,
 		action: `Stop and unregister the broker, or repeat the drain or demote command with {--undo}. A
-			[policy's drain](reference/policies.md#repairs) does not accept {--undo}, but ends automatically if the broker returns.`,
+			[policy's drain](reference/policy-rules.md#repairs) does not accept {--undo}, but ends automatically if the broker returns.`,
 	},
 	{
 		code: "BROKERS_UNEVEN", severity: health.Note,
@@ -123,7 +123,7 @@ var balancerCodes = []codeEntry{
 	{
 		code: "PARTITIONS_IN_ONE_RACK", severity: health.Note,
 		meaning: `All replicas of a replicated partition are in one of several racks, so it goes offline if that rack fails.`,
-		action:  `Unless that is intended, [reassign](administration.md#reassignments) a replica to another rack.`,
+		action:  `Unless that is intended, [reassign](operate/administration.md#reassignments) a replica to another rack.`,
 	},
 	{
 		code: "BROKER_WITHOUT_RACK", severity: health.Note,
@@ -137,7 +137,7 @@ var balancerCodes = []codeEntry{
 var policyCodes = []codeEntry{
 	{
 		code: "BROKER_DISK_FILLING", severity: health.Warning,
-		meaning: `A broker's disk has reached [the warning threshold](reference/policies.md#disks), by default 85%.
+		meaning: `A broker's disk has reached [the warning threshold](reference/policy-rules.md#disks), by default 85%.
 			A full log directory fails, and a broker stops when it has none left.`,
 		action: `Grow the disk, shorten the retention of large topics, or move replicas away with {yakt rebalance --yes} or the
 			policy {relieve.above}. To accept the usage, raise the policy {warn.above}.`,
@@ -146,19 +146,19 @@ var policyCodes = []codeEntry{
 		code: "BROKER_DISKS_UNCHECKED", severity: health.Note,
 		meaning: `The controller cannot get the disk usage of some brokers, so it cannot warn of full disks there, and no policy
 			moves replicas.`,
-		action: `[Connect the controllers to the brokers](security.md#connect-the-controllers-to-the-brokers). If
-			[the wrong broker responds](reference/security.md#who-answers-at-a-brokers-address), give each broker its own address in
+		action: `[Connect the controllers to the brokers](operate/security.md#connect-the-controllers-to-the-brokers). If
+			[the wrong broker responds](reference/access-control.md#who-answers-at-a-brokers-address), give each broker its own address in
 			{advertised.listeners}, or select such a listener with {yakt.broker.client.listener.name}.`,
 	},
 	{
 		code: "REPAIR_PENDING", severity: health.Note,
-		meaning: `A broker is down, and the policy {repair.after} will drain it after [a countdown](reference/policies.md#repairs).`,
+		meaning: `A broker is down, and the policy {repair.after} will drain it after [a countdown](reference/policy-rules.md#repairs).`,
 		action:  `For planned work, open a maintenance window with {yakt policy hold 2h}.`,
 	},
 	{
 		code: "RELIEF_PENDING", severity: health.Note,
 		meaning: `A disk is above {relieve.above}, but pending deletions or moves should free enough space.`,
-		action:  `No action is needed. Disk balancing waits [for a limited time](reference/policies.md#temporary-delays).`,
+		action:  `No action is needed. Disk balancing waits [for a limited time](reference/policy-rules.md#temporary-delays).`,
 	},
 	{
 		code: "POLICY_HELD_BACK", severity: health.Warning,
@@ -169,12 +169,12 @@ var policyCodes = []codeEntry{
 	{
 		code: "SHUTDOWN_DELAYED", severity: health.Note,
 		meaning: `A broker has asked to shut down, but its partitions would be left with too few in-sync replicas. The policy
-			{max.shutdown.delay} [keeps it serving](reference/policies.md#delayed-shutdowns) while other replicas catch up.`,
+			{max.shutdown.delay} [keeps it serving](reference/policy-rules.md#delayed-shutdowns) while other replicas catch up.`,
 		action: `Wait, and do not kill the broker. {yakt policy set max.shutdown.delay=off} lets it stop now, but writes may then fail.`,
 	},
 	{
 		code: "BROKER_DEMOTED", severity: health.Warning,
-		meaning: `The policy {demote.after} has [taken leadership from a sick broker](reference/policies.md#demotions).`,
+		meaning: `The policy {demote.after} has [taken leadership from a sick broker](reference/policy-rules.md#demotions).`,
 		action: `Follow {BROKER_STALLED} if it is raised too. Repair the broker's disk or network. It leads again once it has been
 			healthy for a while. If the repair takes longer, keep it demoted with {yakt demote ID --yes}.`,
 	},
@@ -185,7 +185,7 @@ var policyCodes = []codeEntry{
 	},
 	{
 		code: "DEMOTION_BLOCKED", severity: health.Note,
-		meaning: `A broker looks sick, but the policy {demote.after} [does not act](reference/policies.md#when-no-broker-is-demoted).`,
+		meaning: `A broker looks sick, but the policy {demote.after} [does not act](reference/policy-rules.md#when-no-broker-is-demoted).`,
 		action:  `Follow the remedies of the other checks, such as {BROKER_STALLED} or {LEADER_ISOLATED}.`,
 	},
 	{
@@ -197,7 +197,7 @@ var policyCodes = []codeEntry{
 		code: "POLICIES_UNKNOWN", severity: health.Warning,
 		meaning: `A voter has not registered with a release that supports the stored policies. As the active controller, it would
 			ignore the policies that it does not know, such as topic protection or {max.shutdown.delay}. If it supports policies but not
-			[exemptions](policies.md#exempt-topics), it would pause all automatic moves.`,
+			[exemptions](operate/policies.md#exempt-topics), it would pause all automatic moves.`,
 		action: `Upgrade the voter, or turn off those policies or exemptions.`,
 	},
 }

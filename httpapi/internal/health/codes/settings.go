@@ -9,9 +9,9 @@ var settingCodes = []codeEntry{
 		meaning: `Brokers have an authorizer, but a controller has none. Brokers do not check the requests that they forward, so
 			while that controller is active, any user can create and delete topics, and change configs, quotas and users.
 
-			The active controller [reads each broker's configs](security.md#connect-the-controllers-to-the-brokers). If it cannot,
+			The active controller [reads each broker's configs](operate/security.md#connect-the-controllers-to-the-brokers). If it cannot,
 			a denied request or a stored ACL counts as evidence of an authorizer.`,
-		action: `[Turn on authorization](reference/security.md#authorization) on every controller. First add the principals of all
+		action: `[Turn on authorization](reference/access-control.md#authorization) on every controller. First add the principals of all
 			brokers and controllers to {super.users}, because a broker that is denied shuts down. YAKt cannot load a plug-in: if the
 			brokers use one, grant the forwarded requests with Kafka's ACLs.`,
 	},
@@ -29,7 +29,7 @@ var settingCodes = []codeEntry{
 		code: "BROKER_CONFIGS_UNCHECKED", severity: health.Note,
 		meaning: `The cluster stores a {min.insync.replicas} above 1, but the active controller cannot read a broker's configs to
 			verify it. This does not affect {can-stop}.`,
-		action: `[Connect the controllers to the brokers](security.md#connect-the-controllers-to-the-brokers), with DescribeConfigs
+		action: `[Connect the controllers to the brokers](operate/security.md#connect-the-controllers-to-the-brokers), with DescribeConfigs
 			on the cluster. The controller retries at least every five minutes.`,
 	},
 	{
@@ -42,7 +42,7 @@ var settingCodes = []codeEntry{
 	{
 		code: "SETTING_OVERRIDDEN", severity: health.Note,
 		meaning: `A setting has no effect because the cluster stores another value. This includes a higher {min.insync.replicas} in a
-			broker's static config, if the controller [can query the broker](security.md#connect-the-controllers-to-the-brokers).`,
+			broker's static config, if the controller [can query the broker](operate/security.md#connect-the-controllers-to-the-brokers).`,
 		action: `Correct or remove the setting, or change the stored value. A stored value applies to all brokers at once: a shorter
 			retention deletes records, and a higher {min.insync.replicas} stops {acks=all} producers on topics with too few in-sync
 			replicas.
@@ -53,7 +53,7 @@ var settingCodes = []codeEntry{
 			| other topic and group defaults, connection limits | a dynamic config | {yakt brokers alter} |
 			| {--metadata-version}, {--feature} | the cluster's feature levels | {yakt features set} |
 			| {--add-scram} for a user that does not exist | the cluster's users | {yakt users create} |
-			| the ids in {controller.quorum.voters} | the quorum's voters | [{yakt quorum}](quorum.md) |`,
+			| the ids in {controller.quorum.voters} | the quorum's voters | [{yakt quorum}](operate/quorum.md) |`,
 	},
 	{
 		code: "BROKERS_WITHOUT_ACL", severity: health.Note,
@@ -70,7 +70,7 @@ var settingCodes = []codeEntry{
 			whatever the ACLs say. The controller still checks the requests that the broker forwards, such as DeleteTopics.
 
 			The check names the brokers only to a caller with DescribeConfigs on the cluster.`,
-		action: `[Turn on authorization](reference/security.md#authorization) on each broker, with the settings of the controllers, and
+		action: `[Turn on authorization](reference/access-control.md#authorization) on each broker, with the settings of the controllers, and
 			restart one at a time. First create the ACLs that the applications need, and add the brokers' principals to {super.users}.`,
 	},
 	{
@@ -78,7 +78,7 @@ var settingCodes = []codeEntry{
 		meaning: `Some topics or brokers have configs from Kafka 3.9 that newer brokers reject or ignore. Brokers of Kafka 4.1 and
 			later exit at startup while any topic has a {segment.bytes} below 1 MiB. The check clears once {metadata.version} is 4.1 or later.`,
 		action: `Raise or delete each small {segment.bytes}, as in {yakt topics alter TOPIC --delete segment.bytes}, before you
-			[upgrade the brokers](kafka-3.9.md#upgrade-the-brokers). If a broker has already exited, do the same and start it again.`,
+			[upgrade the brokers](migrate/kafka-3.9.md#upgrade-the-brokers). If a broker has already exited, do the same and start it again.`,
 	},
 	{
 		code: "RULES_WITHOUT_EFFECT", severity: health.Note,
