@@ -1,7 +1,7 @@
 package integration
 
 // This file checks the pointers into the manual that operators meet outside it: in the messages of today's program and
-// of earlier releases, in alerts, and in the files of a deployment.
+// of the previous release, in alerts, and in the files of a deployment.
 
 import (
 	"go/ast"
@@ -17,30 +17,74 @@ import (
 // pointer matches the path of a page. A quoted title or the code of a check may come before it, and an anchor or a
 // quoted title after it. The package installs the manual in /usr/share/doc/yakt/docs.
 var pointer = regexp.MustCompile(
-	`(?:(?:"([^"]+)"|([A-Z]+_[A-Z_]+)) in )?(?:/usr/share/doc/yakt/)?docs/([\w/-]+\.md)(?:#([\w-]+)|, "([^"]+)")?`)
+	`(?:(?:"([^"]+)"|([A-Z]+_[A-Z_]+)) in )?(?:/usr/share/doc/yakt/)?docs/([\w/.-]+\.md)(?:#([\w-]+)|, "([^"]+)")?`)
 
-// releasedPointers has what earlier releases print. They cannot change, so these must keep leading somewhere.
+// releasedPointers has what the previous release prints: its messages, its alerts and the files of its packages and
+// chart. They cannot change, so each must keep leading somewhere. Where a page has moved, a stub takes its old place.
 const releasedPointers = `
-	docs/install.md docs/kubernetes.md docs/migration.md docs/monitoring.md docs/policies.md docs/strimzi.md
-	CONTROLLER_SET_ASIDE in docs/health.md
-	LOGS_DIFFER in docs/health.md
-	"After a migration from the wrong directory" in docs/migration-by-hand.md
-	"When a take-over cannot finish" in docs/migration-by-hand.md
-	"Continue from the copy of a broker" in docs/migration-combined.md
-	"When directories are lost" in docs/migration-combined.md
-	"When the election cannot finish" in docs/migration-combined.md
-	"Brokers that know lost records" in docs/operations.md
-	"Restore a quorum" in docs/operations.md
-	"Start again without controllers" in docs/operations.md
+	"A broker's metadata log is ahead" in docs/recovery.md
+	"A controller has lost files" in docs/recovery.md
 	"A node does not join after a rollback" in docs/recovery.md
 	"After a migration from the wrong directory" in docs/recovery.md
-	"After volumes have gone back in time" in docs/recovery.md
-	"Brokers that know lost metadata" in docs/recovery.md
-	"Restore a quorum" in docs/recovery.md
-	"Start again without controllers" in docs/recovery.md
-	"When a take-over cannot finish" in docs/recovery.md
 	"Change the brokers' password" in docs/security.md
-	"Sizes for the balancer" in docs/security.md`
+	"Connect the controllers to the brokers" in docs/security.md
+	"Continue from the copy of a broker" in docs/migration-combined.md
+	"Rebuild the quorum from a broker" in docs/recovery.md
+	"Recover from quorum loss" in docs/recovery.md
+	"Replace a disk or a machine" in docs/quorum.md
+	"Reset the brokers" in docs/recovery.md
+	"Resolve a split brain" in docs/recovery.md
+	"When a take-over cannot finish" in docs/recovery.md
+	"When directories are lost" in docs/migration-combined.md
+	"When the election cannot finish" in docs/migration-combined.md
+	BROKER_STALLED in docs/health.md
+	BROKER_UNRESPONSIVE in docs/health.md
+	CONTROLLER_FILES_LOST in docs/health.md
+	CONTROLLER_OTHER_DIRECTORY in docs/health.md
+	CONTROLLER_SET_ASIDE in docs/health.md
+	ELR_OFF in docs/health.md
+	INTERNAL_TOPIC_DELETED in docs/health.md
+	INTERNAL_TOPIC_EXPANDED in docs/health.md
+	LOGS_DIFFER in docs/health.md
+	RULES_WITHOUT_EFFECT in docs/health.md
+	SETTING_OVERRIDDEN in docs/health.md
+	TASK_FAILING in docs/health.md
+	TOPICS_OUTSIDE_GUARANTEE in docs/health.md
+	docs/backup.md
+	docs/health.md
+	docs/health.md#broker_disk_filling
+	docs/health.md#broker_fenced
+	docs/health.md#certificate_expiring
+	docs/health.md#controller_cut_off
+	docs/health.md#disk_low
+	docs/health.md#goals_blocked
+	docs/health.md#next_controller_failure
+	docs/health.md#no_quorum
+	docs/health.md#old_controller
+	docs/health.md#partitions_offline
+	docs/health.md#policy_held_back
+	docs/health.md#records_may_be_lost
+	docs/health.md#request_panicked
+	docs/install.md
+	docs/kafka-3.9.md
+	docs/kubernetes.md
+	docs/migration-combined.md
+	docs/migration.md
+	docs/monitoring.md
+	docs/monitoring.md#during-a-migration-or-a-rollback
+	docs/monitoring.md#when-a-cluster-disappears
+	docs/policies.md
+	docs/recovery.md
+	docs/recovery.md, "A broker's metadata log is ahead"
+	docs/reference/http.md
+	docs/reference/metrics.md
+	docs/reference/metrics.md#alerts
+	docs/reference/metrics.md#health
+	docs/shadow.md
+	docs/strimzi.md`
+
+// stubBeginning is how a stub begins. Its links lead to the page and to the sections that releasedPointers names.
+const stubBeginning = "This page has moved to "
 
 // deadPointers returns the pointers in a text whose page, title or anchor does not exist. In place of a section with
 // that title, a page may have a link with it.
@@ -91,9 +135,36 @@ func TestDeadPointersAreFound(t *testing.T) {
 	}
 }
 
-func TestPointersOfReleasesLeadSomewhere(t *testing.T) {
+func TestPointersOfThePreviousReleaseLeadSomewhere(t *testing.T) {
 	for _, dead := range deadPointers(releasedPointers) {
-		t.Errorf("an earlier release prints %s, which does not exist", dead)
+		t.Errorf("the previous release prints %s, which does not exist", dead)
+	}
+}
+
+// TestOnlyThePreviousReleaseNeedsTheStubs lets each stub go as soon as no supported release prints its path.
+func TestOnlyThePreviousReleaseNeedsTheStubs(t *testing.T) {
+	var stubs []string
+	for _, d := range documents(t) {
+		if strings.HasPrefix(d.lines[0], stubBeginning) {
+			stubs = append(stubs, d.file)
+		}
+	}
+	for _, stub := range stubs {
+		if !strings.Contains(releasedPointers, stub) {
+			t.Errorf("the previous release does not print %s, so delete that stub", stub)
+		}
+	}
+
+	for _, file := range projectFiles(t) {
+		if file == "integration/pointers_test.go" {
+			continue
+		}
+		text := string(readProjectFile(t, file))
+		for _, stub := range stubs {
+			if strings.Contains(text, stub) {
+				t.Errorf("%s names the stub %s instead of the page that it leads to", file, stub)
+			}
+		}
 	}
 }
 
