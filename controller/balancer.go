@@ -15,9 +15,9 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/balance"
-	"yakt/controller/internal/brokergate"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/brokers/brokergate"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"

@@ -15,8 +15,8 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/ownstate"
+	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 )

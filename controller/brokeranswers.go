@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/query"
 )
 

@@ -1,14 +1,14 @@
 package controller
 
-// This file connects the cache of the brokers' configs (internal/brokerinfo) to the rest of the controller.
+// This file connects the cache of the brokers' configs (package brokerinfo) to the rest of the controller.
 
 import (
 	"context"
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokergate"
-	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/brokers/brokergate"
+	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/query"
 )
 

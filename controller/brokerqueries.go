@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokergate"
-	"yakt/controller/internal/scheduler"
+	"yakt/controller/internal/brokers/brokergate"
+	"yakt/controller/internal/brokers/scheduler"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 )

@@ -11,7 +11,7 @@ import (
 	"iter"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/changes"
+	"yakt/controller/internal/observers/changes"
 	"yakt/records"
 )
 

@@ -14,10 +14,10 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerapis"
 	"yakt/controller/internal/clients"
-	"yakt/controller/internal/dummies"
+	"yakt/controller/internal/clients/brokerapis"
 	"yakt/controller/internal/observers"
+	"yakt/controller/internal/rules/dummies"
 	"yakt/controller/query"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/internal/liveness"
+	"yakt/controller/internal/brokers/liveness"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/integration/harness/tier"

@@ -6,7 +6,7 @@ package controller
 import (
 	"time"
 
-	"yakt/controller/internal/minisr"
+	"yakt/controller/internal/rules/minisr"
 	"yakt/controller/plan"
 )
 

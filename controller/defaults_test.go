@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/minisr"
+	"yakt/controller/internal/rules/minisr"
 )
 
 // withoutMinISR gives a controller the default settings for min.insync.replicas, and lets virtual time pass without a fencing.

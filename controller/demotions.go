@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/demotion"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/brokers/demotion"
 	"yakt/controller/internal/writer"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/dummies"
 	"yakt/controller/internal/membership"
+	"yakt/controller/internal/rules/dummies"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"

@@ -17,8 +17,8 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/dummies"
 	"yakt/controller/internal/observers"
+	"yakt/controller/internal/rules/dummies"
 )
 
 const (

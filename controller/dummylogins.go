@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"yakt/controller/internal/dummies"
+	"yakt/controller/internal/rules/dummies"
 )
 
 // loginCatchUpInterval is the least time between the starts of two catch-ups for logins. Strangers can thus cause at most

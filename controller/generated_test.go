@@ -19,7 +19,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/ownstate"
+	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/controller/query"

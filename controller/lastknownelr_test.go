@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/deferred"
+	"yakt/controller/internal/stored/deferred"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"

@@ -11,7 +11,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/internal/ownstate"
+	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/controller/query"

@@ -12,7 +12,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/shared"
+	"yakt/controller/internal/observers/shared"
 	"yakt/controller/internal/writer"
 	"yakt/controller/query"
 	"yakt/records"

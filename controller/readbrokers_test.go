@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )

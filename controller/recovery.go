@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/recovery"
+	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/controller/query"

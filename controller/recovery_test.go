@@ -15,7 +15,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )

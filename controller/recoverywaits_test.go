@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )

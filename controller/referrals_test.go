@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/controller/internal/referrals"
+	"yakt/controller/internal/clients/referrals"
 )
 
 func TestRequestsForTopicsThatOnlyBrokersCreateReachABroker(t *testing.T) {

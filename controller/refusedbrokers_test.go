@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/controller/internal/liveness"
+	"yakt/controller/internal/brokers/liveness"
 )
 
 func TestRefusedBrokersAreListedUntilTheyRegisterOrStop(t *testing.T) {

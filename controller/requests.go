@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/controller/internal/brokerapis"
-	"yakt/controller/internal/fair"
+	"yakt/controller/internal/clients/brokerapis"
 	"yakt/controller/internal/observers"
-	"yakt/controller/internal/shared"
+	"yakt/controller/internal/observers/shared"
 	"yakt/controller/internal/writer"
+	"yakt/controller/internal/writer/fair"
 	"yakt/wire/shares"
 )
 

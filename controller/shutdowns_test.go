@@ -13,7 +13,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/integration/harness/tier"

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/controller/internal/fair"
 	"yakt/controller/internal/writer"
+	"yakt/controller/internal/writer/fair"
 	"yakt/controller/plan"
 	"yakt/records"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/configs"
-	"yakt/controller/internal/dummies"
+	"yakt/controller/internal/rules/dummies"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 )

@@ -80,7 +80,7 @@ var libraries = map[string][]string{
 	"github.com/go-jose/go-jose":        {"wire/sasl"},
 
 	"net/http": {
-		"cmd/internal/client", "cmd/internal/cli/probe", "cmd/internal/metrics", "httpapi", "integration", "wire/sasl",
+		"cmd/internal/connect/client", "cmd/internal/cli/probe", "cmd/internal/observe/metrics", "httpapi", "integration", "wire/sasl",
 		"cmd/internal/cli/status", "cmd/internal/cli/events", "cmd/internal/config/source", "cmd/internal/cmdtest",
 	},
 
@@ -114,18 +114,18 @@ func TestLibrariesStayInTheirPackage(t *testing.T) {
 // pure lists the packages that decide, and all that they import. They read no clock and do no I/O.
 var pure = []string{
 	"controller/access", "controller/configs", "controller/image", "controller/plan", "controller/query",
-	"controller/internal/bestlog", "controller/internal/brokerapis", "controller/internal/collections", "controller/internal/deferred",
-	"controller/internal/dummies", "controller/internal/errortext", "controller/internal/goals", "controller/internal/lastknown",
-	"controller/internal/minisr", "controller/internal/ownstate", "controller/internal/planner", "controller/internal/printed",
-	"controller/internal/shell", "controller/internal/suspension", "controller/internal/workplan",
-	"httpapi/risks", "httpapi/internal/guarantee", "httpapi/internal/health", "httpapi/internal/lint", "cmd/internal/migration/election",
+	"controller/internal/rules/bestlog", "controller/internal/clients/brokerapis", "records/collections", "controller/internal/stored/deferred",
+	"controller/internal/rules/dummies", "records/text/errortext", "controller/internal/stored/goals", "controller/internal/stored/lastknown",
+	"controller/internal/rules/minisr", "controller/internal/stored/ownstate", "controller/internal/balance/planner", "records/text/printed",
+	"records/text/shell", "controller/internal/stored/suspension", "controller/internal/balance/workplan",
+	"httpapi/risks", "httpapi/internal/guarantee", "httpapi/internal/health", "httpapi/internal/lint", "cmd/internal/migration/combined/election",
 }
 
 // dataTypes lists what a pure package may import besides records, although that has locks or does I/O. It uses only their data types.
 var dataTypes = map[string]string{
-	"controller/image":             "controller/image/internal/cow",
-	"controller/internal/workplan": "controller/internal/brokerinfo",
-	"httpapi/internal/health":      "controller/events",
+	"controller/image":                     "controller/image/internal/cow",
+	"controller/internal/balance/workplan": "controller/internal/brokers/brokerinfo",
+	"httpapi/internal/health":              "controller/events",
 }
 
 // TestDecisionsArePureFunctions checks that plans, queries and replay depend on their arguments

@@ -15,8 +15,8 @@ import (
 
 // The files that number the RPCs between controllers. There are two, because cmd cannot import raftlog/internal.
 const (
-	kindsOfLog  = "raftlog/internal/rpckind/rpckind.go"
-	kindsOfNode = "cmd/internal/peers/kinds.go"
+	kindsOfLog  = "raftlog/internal/protocol/rpckind/rpckind.go"
+	kindsOfNode = "cmd/internal/connect/peers/kinds.go"
 )
 
 // firstQuestion is the lowest kind that is not reserved for requests about the quorum.

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"yakt/raftlog/internal/contact"
-	"yakt/raftlog/internal/rpckind"
+	"yakt/raftlog/internal/protocol/rpckind"
 	"yakt/raftlog/link"
 	"yakt/records"
 )

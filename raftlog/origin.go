@@ -23,7 +23,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"yakt/raftlog/internal/rpckind"
+	"yakt/raftlog/internal/protocol/rpckind"
 	"yakt/records"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
 
-	"yakt/raftlog/internal/rpckind"
+	"yakt/raftlog/internal/protocol/rpckind"
 	"yakt/records"
 )
 

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"yakt/raftlog/internal/phrases"
-	"yakt/raftlog/internal/rpckind"
+	"yakt/raftlog/internal/protocol/phrases"
+	"yakt/raftlog/internal/protocol/rpckind"
 	"yakt/raftlog/link"
 	"yakt/raftlog/quorum"
 	"yakt/records"

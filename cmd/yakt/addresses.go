@@ -10,8 +10,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/client"
 )
 
 // addressChecks has the check of one address for each placeholder. A placeholder that ends in listSuffix takes several.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/monitor"
+	"yakt/cmd/internal/observe/monitor"
 )
 
 // jsonFormat is the value of --log-format for collectors. They read standard output and error as

@@ -33,10 +33,10 @@ import (
 	"yakt/cmd/internal/cli/shadow"
 	"yakt/cmd/internal/cli/status"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/javahome"
 	"yakt/cmd/internal/version"
 	"yakt/raftlog"
+	"yakt/records/text/escape"
 )
 
 // These are the exit codes of a failure, unless a command chooses its own.

@@ -13,9 +13,9 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cli/data"
 	"yakt/cmd/internal/cli/shadow"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/client"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 )

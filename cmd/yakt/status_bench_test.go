@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli/status"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
-	"yakt/cmd/internal/monitor"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/observe/monitor"
 	"yakt/httpapi"
 	"yakt/integration/harness"
 )

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/shell"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/query"
+	"yakt/records/text/shell"
 )
 
 // replicationFactorName is the name of the first value of a TopicDeleted. The other values are the topic's configs.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
 

@@ -9,7 +9,7 @@
 //	risk.go        which changes may lose records
 //
 // Events derive from the committed log alone, so all nodes have the same ones under the same ids.
-// The package has no state. A node keeps its events with cmd/internal/history.
+// The package has no state. A node keeps its events with cmd/internal/observe/history.
 package events
 
 import (

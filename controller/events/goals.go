@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/ownstate"
+	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/query"
 	"yakt/records"
 )

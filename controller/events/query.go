@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"yakt/controller/internal/printed"
+	"yakt/records/text/printed"
 )
 
 // History has the events of one node. Any goroutine may call it.

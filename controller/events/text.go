@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"yakt/controller/internal/printed"
+	"yakt/records/text/printed"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // withEffectsOnELR appends to some config records all that a change of min.insync.replicas among them requires.

@@ -11,9 +11,9 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/printed"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
+	"yakt/records/text/printed"
 )
 
 // createPartitionsQuotaVersion is the first version of CreatePartitions that a quota can refuse (KIP-599).

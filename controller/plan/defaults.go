@@ -11,8 +11,8 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/dummies"
-	"yakt/controller/internal/minisr"
+	"yakt/controller/internal/rules/dummies"
+	"yakt/controller/internal/rules/minisr"
 	"yakt/records"
 )
 

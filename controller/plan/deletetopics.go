@@ -10,7 +10,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
 

@@ -12,10 +12,10 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/minisr"
+	"yakt/controller/internal/rules/minisr"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // DemoteSickBroker stores a demotion, and gives the broker's partitions other leaders. A stalled broker also leaves the ISRs

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/deferred"
+	"yakt/controller/internal/stored/deferred"
 	"yakt/records"
 )
 

@@ -31,9 +31,9 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // election is a kind of election. It says which replicas may win. In every election, the last known leader may win if

@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // electionCase is a partition with everything that affects its election.

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
 

@@ -13,11 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/minisr"
-	"yakt/controller/internal/ownstate"
+	"yakt/controller/internal/rules/minisr"
+	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // errGoalsID refuses a broker that wants to register under the id whose configs hold the goals.

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // needsLastKnownELR reports whether a partition with this ISR depends on the replicas that have left it. A full ISR has

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/records"
 )
 

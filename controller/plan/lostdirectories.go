@@ -13,8 +13,8 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // locateInSyncReplicas gives a working directory to each member of the wanted ISR whose directory is lost, if it is

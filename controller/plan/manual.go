@@ -16,9 +16,9 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/printed"
-	"yakt/controller/internal/shell"
 	"yakt/records"
+	"yakt/records/text/printed"
+	"yakt/records/text/shell"
 )
 
 // ManualResponse is the response to a manual operation. Each operation sets only the fields that concern it.

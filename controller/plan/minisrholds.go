@@ -17,8 +17,8 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/minisr"
+	"yakt/controller/internal/rules/minisr"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
 

@@ -18,9 +18,9 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/deferred"
+	"yakt/controller/internal/stored/deferred"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // lostDirectory reports whether a partition names a directory that the replica's broker no longer

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/printed"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
+	"yakt/records/text/printed"
 )
 
 // checkNewPartitions refuses a request that creates more partitions than one operation may write.

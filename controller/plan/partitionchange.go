@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/collections"
+	"yakt/controller/internal/rules/bestlog"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // levelShrinkKeepsLeaderEpoch is the first metadata.version at which a smaller ISR does not raise the leader epoch.

@@ -13,11 +13,11 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/printed"
-	"yakt/controller/internal/shell"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
+	"yakt/records/collections"
+	"yakt/records/text/printed"
+	"yakt/records/text/shell"
 )
 
 // remoteLogMetadataTopic holds the state of tiered storage (KIP-405). Kafka does not flag it as internal.

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/dummies"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/printed"
+	"yakt/controller/internal/rules/dummies"
+	"yakt/controller/internal/stored/goals"
+	"yakt/records/text/printed"
 )
 
 // place chooses the replicas of new partitions, the leader first. The topic is nil if it is new. factor is the number

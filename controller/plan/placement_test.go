@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/ownstate"
+	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored/ownstate"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )

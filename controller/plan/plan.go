@@ -27,9 +27,9 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/records"
 )
 

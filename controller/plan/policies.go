@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/access"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/printed"
-	"yakt/controller/internal/shell"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
+	"yakt/records/text/printed"
+	"yakt/records/text/shell"
 )
 
 // PolicyChange is the request of [ChangePolicies].

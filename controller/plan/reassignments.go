@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/printed"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
+	"yakt/records/collections"
+	"yakt/records/text/printed"
 )
 
 // AlterPartitionAssignments (v0–1, KIP-455) moves partitions to other brokers. Kafka calls the

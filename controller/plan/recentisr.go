@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/records"
 )
 

@@ -9,8 +9,8 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/errortext"
 	"yakt/records"
+	"yakt/records/text/errortext"
 )
 
 // Refusal is a Kafka error in a response, with a message for the user. It is an ordinary answer:

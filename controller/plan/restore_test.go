@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/ownstate"
+	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/minisr"
+	"yakt/controller/internal/rules/minisr"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // Continuity says what a broker has shown of the time whose metadata is lost.

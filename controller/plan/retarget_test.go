@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // TestRandomMovesEndOnTheirLastTarget starts, changes and cancels moves while brokers are fenced and return.

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/ownstate"
+	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
 )
 

@@ -4,7 +4,7 @@ package plan
 
 import (
 	"yakt/controller/access"
-	"yakt/controller/internal/suspension"
+	"yakt/controller/internal/stored/suspension"
 	"yakt/records"
 )
 

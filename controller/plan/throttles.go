@@ -13,7 +13,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
 

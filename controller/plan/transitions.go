@@ -13,8 +13,8 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // A transition is a change of one broker that the image does not show yet, because its record belongs to the same

@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/records"
 )
 

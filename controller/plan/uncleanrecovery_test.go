@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/deferred"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/internal/stored/deferred"
+	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/records"
 )
 

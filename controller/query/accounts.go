@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/deferred"
+	"yakt/controller/internal/stored/deferred"
 )
 
 // Account is what the active controller knows about the registered process of a broker, from all evidence. Each feature

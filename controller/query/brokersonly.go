@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/dummies"
+	"yakt/controller/internal/rules/dummies"
 )
 
 // ConsumerGroupHeartbeat (v0-1, KIP-848) refers group members to their coordinator, which is a

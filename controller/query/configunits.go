@@ -15,7 +15,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/printed"
+	"yakt/records/text/printed"
 )
 
 var (

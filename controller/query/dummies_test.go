@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/dummies"
+	"yakt/controller/internal/rules/dummies"
 	"yakt/records"
 )
 

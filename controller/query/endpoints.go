@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/dummies"
+	"yakt/controller/internal/rules/dummies"
 	"yakt/records"
 )
 

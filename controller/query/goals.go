@@ -7,7 +7,7 @@ package query
 import (
 	"time"
 
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
 )
 
 // GoalKind is the command that sets a goal.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
 )
 
 // GoalsLeft returns what an operator must know if Apache's controller continues from an image: lines

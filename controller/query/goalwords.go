@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/controller/internal/printed"
-	"yakt/controller/internal/shell"
+	"yakt/records/text/printed"
+	"yakt/records/text/shell"
 )
 
 // Words returns the arguments and flags of the command that sets a goal.

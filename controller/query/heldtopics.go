@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/minisr"
+	"yakt/controller/internal/rules/minisr"
 )
 
 // HoldsMinISRForMove reports whether the controller keeps a partition of a topic with some replicas writable while it gets more.

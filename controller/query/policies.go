@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/shell"
+	"yakt/controller/internal/stored/goals"
+	"yakt/records/text/shell"
 )
 
 // Policies are the rules that operators have given a cluster.

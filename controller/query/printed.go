@@ -6,8 +6,8 @@ package query
 import (
 	"time"
 
-	"yakt/controller/internal/printed"
-	"yakt/controller/internal/shell"
+	"yakt/records/text/printed"
+	"yakt/records/text/shell"
 )
 
 // BytesText returns a size such as "1.5 GiB".

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
 )
 
 // ListPartitionReassignments (v0, KIP-455) returns the reassignments in progress, of all

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/records"
 )
 

@@ -5,7 +5,7 @@ package query
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/internal/dummies"
+	"yakt/controller/internal/rules/dummies"
 )
 
 // BrokerEpochOf returns the broker and the epoch that a request names as its sender. It returns false for a request

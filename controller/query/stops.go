@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/minisr"
+	"yakt/controller/internal/rules/minisr"
 )
 
 // StopRisksTag is YAKt's own tagged field of DescribeQuorum. If a request has it, the active

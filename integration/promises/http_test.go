@@ -57,7 +57,7 @@ func servesRoutes(t *testing.T, commit string) {
 	old := observe(t, programOf(t, commit), commit, requests)
 	old.keptIn(t, observe(t, todaysProgram(t), commit, requests), "today's program lacks")
 	if commit != released { // its /openapi.json has all routes and fields
-		matches(t, `"((?:yakt|kafka)_\w+)"`, sourceFiles(t, source, "cmd/internal/metrics/*.go")).
+		matches(t, `"((?:yakt|kafka)_\w+)"`, sourceFiles(t, source, "cmd/internal/observe/metrics/*.go")).
 			keptIn(t, matches(t, `"(\w+)"`, sourceTree(t, today, "cmd")), "today's source lacks the metric")
 		return
 	}

@@ -39,7 +39,7 @@ func TestReleasedCodesAndFieldsAreInTheSource(t *testing.T) {
 		source := harness.KeptSourceOf(t, commit)
 		matches(t, code, sourceTree(t, source, "httpapi/internal/health")).
 			keptIn(t, matches(t, code, current), "no check has the code")
-		results := sourceTree(t, source, "cmd/internal/cli", "cmd/internal/client", rehearsal)
+		results := sourceTree(t, source, "cmd/internal/cli", "cmd/internal/connect/client", rehearsal)
 		if isSince(commit, withRecovery) {
 			results = append(results, sourceTree(t, source, "cmd/internal/shadow")...)
 		}

@@ -37,7 +37,7 @@ var defects = []struct {
 	}, "adopt-equals-replay"},
 	{harness.Defect{
 		Name: "keep-sessions", // a new leader uses the broker sessions of its earlier term
-		File: "controller/internal/liveness/liveness.go",
+		File: "controller/internal/brokers/liveness/liveness.go",
 		Old:  "unfenced = t.restartSessions(now)\n",
 		New:  "\n",
 	}, "fenced-only-when-silent"},
@@ -109,7 +109,7 @@ var defects = []struct {
 	}, "unclean-elections-await-the-session"},
 	{harness.Defect{
 		Name: "end-session-early", // any process may take the id of a broker that was fenced early
-		File: "controller/internal/liveness/sessions.go",
+		File: "controller/internal/brokers/liveness/sessions.go",
 		Old:  "if record.takenForCrashed() {",
 		New:  "if false {",
 	}, "crashed-brokers-keep-their-id"},
@@ -145,13 +145,13 @@ var defects = []struct {
 	}, "lost-records-have-an-event"},
 	{harness.Defect{
 		Name: "ignore-lag", // a broker serves although it gets no metadata
-		File: "controller/internal/liveness/condition.go",
+		File: "controller/internal/brokers/liveness/condition.go",
 		Old:  "return query.Lagging",
 		New:  "return query.Serving",
 	}, "yes-means-no-harm"},
 	{harness.Defect{
 		Name: "ignore-crash", // a broker that has crashed serves until it is fenced
-		File: "controller/internal/liveness/condition.go",
+		File: "controller/internal/brokers/liveness/condition.go",
 		Old:  "return query.Crashed",
 		New:  "return query.Serving",
 	}, "ok-means-it-works"},
@@ -206,19 +206,19 @@ var defects = []struct {
 	}, "only-old-disks-are-awaited"},
 	{harness.Defect{
 		Name: "wait-after-each-deletion", // each deleted topic renews the wait of a relief
-		File: "controller/internal/policies/relief.go",
+		File: "controller/internal/balance/policies/relief.go",
 		Old:  "if usage < disk.dir.BytesAt(",
 		New:  "if p.Cluster.Now.Sub(p.engine.lastShrink[disk.broker]) < DeletionDelay || usage < disk.dir.BytesAt(",
 	}, "full-disks-are-relieved"},
 	{harness.Defect{
 		Name: "wait-for-each-follower", // a follower that lags anywhere stops all reliefs
-		File: "controller/internal/policies/holds.go",
+		File: "controller/internal/balance/policies/holds.go",
 		Old:  "return whySizesAreUnfit(v)",
 		New:  "if dead == goals.None && v.UnderReplicated > 0 { return v.UnderReplicatedNote() }; return whySizesAreUnfit(v)",
 	}, "full-disks-are-relieved"},
 	{harness.Defect{
 		Name: "count-registrations", // each start of a broker resets the countdown to its repair
-		File: "controller/internal/policies/countdown.go",
+		File: "controller/internal/balance/policies/countdown.go",
 		Old:  "count.epoch = epoch",
 		New:  "if epoch != count.epoch { *count = countdown{epoch: epoch} }",
 	}, "dead-brokers-are-repaired"},
@@ -236,13 +236,13 @@ var defects = []struct {
 	}, "failed-moves-back-off"},
 	{harness.Defect{
 		Name: "wait-for-the-stranded", // a repair tries no other broker while its new replica may have the second copy
-		File: "controller/internal/policies/repairmoves.go",
+		File: "controller/internal/balance/policies/repairmoves.go",
 		Old:  "maxStrandedReplicas = 4",
 		New:  "maxStrandedReplicas = 1",
 	}, "dead-brokers-are-repaired"},
 	{harness.Defect{
 		Name: "drop-the-second-copy", // a repair takes that replica back instead
-		File: "controller/internal/workplan/cluster.go",
+		File: "controller/internal/balance/workplan/cluster.go",
 		Old:  "return hasLeftISR && ",
 		New:  "return false && hasLeftISR && ",
 	}, "second-copies-stay"},
@@ -254,7 +254,7 @@ var defects = []struct {
 	}, "unheard-brokers-inherit-nothing"},
 	{harness.Defect{
 		Name: "ask-only-running-replicas", // an election does not wait for a broker that has yet to start
-		File: "controller/internal/bestlog/election.go",
+		File: "controller/internal/rules/bestlog/election.go",
 		Old:  "return e.Stage < r.waitEndsAt() && ",
 		New:  "return r.Runs && e.Stage < r.waitEndsAt() && ",
 	}, "surviving-records-are-found"},
@@ -278,7 +278,7 @@ var defects = []struct {
 	}, "surviving-records-are-found"},
 	{harness.Defect{
 		Name: "skip-silent-replicas", // a required replica whose route is late gets only the timeout
-		File: "controller/internal/bestlog/election.go",
+		File: "controller/internal/rules/bestlog/election.go",
 		Old:  "(r.WasRead && ",
 		New:  "(false && ",
 	}, "recent-replicas-are-awaited"},
@@ -332,31 +332,31 @@ var defects = []struct {
 	}, "steps-keep-the-order-of-deaths"},
 	{harness.Defect{
 		Name: "restart-the-delay", // a new active controller delays a shutdown for the whole time again
-		File: "controller/internal/liveness/shutdowns.go",
+		File: "controller/internal/brokers/liveness/shutdowns.go",
 		Old:  "now.Add(-stored.WaitedUntil(now))",
 		New:  "now",
 	}, "delayed-shutdowns-end"},
 	{harness.Defect{
 		Name: "blame-busy-leaders", // a leader is replaced although its followers still copy from it
-		File: "controller/internal/demotion/evidence.go",
+		File: "controller/internal/brokers/demotion/evidence.go",
 		Old:  "if elsewhere.Before(",
 		New:  "if false && elsewhere.Before(",
 	}, "only-sick-brokers-are-demoted"},
 	{harness.Defect{
 		Name: "demote-serving-brokers", // a stalled broker loses its leaders although they still work
-		File: "controller/internal/demotion/demotion.go",
+		File: "controller/internal/brokers/demotion/demotion.go",
 		Old:  ` && c.whyItMayServe(broker) == ""`,
 		New:  "",
 	}, "only-sick-brokers-are-demoted"},
 	{harness.Defect{
 		Name: "ignore-other-suspects", // one of several sick brokers is demoted
-		File: "controller/internal/demotion/evidence.go",
+		File: "controller/internal/brokers/demotion/evidence.go",
 		Old:  "return c.otherSickBroker(suspect)",
 		New:  `return ""`,
 	}, "several-suspects-stop-demotions"},
 	{harness.Defect{
 		Name: "forget-relapses", // a broker leads again as soon as the first time
-		File: "controller/internal/demotion/recovered.go",
+		File: "controller/internal/brokers/demotion/recovered.go",
 		Old:  "wait *= 2",
 		New:  "wait *= 1",
 	}, "relapses-wait-longer"},
@@ -380,7 +380,7 @@ var defects = []struct {
 	}, "late-answers-lose-no-records"},
 	{harness.Defect{
 		Name: "wait-for-the-whole-batch", // a round waits for the answers of slow brokers
-		File: "controller/internal/brokerinfo/poller.go",
+		File: "controller/internal/brokers/brokerinfo/poller.go",
 		Old:  "maxPollWait = MaxLogEndAge / 8",
 		New:  "maxPollWait = time.Minute",
 	}, "handovers-are-independent"},
@@ -392,7 +392,7 @@ var defects = []struct {
 	}, "restarted-brokers-lead-early"},
 	{harness.Defect{
 		Name: "forget-the-suspension", // each new active controller queries a hung broker again
-		File: "controller/internal/brokergate/marks.go",
+		File: "controller/internal/brokers/brokergate/marks.go",
 		Old:  "return p.mark.stored || p.anyRepeatingLane",
 		New:  "return p.anyRepeatingLane",
 	}, "hung-disks-block-few-handlers"},

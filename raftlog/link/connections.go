@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"yakt/raftlog/internal/phrases"
+	"yakt/raftlog/internal/protocol/phrases"
 )
 
 const (

@@ -23,7 +23,7 @@ import (
 	"sync"
 	"time"
 
-	"yakt/raftlog/internal/phrases"
+	"yakt/raftlog/internal/protocol/phrases"
 	"yakt/records"
 )
 

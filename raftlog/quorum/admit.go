@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"yakt/raftlog/internal/phrases"
+	"yakt/raftlog/internal/protocol/phrases"
 	"yakt/records"
 )
 

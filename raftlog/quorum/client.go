@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"yakt/raftlog/internal/phrases"
+	"yakt/raftlog/internal/protocol/phrases"
 )
 
 // AskTimeout bounds one request. It is long, because the leader may first wait for another change of the members,

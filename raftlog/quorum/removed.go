@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"yakt/raftlog/internal/advice"
-	"yakt/raftlog/internal/phrases"
+	"yakt/raftlog/internal/protocol/phrases"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"os"
 
-	"yakt/raftlog/internal/rpckind"
+	"yakt/raftlog/internal/protocol/rpckind"
 	"yakt/records"
 )
 

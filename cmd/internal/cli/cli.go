@@ -11,7 +11,7 @@ import (
 	"io"
 	"strings"
 
-	"yakt/cmd/internal/escape"
+	"yakt/records/text/escape"
 )
 
 // A Command is a struct with the flags and arguments of a subcommand, in the tags of kong.

@@ -15,7 +15,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"yakt/cmd/internal/escape"
+	"yakt/records/text/escape"
 )
 
 // Line formats and writes a line. It escapes each argument whose type is a kind of string, but not the format.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/cmd/internal/escape"
+	"yakt/records/text/escape"
 )
 
 func TestStrangersTextStaysText(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/node"
 	"yakt/controller"
 	"yakt/controller/access"

@@ -17,7 +17,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/connect/security"
 	"yakt/controller/image"
 	"yakt/integration/harness"
 	"yakt/records"

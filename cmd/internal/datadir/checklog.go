@@ -9,7 +9,7 @@ import (
 	"io"
 	"strings"
 
-	"yakt/cmd/internal/progress"
+	"yakt/cmd/internal/observe/progress"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/records"

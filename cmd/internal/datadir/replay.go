@@ -10,7 +10,7 @@ import (
 	"io"
 	"iter"
 
-	"yakt/cmd/internal/progress"
+	"yakt/cmd/internal/observe/progress"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/offline"

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"yakt/cmd/internal/progress"
+	"yakt/cmd/internal/observe/progress"
 	"yakt/controller/image"
 	"yakt/raftlog"
 	"yakt/raftlog/migrate"

@@ -23,10 +23,10 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/config/source"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/plan"

@@ -15,8 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/controller"
 	"yakt/raftlog/migrate"
 	"yakt/records"

@@ -7,8 +7,8 @@ import (
 	"context"
 	"fmt"
 
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/survey"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/observe/survey"
 	"yakt/raftlog"
 	"yakt/records"
 )

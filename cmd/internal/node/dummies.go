@@ -6,8 +6,8 @@ import (
 	"context"
 	"fmt"
 
-	"yakt/cmd/internal/dialer"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/dialer"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/records"
 )
 

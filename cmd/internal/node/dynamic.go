@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/configs"
 	"yakt/wire"
 )

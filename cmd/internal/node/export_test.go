@@ -7,8 +7,8 @@ import (
 	"net"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/security"
 	"yakt/httpapi"
 )
 

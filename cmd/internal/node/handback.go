@@ -14,10 +14,10 @@ import (
 	"slices"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/migration/combined"
 	"yakt/cmd/internal/migration/handback"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/raftlog"
 	"yakt/raftlog/link"

@@ -5,8 +5,8 @@ package node
 // off. Node.history is then nil, and the functions here do nothing.
 
 import (
-	"yakt/cmd/internal/history"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/observe/history"
 	"yakt/controller/events"
 	"yakt/raftlog"
 )

@@ -7,7 +7,7 @@ import (
 	"context"
 	"time"
 
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/peers"
 )
 
 // admissionPollInterval is how often a node checks whether the quorum has accepted its address.

@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/peers"
 )
 
 // logAccessPollInterval is how soon a check follows a change of the brokers or the ACLs.

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"yakt/cmd/internal/metrics"
+	"yakt/cmd/internal/observe/metrics"
 )
 
 // Metrics returns what the page /metrics shows. It works in each phase of the node.

@@ -7,7 +7,7 @@ import (
 	"context"
 	"time"
 
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/httpapi"
 )
 

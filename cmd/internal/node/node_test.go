@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli/quorum"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
 	"yakt/raftlog"

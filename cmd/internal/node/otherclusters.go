@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/raftlog"
 	"yakt/records"
 )

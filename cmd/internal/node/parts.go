@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/datadir/rescue"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/rescue"
 	"yakt/controller"
 	"yakt/raftlog"
 	"yakt/records"

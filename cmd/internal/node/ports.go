@@ -16,7 +16,7 @@ import (
 	"syscall"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/connect/security"
 	"yakt/wire"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/peers"
 )
 
 // aclPollInterval is how often a node without an authorizer looks whether the cluster has ACLs.

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/query"
 	"yakt/raftlog"
 )

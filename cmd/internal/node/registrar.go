@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/migration/handback"
-	"yakt/cmd/internal/peers"
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/plan"

@@ -10,8 +10,8 @@ import (
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/node"
-	"yakt/cmd/internal/peers"
 	"yakt/integration/harness"
 )
 

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"yakt/cmd/internal/rescue"
+	"yakt/cmd/internal/datadir/rescue"
 )
 
 // ownMetadata returns the newest metadata that this node has, unless a leader can deliver a confirmed copy.

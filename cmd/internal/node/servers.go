@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/metrics"
-	"yakt/cmd/internal/refusals"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/connect/security"
+	"yakt/cmd/internal/observe/metrics"
+	"yakt/cmd/internal/observe/refusals"
 	"yakt/httpapi"
 	"yakt/records"
 	"yakt/wire"

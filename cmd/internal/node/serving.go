@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/access"
 	"yakt/controller/query"
 )

@@ -16,13 +16,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/brokerclient"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/brokerclient"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/logaccess"
 	"yakt/cmd/internal/migration/handback"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/observe/logaccess"
 	"yakt/controller"
 	"yakt/raftlog"
 )

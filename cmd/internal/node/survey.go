@@ -13,10 +13,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
-	"yakt/cmd/internal/survey"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
+	"yakt/cmd/internal/observe/survey"
 	"yakt/controller/access"
 	"yakt/httpapi"
 	"yakt/raftlog"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cmdtest"
-	"yakt/cmd/internal/history"
+	"yakt/cmd/internal/observe/history"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 	"yakt/records"

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"time"
 
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/survey"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/observe/survey"
 	"yakt/controller/configs"
 	"yakt/httpapi"
 	"yakt/wire"

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 )

@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/dialer"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/samelog"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/dialer"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/migration/samelog"
 	"yakt/wire"
 )
 

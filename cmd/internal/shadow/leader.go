@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/dialer"
-	"yakt/cmd/internal/security"
-	"yakt/cmd/internal/survey"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/dialer"
+	"yakt/cmd/internal/connect/security"
+	"yakt/cmd/internal/observe/survey"
 	"yakt/wire"
 	"yakt/wire/minrate"
 )

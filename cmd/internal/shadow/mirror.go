@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"yakt/cmd/internal/samelog"
+	"yakt/cmd/internal/migration/samelog"
 	"yakt/cmd/internal/shadow/judge"
 	"yakt/controller/image"
 	"yakt/records"

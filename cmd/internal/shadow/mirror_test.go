@@ -18,10 +18,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/samelog"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/migration/samelog"
+	"yakt/cmd/internal/observe/survey"
 	"yakt/cmd/internal/shadow/judge"
-	"yakt/cmd/internal/survey"
 	"yakt/controller/image"
 	"yakt/httpapi"
 	"yakt/integration/harness"

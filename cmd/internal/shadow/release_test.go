@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/shadow/judge"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"

@@ -20,13 +20,13 @@ import (
 	"sync"
 	"time"
 
-	"yakt/cmd/internal/brokerclient"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/collections"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
-	"yakt/cmd/internal/survey"
+	"yakt/cmd/internal/connect/brokerclient"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
+	"yakt/cmd/internal/observe/survey"
 	"yakt/controller/image"
 	"yakt/controller/query"
 )

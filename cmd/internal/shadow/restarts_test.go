@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"yakt/cmd/internal/brokerclient"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/brokerclient"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
 	"yakt/httpapi"
 	"yakt/integration/harness"

@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/metrics"
-	"yakt/cmd/internal/monitor"
+	"yakt/cmd/internal/observe/metrics"
+	"yakt/cmd/internal/observe/monitor"
 	"yakt/cmd/internal/shadow/judge"
 	"yakt/controller/access"
 	"yakt/controller/image"

@@ -5,7 +5,7 @@ package shadow
 import (
 	"fmt"
 
-	"yakt/cmd/internal/shadowtoken"
+	"yakt/cmd/internal/connect/shadowtoken"
 )
 
 // createTokens fills s.tokens, if the shadow demands any. The data directory must be locked. withdraw ends the commands' token.

@@ -8,8 +8,8 @@ import (
 	"errors"
 	"syscall"
 
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/survey"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/observe/survey"
 	"yakt/httpapi"
 	"yakt/wire"
 )

@@ -12,9 +12,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/survey"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/observe/survey"
 	"yakt/httpapi"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 )
 
 // knownVoters returns the address of each voter by its id. The caller must not change the map.

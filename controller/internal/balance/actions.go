@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"slices"
 
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
+	"yakt/records/collections"
 )
 
 // action is the decision about one partition in one round.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/policies"
-	"yakt/controller/internal/workplan"
+	"yakt/controller/internal/balance/policies"
+	"yakt/controller/internal/balance/workplan"
+	"yakt/controller/internal/stored/goals"
+	"yakt/records/collections"
 )
 
 const (

@@ -29,14 +29,14 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/planner"
-	"yakt/controller/internal/policies"
-	"yakt/controller/internal/workplan"
+	"yakt/controller/internal/balance/planner"
+	"yakt/controller/internal/balance/policies"
+	"yakt/controller/internal/balance/workplan"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/records/collections"
 )
 
 // slowSizesGrace is how much older than usual the sizes of a plan may be. A wait for a slow broker would hold up all moves.

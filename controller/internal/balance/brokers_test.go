@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
+	"yakt/records/collections"
 )
 
 // The brokers of a world replicate as Apache's do. A follower joins the ISR at the high watermark, which

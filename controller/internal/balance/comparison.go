@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored/goals"
 )
 
 const (

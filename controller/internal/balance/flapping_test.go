@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/internal/collections"
 	"yakt/controller/plan"
+	"yakt/records/collections"
 )
 
 // withoutOffsets returns a world with three replicas of orders-0, whose brokers refuse to tell their log ends.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/controller/internal/collections"
 	"yakt/integration/harness/testenv"
+	"yakt/records/collections"
 )
 
 func TestForecastNamesTheTargetsThatAChangedMoveKeeps(t *testing.T) {

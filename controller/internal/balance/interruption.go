@@ -16,8 +16,8 @@ package balance
 import (
 	"slices"
 
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
+	"yakt/records/collections"
 )
 
 // waitsForMove reports whether the partition of a task has a move that the task may not interrupt.

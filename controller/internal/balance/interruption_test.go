@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/integration/harness/tier"
 )

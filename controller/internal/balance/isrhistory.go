@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // maxLagTime limits the replica.lag.time.max.ms from which the settle time is computed.

@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/policies"
-	"yakt/controller/internal/workplan"
+	"yakt/controller/internal/balance/policies"
+	"yakt/controller/internal/balance/workplan"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored/goals"
+	"yakt/records/collections"
 )
 
 // targetDownTimeout is how long the target of a move may not serve until the move is cancelled. It lets a broker restart.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"yakt/controller/internal/workplan"
+	"yakt/controller/internal/balance/workplan"
 	"yakt/records"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/ownstate"
+	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/query"
 	"yakt/integration/harness/tier"
 )

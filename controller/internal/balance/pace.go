@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/printed"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored/goals"
+	"yakt/records/text/printed"
 )
 
 // paceWindow is the time over which the pace of a move is measured. A throttled follower fetches about

@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/printed"
 	"yakt/controller/query"
 	"yakt/integration/harness/tier"
 	"yakt/records"
+	"yakt/records/text/printed"
 )
 
 func TestRetentionMakesNoMoveLookSlow(t *testing.T) {

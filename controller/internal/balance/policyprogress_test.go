@@ -12,11 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/query"
 	"yakt/integration/harness/tier"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // These tests demand that a policy gets its work done, whatever else goes on in the cluster.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/workplan"
+	"yakt/controller/internal/balance/workplan"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/query"
 )
 

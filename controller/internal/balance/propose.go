@@ -17,11 +17,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/planner"
-	"yakt/controller/internal/policies"
-	"yakt/controller/internal/workplan"
+	"yakt/controller/internal/balance/planner"
+	"yakt/controller/internal/balance/policies"
+	"yakt/controller/internal/balance/workplan"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 )

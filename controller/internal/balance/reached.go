@@ -7,8 +7,8 @@ package balance
 import (
 	"maps"
 
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/policies"
+	"yakt/controller/internal/balance/policies"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
 

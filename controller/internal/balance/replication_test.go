@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/stored/goals"
 	"yakt/integration/harness/replication"
 )
 

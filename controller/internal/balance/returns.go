@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 const (

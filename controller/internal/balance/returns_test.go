@@ -12,11 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/collections"
+	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 const timerInterval = 5 * time.Minute

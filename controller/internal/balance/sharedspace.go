@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"yakt/controller/internal/printed"
-	"yakt/controller/internal/workplan"
+	"yakt/controller/internal/balance/workplan"
+	"yakt/records/text/printed"
 )
 
 // notesOnSharedFileSystems warns if the plan would overfill log directories that appear to share a file system. The plan takes

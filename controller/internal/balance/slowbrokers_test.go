@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/integration/harness/tier"

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/policies"
+	"yakt/controller/internal/balance/policies"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
 

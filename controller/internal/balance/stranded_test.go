@@ -11,12 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/workplan"
+	"yakt/controller/internal/balance/workplan"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/integration/harness/tier"
+	"yakt/records/collections"
 )
 
 // strandedRepair returns a world in which a repair was replacing broker 2 in orders-0, and the broker of its stranded replica.

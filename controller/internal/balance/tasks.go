@@ -10,12 +10,12 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/collections"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/policies"
-	"yakt/controller/internal/shell"
-	"yakt/controller/internal/workplan"
+	"yakt/controller/internal/balance/policies"
+	"yakt/controller/internal/balance/workplan"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored/goals"
+	"yakt/records/collections"
+	"yakt/records/text/shell"
 )
 
 // longestThrottleEntry is the length that a throttled replica may add to a topic's list.

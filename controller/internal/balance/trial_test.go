@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/ownstate"
-	"yakt/controller/internal/policies"
+	"yakt/controller/internal/balance/policies"
+	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"

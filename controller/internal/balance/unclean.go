@@ -19,10 +19,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/scheduler"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/brokers/scheduler"
+	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/query"
 )
 

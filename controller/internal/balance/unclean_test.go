@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/deferred"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored/deferred"
 	"yakt/controller/query"
 	"yakt/records"
 )

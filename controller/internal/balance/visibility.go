@@ -12,8 +12,8 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/workplan"
+	"yakt/controller/internal/balance/workplan"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 )

@@ -5,10 +5,10 @@ package balance
 
 import (
 	"yakt/controller/image"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/goals"
-	"yakt/controller/internal/policies"
-	"yakt/controller/internal/workplan"
+	"yakt/controller/internal/balance/policies"
+	"yakt/controller/internal/balance/workplan"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored/goals"
 	"yakt/controller/query"
 )
 

@@ -19,9 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/internal/errortext"
 	"yakt/controller/plan"
 	"yakt/records"
+	"yakt/records/text/errortext"
 )
 
 // refuseVoter returns a refusal whose message is short enough for a response, whatever it quotes.

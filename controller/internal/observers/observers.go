@@ -29,7 +29,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/shared"
+	"yakt/controller/internal/observers/shared"
 	"yakt/records"
 )
 

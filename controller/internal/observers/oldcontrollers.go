@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/controller/internal/dummies"
+	"yakt/controller/internal/rules/dummies"
 	"yakt/records"
 )
 

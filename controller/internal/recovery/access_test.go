@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokergate"
-	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/brokers/brokergate"
+	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/query"
 	"yakt/records"
 )

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/collections"
+	"yakt/controller/internal/rules/bestlog"
+	"yakt/records/collections"
 )
 
 // Status says what an election may expect of a broker, without the evidence that a term gathers.

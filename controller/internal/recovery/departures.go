@@ -4,7 +4,7 @@ package recovery
 // in memory, so a new active controller starts it again. The time in which all controllers are down does not count.
 
 import (
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/controller/plan"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/plan"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/plan"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/brokergate"
-	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/brokers/brokergate"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/plan"
 	"yakt/records"
 )

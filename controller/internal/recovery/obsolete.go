@@ -8,7 +8,7 @@ import (
 	"regexp"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/ownstate"
+	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
 )
 

@@ -6,7 +6,7 @@ package recovery
 
 import (
 	"yakt/controller/image"
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/records"
 )
 

@@ -23,9 +23,9 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/lastknown"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"

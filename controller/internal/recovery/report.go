@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/collections"
+	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/query"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // maxListed limits the partitions in a Report, which travels between controllers.

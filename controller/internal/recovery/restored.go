@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/bestlog"
-	"yakt/controller/internal/brokerinfo"
-	"yakt/controller/internal/collections"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/records/collections"
 )
 
 // restoredElections sums up those that one round has left without a leader.

@@ -8,7 +8,7 @@ package recovery
 import (
 	"time"
 
-	"yakt/controller/internal/bestlog"
+	"yakt/controller/internal/rules/bestlog"
 	"yakt/records"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/minisr"
+	"yakt/controller/internal/rules/minisr"
 	"yakt/records"
 )
 

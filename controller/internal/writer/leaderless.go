@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/ownstate"
+	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
 	"yakt/records"
 )

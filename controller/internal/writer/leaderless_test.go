@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"yakt/controller/internal/ownstate"
+	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
 	"yakt/records"
 )

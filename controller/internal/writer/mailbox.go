@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"yakt/controller/internal/fair"
+	"yakt/controller/internal/writer/fair"
 )
 
 // The shares of the writer's time. No kind of work can take the share of another.

@@ -3,7 +3,7 @@ package writer
 import (
 	"testing"
 
-	"yakt/controller/internal/fair"
+	"yakt/controller/internal/writer/fair"
 )
 
 // TestNewWorkWakesTheRunLoop prevents work that waits for the next tick.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/controller/internal/fair"
+	"yakt/controller/internal/writer/fair"
 	"yakt/controller/plan"
 	"yakt/records"
 )

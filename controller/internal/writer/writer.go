@@ -33,7 +33,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/fair"
+	"yakt/controller/internal/writer/fair"
 	"yakt/controller/plan"
 	"yakt/records"
 )

@@ -20,7 +20,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"yakt/raftlog/internal/phrases"
+	"yakt/raftlog/internal/protocol/phrases"
 	"yakt/raftlog/link"
 )
 

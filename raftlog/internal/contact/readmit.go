@@ -9,7 +9,7 @@ import (
 	"errors"
 	"fmt"
 
-	"yakt/raftlog/internal/phrases"
+	"yakt/raftlog/internal/protocol/phrases"
 )
 
 // errCalleeQuarantined is the failure of a call to a node that is quarantined.

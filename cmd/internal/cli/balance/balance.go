@@ -18,7 +18,7 @@ import (
 	"strings"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/query"
 	"yakt/httpapi"
 )

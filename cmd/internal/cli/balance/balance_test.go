@@ -17,8 +17,8 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cli/remedy"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/node"
 	"yakt/controller/access"
 	"yakt/controller/events"

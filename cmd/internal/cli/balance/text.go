@@ -11,9 +11,9 @@ import (
 	"text/tabwriter"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/escape"
 	"yakt/controller/query"
 	"yakt/httpapi"
+	"yakt/records/text/escape"
 )
 
 // preview is the result of a command that sets or removes a goal.

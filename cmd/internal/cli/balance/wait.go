@@ -18,11 +18,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/escape"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/query"
 	"yakt/httpapi"
+	"yakt/records/text/escape"
 	"yakt/wire/minrate"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli/resources"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
 	"yakt/controller/query"
 )

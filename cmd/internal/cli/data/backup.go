@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/datadir/rescue"
 	"yakt/cmd/internal/migration/logcopy"
-	"yakt/cmd/internal/progress"
-	"yakt/cmd/internal/rescue"
+	"yakt/cmd/internal/observe/progress"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 )

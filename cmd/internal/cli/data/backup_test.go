@@ -11,8 +11,8 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cli/migration"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/logcopy"
 	"yakt/integration/harness"

@@ -18,7 +18,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/progress"
+	"yakt/cmd/internal/observe/progress"
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/raftlog/migrate"

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/connect/client"
 )
 
 // restoreFrom runs `yakt restore - --yes` at the end of a pipe.

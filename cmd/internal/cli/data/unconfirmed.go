@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/rescue"
+	"yakt/cmd/internal/datadir/rescue"
 )
 
 // saveDirectory writes a backup of what the directory of --dir has.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/events"
 )
 

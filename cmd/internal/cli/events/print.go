@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/escape"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/events"
 	"yakt/controller/query"
+	"yakt/records/text/escape"
 )
 
 // print prints and counts some events. It returns the error of the last one, since the writer keeps its first error.

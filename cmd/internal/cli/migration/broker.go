@@ -8,7 +8,7 @@ import (
 	"os/signal"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/logcopy"
 	"yakt/raftlog/migrate"

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/connect/client"
 	"yakt/raftlog/migrate"
 )
 

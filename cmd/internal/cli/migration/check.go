@@ -7,12 +7,12 @@ import (
 	"io"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
 )
 
 // Check is `yakt migrate check`. It rehearses the migration of a running cluster to YAKt, and reports on one page. It works

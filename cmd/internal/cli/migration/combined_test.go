@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"

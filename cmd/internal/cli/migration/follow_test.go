@@ -13,8 +13,8 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cli/data"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/migration/logcopy"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"

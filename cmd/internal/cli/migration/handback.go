@@ -16,8 +16,8 @@ import (
 	"text/tabwriter"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/records"
 )

@@ -13,10 +13,10 @@ import (
 	"slices"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/byhand"
-	"yakt/cmd/internal/migration/election"
+	"yakt/cmd/internal/migration/combined/election"
 	"yakt/controller/query"
 	"yakt/raftlog/migrate"
 )

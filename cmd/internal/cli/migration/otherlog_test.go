@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/datadir"
 	"yakt/controller/image"
 	"yakt/integration/harness"

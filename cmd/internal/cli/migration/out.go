@@ -16,11 +16,11 @@ import (
 	"strings"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/byhand"
-	"yakt/cmd/internal/progress"
+	"yakt/cmd/internal/observe/progress"
 	"yakt/raftlog/migrate"
 )
 

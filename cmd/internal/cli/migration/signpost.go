@@ -7,8 +7,8 @@ import (
 	"io"
 	"log/slog"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/migration/signpost"
 )
 

@@ -8,9 +8,9 @@ import (
 	"text/tabwriter"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/escape"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/migration/inspection"
+	"yakt/records/text/escape"
 )
 
 // Status is `yakt migrate status`, which shows how far a migration has come, in either direction. Package inspection asks all

@@ -14,9 +14,9 @@ import (
 	"text/tabwriter"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/escape"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/migration/combined"
+	"yakt/records/text/escape"
 )
 
 // TakeOver lets a node that waits beside combined nodes win an election among them. Without --yes it only

@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/raftlog"
 )
 

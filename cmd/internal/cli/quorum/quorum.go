@@ -16,8 +16,8 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cli/data"
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/escape"
+	"yakt/cmd/internal/connect/client"
+	"yakt/records/text/escape"
 )
 
 // Commands groups the commands below `yakt quorum`.

@@ -8,8 +8,8 @@ import (
 	"net"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/raftlog"
 )
 

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/escape"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/httpapi"
+	"yakt/records/text/escape"
 )
 
 const (

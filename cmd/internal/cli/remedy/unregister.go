@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/httpapi"
 )
 

@@ -8,7 +8,7 @@ import (
 	"io"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 )
 
 // CheckAccess asks the controller's authorizer about one request. Its flags are lists, so that a repetition is refused:

@@ -8,7 +8,7 @@ import (
 	"io"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 )
 
 // importantBrokerConfigs are shown even if they have their defaults.

@@ -8,7 +8,7 @@ import (
 	"io"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 )
 
 // ResumeQueries ends the suspension of the controller's queries to a broker.

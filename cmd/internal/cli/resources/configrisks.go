@@ -11,7 +11,7 @@ import (
 	"slices"
 	"sync"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/configs"
 	"yakt/httpapi/risks"
 )

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )

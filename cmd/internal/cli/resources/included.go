@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/query"
 )
 

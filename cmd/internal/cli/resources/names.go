@@ -6,7 +6,7 @@ import (
 	"context"
 	"net/url"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 )
 
 // TopicNames returns the names of the topics that contain a text.

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/httpapi/risks"

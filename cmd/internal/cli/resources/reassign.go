@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 )
 
 const reassignmentsPath = "/v1/reassignments"

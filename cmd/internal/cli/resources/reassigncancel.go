@@ -12,10 +12,10 @@ import (
 	"slices"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/escape"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
 	"yakt/httpapi/risks"
+	"yakt/records/text/escape"
 )
 
 const (

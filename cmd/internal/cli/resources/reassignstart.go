@@ -13,7 +13,7 @@ import (
 	"strconv"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/query"
 	"yakt/httpapi/risks"
 )

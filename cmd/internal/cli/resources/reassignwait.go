@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 )
 
 // movePollInterval is the time between two looks at the running reassignments.

@@ -20,8 +20,8 @@ import (
 	"text/tabwriter"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/escape"
+	"yakt/cmd/internal/connect/client"
+	"yakt/records/text/escape"
 )
 
 // pageSize is the largest page that the HTTP API returns.

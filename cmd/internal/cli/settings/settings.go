@@ -11,11 +11,11 @@ import (
 	"text/tabwriter"
 	"unicode"
 
-	"yakt/cmd/internal/brokerclient"
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/brokerclient"
+	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/security"
 )
 
 // Command is `yakt config`. It loads the settings as the server would, and takes the flags of the server too. It prints

@@ -14,13 +14,13 @@ import (
 	"strings"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/config/source"
-	"yakt/cmd/internal/dialer"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/dialer"
+	"yakt/cmd/internal/connect/security"
+	"yakt/cmd/internal/connect/shadowtoken"
 	"yakt/cmd/internal/shadow"
-	"yakt/cmd/internal/shadowtoken"
 	"yakt/wire/ssl"
 )
 

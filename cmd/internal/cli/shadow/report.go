@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/shadow/judge"
 	"yakt/raftlog/store"
 	"yakt/records/properties"

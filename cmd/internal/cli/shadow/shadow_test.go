@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/connect/client"
 	"yakt/httpapi"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"

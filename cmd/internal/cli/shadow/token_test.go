@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
-	"yakt/cmd/internal/shadowtoken"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/shadowtoken"
 	"yakt/httpapi"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"

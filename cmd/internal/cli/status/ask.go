@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/httpapi"
 	"yakt/wire/minrate"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/httpapi"
 )
 

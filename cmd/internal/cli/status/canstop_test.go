@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/connect/client"
 )
 
 // A script restarts a node if the exit code is 0, and tries again later if it is 1.

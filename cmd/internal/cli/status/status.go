@@ -17,11 +17,11 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/escape"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/query"
 	"yakt/httpapi"
+	"yakt/records/text/escape"
 )
 
 // healthPath is the route of the HTTP API that answers with the health of the cluster.

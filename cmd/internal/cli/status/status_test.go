@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/node"
 	"yakt/controller/access"
 	"yakt/controller/plan"

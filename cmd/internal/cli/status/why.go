@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
 	"yakt/httpapi"
 )

@@ -15,7 +15,7 @@ import (
 
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/cmd/internal/progress"
+	"yakt/cmd/internal/observe/progress"
 	"yakt/raftlog"
 	"yakt/raftlog/migrate"
 )

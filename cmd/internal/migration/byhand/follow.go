@@ -19,7 +19,7 @@ import (
 
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/logcopy"
-	"yakt/cmd/internal/samelog"
+	"yakt/cmd/internal/migration/samelog"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/records"

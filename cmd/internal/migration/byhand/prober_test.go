@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/connect/client"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 )

@@ -15,9 +15,9 @@ import (
 	"syscall"
 	"time"
 
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/wire"
 )
 

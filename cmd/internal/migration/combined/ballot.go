@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/migration/election"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/migration/combined/election"
 	"yakt/records"
 	"yakt/wire"
 )

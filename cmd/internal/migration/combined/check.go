@@ -10,10 +10,10 @@ import (
 	"fmt"
 	"slices"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/migration/agreement"
-	"yakt/cmd/internal/migration/election"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/migration/combined/election"
 	"yakt/raftlog"
 	"yakt/raftlog/link"
 	"yakt/records"

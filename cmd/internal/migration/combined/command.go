@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/cmd/internal/peers"
 	"yakt/controller/query"
 	"yakt/wire/minrate"
 )

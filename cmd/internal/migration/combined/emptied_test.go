@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/migration/samelog"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/cmd/internal/samelog"
 	"yakt/controller/image"
 	"yakt/integration/harness"
 	"yakt/records"

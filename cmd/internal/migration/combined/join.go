@@ -11,10 +11,10 @@ import (
 	"slices"
 	"time"
 
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/migration/election"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/migration/combined/election"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/cmd/internal/peers"
 	"yakt/records"
 )
 

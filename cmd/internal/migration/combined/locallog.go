@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/migration/election"
-	"yakt/cmd/internal/samelog"
+	"yakt/cmd/internal/migration/combined/election"
+	"yakt/cmd/internal/migration/samelog"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/records"

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/migration/election"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/connect/security"
+	"yakt/cmd/internal/migration/combined/election"
 	"yakt/raftlog"
 	"yakt/raftlog/migrate"
 	"yakt/records"

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/rehearsal"
-	"yakt/cmd/internal/peers"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 	"yakt/wire/minrate"

@@ -25,8 +25,8 @@ import (
 	"time"
 
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/migration/election"
-	"yakt/cmd/internal/progress"
+	"yakt/cmd/internal/migration/combined/election"
+	"yakt/cmd/internal/observe/progress"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/records"

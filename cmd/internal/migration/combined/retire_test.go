@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 )
 
 // TestFailedFetchBeforeTheVoteNamesItsCause has a node whose settings name no server to fetch from.

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/cmd/internal/peers"
 	"yakt/records"
 )
 

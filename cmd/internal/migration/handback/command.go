@@ -13,10 +13,10 @@ import (
 	"os"
 	"time"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
 	"yakt/records"
 	"yakt/wire/minrate"
 )

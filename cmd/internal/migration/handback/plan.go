@@ -15,11 +15,11 @@ import (
 	"sync"
 	"time"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/combined"
 	"yakt/cmd/internal/migration/oldcontrollers"
-	"yakt/cmd/internal/peers"
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/query"

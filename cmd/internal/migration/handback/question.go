@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/records"
 )
 

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/migration/leftovers"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/controller/image"
 	"yakt/raftlog"

@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/combined"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/progress"
+	"yakt/cmd/internal/observe/progress"
 	"yakt/controller/image"
 	"yakt/raftlog"
 	"yakt/raftlog/migrate"

@@ -18,10 +18,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/migration/agreement"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/records"

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/cmd/internal/peers"
 	"yakt/records"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/controller/query"

@@ -20,14 +20,14 @@ import (
 	"sync"
 	"time"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/escape"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/cmd/internal/peers"
 	"yakt/records"
+	"yakt/records/text/escape"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 	"io"
 	"math"
 
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/progress"
-	"yakt/cmd/internal/samelog"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/migration/samelog"
+	"yakt/cmd/internal/observe/progress"
 	"yakt/raftlog/migrate"
 	"yakt/wire"
 )

@@ -14,9 +14,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/wire/ssl"

@@ -10,10 +10,10 @@ import (
 	"net"
 	"slices"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/controller/image"
 	"yakt/controller/query"
 )

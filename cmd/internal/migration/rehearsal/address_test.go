@@ -5,8 +5,8 @@ import (
 	"os"
 	"testing"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
 	"yakt/integration/harness"
 	"yakt/records"

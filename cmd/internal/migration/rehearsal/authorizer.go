@@ -14,11 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/brokerclient"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/connect/brokerclient"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/controller/image"
 )
 

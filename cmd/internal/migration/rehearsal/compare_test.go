@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/migration/logcopy"
 	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/raftlog/migrate"

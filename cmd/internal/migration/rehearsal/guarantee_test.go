@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
 	"yakt/records"
 )

@@ -7,10 +7,10 @@ import (
 	"context"
 	"fmt"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/records"
 )
 

@@ -24,11 +24,11 @@ import (
 	"slices"
 	"time"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/logcopy"
-	"yakt/cmd/internal/progress"
+	"yakt/cmd/internal/observe/progress"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
 	"yakt/records"
 )

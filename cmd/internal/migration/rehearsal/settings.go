@@ -16,9 +16,9 @@ import (
 	"strconv"
 	"strings"
 
-	"yakt/cmd/internal/brokerclient"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/connect/brokerclient"
+	"yakt/cmd/internal/connect/security"
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/query"

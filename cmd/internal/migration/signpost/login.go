@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/wire"
 )
 

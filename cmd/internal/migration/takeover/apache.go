@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/rehearsal"
-	"yakt/cmd/internal/peers"
 )
 
 // rehearsalFolder holds the files of a rehearsal. It is in Apache's directory, because a container may have no other

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/connect/security"
 	"yakt/integration/harness/fakeapache"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/controller/access"
 	"yakt/controller/image"

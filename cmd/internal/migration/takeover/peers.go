@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/migration/agreement"
-	"yakt/cmd/internal/peers"
 	"yakt/raftlog/link"
 )
 

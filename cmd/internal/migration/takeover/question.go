@@ -8,9 +8,9 @@ import (
 	"context"
 	"errors"
 
+	"yakt/cmd/internal/connect/peers"
+	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/migration/agreement"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
 	"yakt/raftlog"
 )
 

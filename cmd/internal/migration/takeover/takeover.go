@@ -32,8 +32,8 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/migration/agreement"
-	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"

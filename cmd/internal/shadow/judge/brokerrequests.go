@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/collections"
-	"yakt/cmd/internal/oracle"
+	"yakt/cmd/internal/shadow/oracle"
 	"yakt/controller/plan"
 	"yakt/records"
 )

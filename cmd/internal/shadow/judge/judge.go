@@ -29,7 +29,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/oracle"
+	"yakt/cmd/internal/shadow/oracle"
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/oracle"
+	"yakt/cmd/internal/shadow/oracle"
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/records"

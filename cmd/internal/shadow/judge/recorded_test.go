@@ -2,7 +2,7 @@ package judge
 
 // The logs in testdata are those of Apache's controller 4.4.0 under random requests. Package oracle records more:
 //
-//	YAKT_TIER=soak go test ./cmd/internal/oracle -run PlansAgree -requests 50000 -logs DIR
+//	YAKT_TIER=soak go test ./cmd/internal/shadow/oracle -run PlansAgree -requests 50000 -logs DIR
 //	go test ./cmd/internal/shadow/judge -v -run RecordedLogs -logs DIR
 
 import (

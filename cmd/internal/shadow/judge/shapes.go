@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"yakt/cmd/internal/collections"
-	"yakt/cmd/internal/oracle"
+	"yakt/cmd/internal/shadow/oracle"
 	"yakt/controller/image"
 	"yakt/records"
 )

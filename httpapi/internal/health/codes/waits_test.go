@@ -30,8 +30,8 @@ const (
 	unlimited = false
 
 	balance  = "controller/internal/balance"
-	demotion = "controller/internal/demotion"
-	liveness = "controller/internal/liveness"
+	demotion = "controller/internal/brokers/demotion"
+	liveness = "controller/internal/brokers/liveness"
 	recovery = "controller/internal/recovery"
 )
 

@@ -1,0 +1,166 @@
+package client
+
+// This file says for each member of the quorum whether it is safe to stop, for `yakt quorum status`. A current YAKt
+// controller sends those answers itself. Apache's controllers and older releases do not, and then the command judges
+// what it can: the voters, but never that a broker is safe.
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"yakt/cmd/internal/connect/peers"
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/httpapi"
+)
+
+// StopsTag is YAKt's own tagged field of DescribeQuorum. If a request has it, any controller adds to
+// its response what `yakt can-stop` would say about each node, as JSON.
+const StopsTag = 0x59414d
+
+// nodeStops is the value of StopsTag, by node id.
+type nodeStops = map[int32]httpapi.NodeStop
+
+// stopsTimeout limits the request for StopsTag to a follower. It is long enough for that follower to wait for
+// another controller that is down.
+const stopsTimeout = 10 * time.Second
+
+// A StopAnswer says whether a node is safe to stop.
+type StopAnswer string
+
+const (
+	// Safe means that the node can stop without harm.
+	Safe StopAnswer = "yes"
+	// Harmful means that the quorum or a partition would suffer.
+	Harmful StopAnswer = "no"
+	// Uncertain means that the evidence for either answer is missing.
+	Uncertain StopAnswer = "unknown"
+)
+
+// DescribeStops is like Describe, and also says in each member whether it is safe to stop.
+func (c *Client) DescribeStops(ctx context.Context) (*Quorum, error) {
+	q, err := c.Describe(ctx, query.StopRisksTag, StopsTag, SnapshotsTag)
+	if err != nil {
+		return nil, err
+	}
+
+	// A leader that sends no answers is Apache's or an older YAKt. During an upgrade, a follower may send them.
+	reachable := map[int32]bool{q.Leader: true}
+	if q.stops == nil {
+		c.fillStopsFromFollowers(ctx, q, reachable)
+	}
+
+	q.JudgeStops(reachable)
+	return q, nil
+}
+
+// fillStopsFromFollowers asks the followers for StopsTag, and stores the value of the first one that has it in q. It
+// notes in reachable which of them have responded at all.
+func (c *Client) fillStopsFromFollowers(ctx context.Context, q *Quorum, reachable map[int32]bool) {
+	// A follower that hangs may use up at most half of the command's --timeout.
+	ctx, cancel := context.WithTimeout(ctx, min(stopsTimeout, c.Timeout/2))
+	defer cancel()
+
+	followers := slices.DeleteFunc(q.Voters(), func(m Member) bool { return m.Leads || (m.silent() && !m.AgesUnknown) })
+	views := peers.All(followers, func(m Member) *View {
+		view, err := ViewOf(c.Request(ctx, m.Address(), NewDescribeQuorum(StopsTag)))
+		if err != nil {
+			return nil
+		}
+		return &view
+	})
+
+	for i, view := range views {
+		reachable[followers[i].ID] = view != nil
+		if view != nil && q.stops == nil {
+			q.stops = Field[nodeStops](*view, StopsTag)
+		}
+	}
+}
+
+// JudgeStops sets Stop, StopReason and SafeToStop in each member, and may add a word to its State. reachable has the
+// voters that have just responded to this command. It matters only if no controller has sent its own answers.
+func (q *Quorum) JudgeStops(reachable map[int32]bool) {
+	stops := q.stops
+	judgedLocally := stops == nil
+	if judgedLocally {
+		stops = q.judgeVotersLocally(reachable)
+	}
+
+	for i := range q.Members {
+		m := &q.Members[i]
+		stop, judged := stops[m.ID]
+		m.Stop = StopAnswer(stop.Answer)
+		m.StopReason = stop.Why
+
+		// A member is known to be no broker only if the leader has listed the brokers.
+		hasNoRole := !m.Votes && m.Broker == nil && q.Brokers != nil
+		// The local rule looks only at the quorum. Its yes would ignore the partitions of a voter that is a broker too.
+		ignoresPartitions := judgedLocally && m.Broker != nil && m.Stop == Safe
+
+		switch {
+		case hasNoRole:
+			m.Stop = Safe
+			m.StopReason = "it is neither a voter nor a registered broker"
+		case !judged || ignoresPartitions:
+			m.Stop, m.StopReason = judgeBrokerLocally(m.Broker)
+		case judgedLocally && m.AgesUnknown && m.Stop == Safe:
+			m.Stop = Uncertain
+			m.StopReason = "the leader does not report whether the other voters have caught up; try again"
+		default:
+			m.addCondition(stop.Condition)
+		}
+		m.SafeToStop = m.Stop == Safe
+	}
+}
+
+// judgeVotersLocally applies the rule of `yakt can-stop` to the voters, with the only evidence that a command has:
+// their positions, and whether they have just responded. It has no metadata, so it judges no broker.
+func (q *Quorum) judgeVotersLocally(reachable map[int32]bool) nodeStops {
+	var facts httpapi.Facts
+	facts.LeaderID = q.Leader
+	for _, voter := range q.Voters() {
+		var member httpapi.MemberFacts
+		member.ID = voter.ID
+		member.Reachable = reachable[voter.ID]
+		member.CaughtUp = voter.CaughtUp() || voter.AgesUnknown // JudgeStops withholds a yes that rests on the latter.
+		facts.Members = append(facts.Members, member)
+	}
+	return facts.Stops(new(image.Image))
+}
+
+// judgeBrokerLocally returns the answer and its reason for a broker that no controller has judged. risk is nil if the
+// leader has reported none. The answer is never Safe: an older YAKt computes the risk as if brokers that have crashed
+// or lack metadata could take over, so a risk of zero proves nothing.
+func judgeBrokerLocally(risk *query.StopRisk) (StopAnswer, string) {
+	endangered := 0
+	if risk != nil {
+		endangered = risk.Offline + risk.BelowMinISR
+	}
+
+	if endangered > 0 {
+		return Harmful, fmt.Sprintf("without it, %d of its partitions would have too few in-sync replicas", endangered)
+	}
+	return Uncertain, "the leader does not report which brokers are healthy, because it is Apache's controller or an older " +
+		"YAKt; check the ISRs with kafka-topics.sh --describe"
+}
+
+// addCondition adds to State the reason why a member does not serve, unless State says so already.
+func (m *Member) addCondition(condition query.Condition) {
+	// State has its own word, "waiting", for a broker that knows lost records.
+	if condition == query.Serving || condition == query.KnowsLostRecords {
+		return
+	}
+	if strings.Contains(m.State, string(condition)) {
+		return
+	}
+
+	if m.State == "ok" {
+		m.State = string(condition)
+	} else {
+		m.State += "," + string(condition)
+	}
+}

@@ -1,0 +1,107 @@
+package workplan
+
+// This file adds up the figures of a preview and of the progress: what each broker holds before and after some tasks,
+// and what remains to be copied for them.
+
+import (
+	"yakt/controller/image"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored/goals"
+	"yakt/controller/query"
+	"yakt/records/collections"
+)
+
+// Loads returns what each broker holds now, and what it holds after the running moves and some tasks. It also counts
+// the partitions that get another leader.
+func (c *Cluster) Loads(s goals.State, sizes *brokerinfo.Sizes, tasks []Task) (loads []query.BrokerLoad, leaderChanges int) {
+	brokers := c.Brokers(s)
+	loads = make([]query.BrokerLoad, len(brokers))
+	loadOf := map[int32]*query.BrokerLoad{}
+	for i, b := range brokers {
+		loads[i] = query.BrokerLoad{Broker: b.ID, Rack: b.Rack}
+		loadOf[b.ID] = &loads[i]
+	}
+
+	plannedReplicas := make(map[image.PartitionKey][]int32, len(tasks))
+	for _, task := range tasks {
+		plannedReplicas[task.PartitionKey] = task.To
+	}
+
+	isRebalanced := rebalancedTopics(s)
+	c.Image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		at := image.PartitionKey{Topic: t.ID, ID: id}
+		move, moving := BegunMove(s, at, p)
+
+		// A new replica does not count as held until its move or reassignment has ended.
+		settled := collections.Without(collections.Without(p.Replicas, p.Adding...), move.Add)
+		for _, broker := range settled {
+			if load := loadOf[broker]; load != nil {
+				addReplica(&load.Now, sizes.ReplicaSize(at, broker), broker == p.Leader)
+			}
+		}
+
+		finalReplicas, hasTask := plannedReplicas[at]
+		if !hasTask {
+			finalReplicas = move.Target(p)
+		}
+		finalLeader := p.Leader
+		replicasChange := hasTask || moving || p.Reassigning()
+		if p.HasLeader() && (replicasChange || c.HasWrongLeader(s, p, isRebalanced(t))) {
+			finalLeader = c.BestLeader(s, finalReplicas, p)
+		}
+		if finalLeader != p.Leader {
+			leaderChanges++
+		}
+
+		for _, broker := range finalReplicas {
+			if load := loadOf[broker]; load != nil {
+				addReplica(&load.Goal, sizes.SizeOnceInSync(at, broker), broker == finalLeader)
+			}
+		}
+		return true
+	})
+	return loads, leaderChanges
+}
+
+func addReplica(load *query.Load, bytes int64, leads bool) {
+	load.Replicas++
+	load.Bytes += bytes
+	if leads {
+		load.Leaders++
+	}
+}
+
+// EachCopy calls yield for each replica that remains to be copied, for the running moves of a state and for some
+// tasks. from is the leader, to is the broker that gets the replica, and bytes is what that one lacks.
+func (c *Cluster) EachCopy(s goals.State, sizes *brokerinfo.Sizes, tasks []Task, yield func(from, to int32, bytes int64)) {
+	for at, m := range s.Moves {
+		t, p := c.Partition(at)
+		if p != nil && m.Stage(p) == goals.Copying && IsWanted(s, t, m) {
+			yield(p.Leader, m.Add, sizes.LeftToCopy(at, m.Add))
+		}
+	}
+
+	for _, task := range tasks {
+		_, p := c.Partition(task.PartitionKey)
+		if p == nil {
+			continue
+		}
+
+		lacking := collections.Without(task.To, p.Replicas...)
+		if task.Later {
+			lacking = task.Added() // An earlier task may change the partition before this one.
+		}
+		for _, broker := range lacking {
+			yield(p.Leader, broker, sizes.CopySize(task.PartitionKey))
+		}
+	}
+}
+
+// CopiesLeft returns the number of the replicas that EachCopy yields, and the sum of their bytes.
+func (c *Cluster) CopiesLeft(s goals.State, sizes *brokerinfo.Sizes, tasks []Task) (moves int, bytes int64) {
+	c.EachCopy(s, sizes, tasks, func(_, _ int32, lacking int64) {
+		moves++
+		bytes += lacking
+	})
+	return moves, bytes
+}

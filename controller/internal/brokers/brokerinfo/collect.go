@@ -1,0 +1,314 @@
+package brokerinfo
+
+// This file builds a Sizes from the answers of all live brokers. Each broker lists all its replicas for that, so only
+// one collection runs at a time, and all callers share its result for as long as it is recent enough for them.
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/brokers/scheduler"
+	"yakt/controller/internal/stored/goals"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// maxCollections is the number of collections that one caller waits for. It takes two, because one that has begun
+// before the call may lack a broker.
+const maxCollections = 2
+
+// SizesQuery says which sizes a caller needs.
+type SizesQuery struct {
+	Image *image.Image
+	Now   time.Time
+	// Live reports whether a broker is worth asking.
+	Live func(broker int32) bool
+	// MaxAge is the age from which on the brokers are asked again.
+	MaxAge time.Duration
+	// Wait says that the caller waits for their answers. Otherwise it gets the old sizes, and a later call the new ones.
+	Wait bool
+	// SlowGrace is how much older the sizes may be, rather than that the caller waits for a slow broker.
+	SlowGrace time.Duration
+}
+
+// collection is one round of requests to the brokers.
+type collection struct {
+	// done is closed when it has ended. From then on, sizes is immutable.
+	done chan struct{}
+	// readersWaitUntil is when Summary goes on with the answers so far.
+	readersWaitUntil time.Time
+	// recentImages has the metadata from shortly before its start.
+	recentImages []observedImage
+
+	// mu guards the fields below, and the answers in sizes.
+	mu    sync.Mutex
+	sizes *Sizes
+	// answered has the brokers whose request has ended, even with an error.
+	answered map[int32]bool
+	// summarized caches the result of summary. It is nil until that is needed, and after each further answer.
+	summarized *query.Sizes
+}
+
+// Sizes returns the latest sizes, which are never nil. If they are too old or from other brokers than are live now,
+// it asks the brokers again.
+func (c *Collector) Sizes(q SizesQuery) *Sizes {
+	brokers := c.brokersToAsk(q)
+	if len(brokers) == 0 {
+		return new(Sizes)
+	}
+	isSlow := func(id int32) bool { return c.ReachabilityIn(q.Image, id).Allowance() > 0 }
+	hasGrace := q.SlowGrace > 0 && slices.ContainsFunc(brokers, isSlow)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for range maxCollections {
+		if c.latest != nil && c.latest.satisfies(q.Now, q.MaxAge, brokers) {
+			break
+		}
+		if c.collecting == nil {
+			c.startCollection(q.Image, q.Now, brokers)
+		}
+		olderWillDo := hasGrace && c.latest != nil && c.latest.satisfies(q.Now, q.MaxAge+q.SlowGrace, brokers)
+		if !q.Wait || olderWillDo {
+			break
+		}
+		c.awaitCollection()
+	}
+
+	if c.latest == nil {
+		return new(Sizes)
+	}
+	return c.latest.sizes
+}
+
+// brokersToAsk returns the live brokers. One that a person has registered over HTTP has no process to ask.
+func (c *Collector) brokersToAsk(q SizesQuery) (brokers []int32) {
+	if !c.Client.CanDescribeReplicas() {
+		return nil
+	}
+	for b := range q.Image.Brokers() {
+		if !b.Manual() && q.Live(b.ID) {
+			brokers = append(brokers, b.ID)
+		}
+	}
+	return brokers
+}
+
+// satisfies reports whether the sizes are recent enough, and from these brokers.
+func (c *collection) satisfies(now time.Time, maxAge time.Duration, brokers []int32) bool {
+	age := now.Sub(c.sizes.collectedAt).Abs()
+	return age < maxAge && slices.Equal(c.sizes.asked, brokers)
+}
+
+// startCollection begins to ask some brokers. The caller holds mu. It is released meanwhile, because the Runner may
+// run the whole collection on this goroutine.
+func (c *Collector) startCollection(img *image.Image, now time.Time, brokers []int32) *collection {
+	started := &collection{
+		done:             make(chan struct{}),
+		readersWaitUntil: time.Now().Add(readerWait),
+		recentImages:     c.imagesBefore(now),
+		answered:         map[int32]bool{},
+		sizes: &Sizes{
+			collectedAt: now,
+			image:       img,
+			asked:       brokers,
+			topics:      map[records.UUID]*topicSizes{},
+			allDirs:     map[int32][]Directory{},
+			usableDirs:  map[int32][]Directory{},
+			lacksDirs:   map[int32]bool{},
+			failures:    map[int32]error{},
+		},
+	}
+	c.collecting = started
+	earlier := c.latest
+
+	c.mu.Unlock()
+	defer c.mu.Lock()
+	c.Runner.Go(func() { c.collect(started, earlier) })
+	return started
+}
+
+// awaitCollection waits for the end of the running collection, if there is one. The caller holds mu, which is released
+// meanwhile.
+func (c *Collector) awaitCollection() {
+	collecting := c.collecting
+	if collecting == nil {
+		return
+	}
+
+	c.mu.Unlock()
+	defer c.mu.Lock()
+	c.Tasks().Wait(collecting.done, nil)
+}
+
+// collect asks the brokers of a collection, all at once, and then makes it the latest one. earlier may be nil.
+func (c *Collector) collect(running, earlier *collection) {
+	sizes := running.sizes
+	img, now, brokers := sizes.image, sizes.collectedAt, sizes.asked
+
+	// All brokers share one timeout, because their answers share this node's link.
+	ctx, cancel := c.Tasks().WithTimeout(c.Runner.Context(), describeTimeout)
+	defer cancel()
+
+	allAnswered := scheduler.Each(c.Tasks(), brokers, func(id int32) {
+		b, _ := img.Broker(id)
+		resp, err := c.Client.DescribeReplicas(ctx, b)
+		running.addOutcome(id, resp, err)
+		if err == nil && c.Configs != nil {
+			c.Configs.awaitStaticMinISR(ctx, img, b, now) // A plan that waits for the sizes needs this too.
+		}
+	})
+	sizes.moveOffsets = c.askMoveOffsets(img, now)
+	c.Tasks().Wait(allAnswered, nil)
+
+	someAreMissing := len(sizes.failures) > 0 || len(brokers) < img.NumBrokers()
+	if earlier != nil && someAreMissing {
+		running.mu.Lock()
+		sizes.keepEarlierSizes(earlier.sizes)
+		running.mu.Unlock()
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	close(running.done)
+	c.collecting = nil
+	c.latest = running
+}
+
+// addOutcome notes the answer of a broker, or its error.
+func (c *collection) addOutcome(broker int32, resp *kmsg.DescribeLogDirsResponse, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.answered[broker] = true
+	c.summarized = nil
+	if err == nil {
+		err = c.sizes.addAnswer(broker, resp)
+	}
+	if err != nil {
+		c.sizes.failures[broker] = err
+	}
+}
+
+// askMoveOffsets returns the offsets of the balancer's moves that are copying. It leaves out a move if one of its two
+// brokers does not answer.
+func (c *Collector) askMoveOffsets(img *image.Image, now time.Time) map[image.PartitionKey]*moveOffsets {
+	var leaders, targets []Replica
+	for at, m := range goals.Read(img).Moves {
+		_, p := at.Lookup(img)
+		if p != nil && p.HasLeader() && m.Stage(p) == goals.Copying {
+			leaders = append(leaders, Replica{at, p.Leader})
+			targets = append(targets, Replica{at, m.Add})
+		}
+	}
+
+	starts := c.Positions(img, now, LogStart, leaders)
+	ends := c.Positions(img, now, LogEnd, slices.Concat(leaders, targets))
+
+	all := map[image.PartitionKey]*moveOffsets{}
+	for i, leader := range leaders {
+		leaderStart := starts[leader]
+		leaderEnd := ends[leader]
+		targetEnd := ends[targets[i]]
+		if leaderStart.Err == nil && leaderEnd.Err == nil && targetEnd.Err == nil {
+			all[leader.PartitionKey] = &moveOffsets{
+				leaderStart: leaderStart.Offset,
+				leaderEnd:   leaderEnd.Offset,
+				targetEnd:   targetEnd.Offset,
+			}
+		}
+	}
+	return all
+}
+
+// addAnswer notes the answer of a broker. It fails if that does not show how much room the broker has.
+func (s *Sizes) addAnswer(broker int32, resp *kmsg.DescribeLogDirsResponse) error {
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return err
+	}
+
+	for _, dir := range resp.Dirs {
+		if dir.ErrorCode == 0 && len(s.allDirs[broker]) < maxDirs {
+			s.addDirectory(broker, &dir)
+		} else {
+			s.lacksDirs[broker] = true
+		}
+	}
+
+	// A broker whose directories are all cordoned gets no replicas, so its room does not matter.
+	b, _ := s.image.Broker(broker)
+	if len(s.usableDirs[broker]) == 0 && !b.Cordoned() {
+		return errNoWorkingDir
+	}
+	return nil
+}
+
+// addDirectory notes one working log directory of a broker, with its replicas.
+func (s *Sizes) addDirectory(broker int32, dir *kmsg.DescribeLogDirsResponseDir) {
+	index := uint8(len(s.allDirs[broker]))
+	for _, topic := range dir.Topics {
+		t, known := s.image.TopicByName(topic.Topic)
+		if !known {
+			continue
+		}
+		for _, log := range topic.Partitions {
+			// A future log is the unfinished copy of a replica that moves between two directories of the broker.
+			if !log.IsFuture {
+				report := replicaReport{size: clampReplicaSize(log.Size), broker: broker, dirIndex: index, reported: true}
+				s.addReplica(t, log.Partition, report)
+			}
+		}
+	}
+
+	d := readDirectory(dir)
+	s.allDirs[broker] = append(s.allDirs[broker], d)
+	if d.hasSize() && !dir.IsCordoned {
+		s.usableDirs[broker] = append(s.usableDirs[broker], d)
+	}
+}
+
+// addReplica notes the size of a replica. It believes a broker only about the replicas that the metadata gives it.
+func (s *Sizes) addReplica(t *image.Topic, partition int32, report replicaReport) {
+	p, exists := t.Partition(partition)
+	if !exists || !p.HasReplica(report.broker) {
+		return
+	}
+
+	topic := s.topics[t.ID]
+	if topic == nil {
+		topic = newTopicSizes(t)
+		s.topics[t.ID] = topic
+	}
+	topic.reportsOf(partition)[slices.Index(p.Replicas, report.broker)] = report
+
+	// A new replica copies from the leader, so its size counts. The largest replica stands in until it has answered.
+	at := image.PartitionKey{Topic: t.ID, ID: partition}
+	if ofLeader, ok := s.report(at, p.Leader); ok {
+		topic.copySizes[partition] = ofLeader.size
+	} else {
+		topic.copySizes[partition] = max(topic.copySizes[partition], report.size)
+	}
+}
+
+// keepEarlierSizes keeps the earlier size of each partition of which no replica in sync has answered, if that was
+// larger. A replica that is behind shows too little, and still needs room for the rest.
+func (s *Sizes) keepEarlierSizes(earlier *Sizes) {
+	answered := func(broker int32) bool { return len(s.usableDirs[broker]) > 0 }
+	s.image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		at := image.PartitionKey{Topic: t.ID, ID: id}
+		if slices.ContainsFunc(p.ISR, answered) || earlier.CopySize(at) <= s.CopySize(at) {
+			return true
+		}
+
+		if s.topics[t.ID] == nil {
+			s.topics[t.ID] = &topicSizes{copySizes: make([]int64, t.NumPartitions())}
+		}
+		s.topics[t.ID].copySizes[id] = earlier.CopySize(at)
+		return true
+	})
+}

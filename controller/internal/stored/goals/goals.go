@@ -1,0 +1,241 @@
+// Package goals stores the state of the balancer in the metadata: what operators have asked for, their policies, and
+// which moves and throttles are the balancer's own.
+//
+// The state is a set of configs, in the place that package ownstate defines. format.go lists the keys.
+//
+//	goals.go     the state, and what follows from it
+//	encoding.go  reads the state from the configs, and writes it as records
+//	move.go      one move of a replica, and its stages; origin.go stores who has asked for it
+//	step.go      what the balancer asks the writer to do; throttle.go has Kafka's configs for throttles
+//	scope.go     the topics that a rebalance covers; exemptions.go has those that no policy may move
+//	policy.go    the policies and protections; relief.go has the goal that a policy sets for a full disk
+//	shutdowns.go the controlled shutdowns that a policy delays
+//	demotion.go  the broker that a policy has demoted because it is sick
+//	cordons.go   the advice for brokers that are cordoned
+//	units.go     times, rates and percentages as people write them
+package goals
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/records"
+	"yakt/records/text/printed"
+)
+
+const (
+	// Feature is in the registration of each controller that knows goals.
+	Feature = "yakt.balance"
+	// Level is the version of Feature in this release. A release with level 1 would misread Move.FinalReplicas, and
+	// knows no Scope.
+	Level = 5
+	// PoliciesLevel is the first level that knows policies.
+	PoliciesLevel = 3
+	// ExemptionsLevel is the first level that knows State.Exemptions.
+	ExemptionsLevel = 4
+	// AvailabilityLevel is the first level that knows the policies DemoteAfter and MaxShutdownDelay.
+	AvailabilityLevel = 5
+	// None stands for no broker.
+	None = -1
+)
+
+const (
+	// defaultRate is the bytes a second that each broker may receive, unless a goal or a policy has a rate.
+	defaultRate = 50 << 20
+	// defaultDiskLimit is the percentage of a log directory that moves may fill, unless a goal or a policy sets another.
+	defaultDiskLimit = 80
+)
+
+// State is all that the balancer stores. The zero value means that nothing is stored.
+type State struct {
+	// Drain has the brokers that are to end up without replicas.
+	Drain map[int32]bool
+	// Demote has the brokers that are to lead only where no other broker can.
+	Demote map[int32]bool
+	// Rebalance says that replicas, leaders and bytes are to be evened out.
+	Rebalance bool
+	// Scope limits the rebalance to some topics.
+	Scope Scope
+	// Factors has the replication factor that each of some topics is to get.
+	Factors map[records.UUID]int
+	// Return has the brokers whose demotion was undone. They stay in it until they have their leaders back.
+	Return map[int32]bool
+
+	// Repair has those brokers of Drain whose goal a policy has set, because they are dead.
+	Repair map[int32]bool
+	// Relieve has the running relief of a broker's full disk. Only a policy sets such a goal.
+	Relieve map[int32]Relief
+	// Relieved has the reliefs that have ended. Each stays until its disk is clearly below the threshold.
+	Relieved map[int32]Relief
+
+	// Sick has the broker that the policy demote.after has demoted. Records does not write it; Demotion.Record does.
+	Sick map[int32]bool
+
+	// Policies has the cluster's policies. Records does not write them; Policy.Record does.
+	Policies Policies
+	// Exemptions has the names and patterns of the topics that no policy may move, in order. Records does not write them;
+	// Exempt does.
+	Exemptions []string
+	// PolicyConfirmed is to the policies that move replicas what Confirmed is to the goals.
+	PolicyConfirmed int32
+
+	// Rate is the bytes a second that the operator lets each broker receive. With 0, see BytesPerSecond.
+	Rate int64
+	// MaxFillPercent is how full the operator lets moves make a log directory. With 0, see DiskLimit.
+	MaxFillPercent int
+	// AcceptStalls says that partitions may move although they take no writes with acks=all meanwhile.
+	AcceptStalls bool
+	// Confirmed is the leader epoch in which an operator last asked for the goals. With 0 they are paused.
+	Confirmed int32
+	// Planned is the work that the preview showed when the goals were last asked for.
+	Planned Work
+
+	// Moves has the moves that the balancer has announced or started, and not yet cleaned up after.
+	Moves map[image.PartitionKey]Move
+	// Throttle is the rate that the balancer has set for those moves.
+	Throttle Throttle
+}
+
+// Work is the copying that an operator has agreed to.
+type Work struct {
+	// Moves is the number of replicas to copy.
+	Moves int
+	// Bytes is their size, or 0 if the preview had no sizes.
+	Bytes int64
+	// Sized says that the preview had the brokers' sizes. Nothing then moves without them.
+	Sized bool
+	// Offset is the end of the metadata log at the preview. It tells a goal that is set again from the earlier one.
+	Offset int64
+}
+
+// HasGoal reports whether an operator or a policy has asked for anything.
+func (s State) HasGoal() bool {
+	return s.Rebalance || len(s.Drain)+len(s.Demote)+len(s.Factors)+len(s.Relieve) > 0
+}
+
+// SameGoals reports whether two states differ at most in their moves and throttles.
+func (s State) SameGoals(o State) bool {
+	if s.Policies != o.Policies || !slices.Equal(s.Exemptions, o.Exemptions) {
+		return false
+	}
+	return maps.Equal(s.withoutMoves().encode(), o.withoutMoves().encode())
+}
+
+// withoutMoves returns a copy of the state that has no moves and no throttle.
+func (s State) withoutMoves() State {
+	s.Moves = nil
+	s.Throttle = Throttle{}
+	return s
+}
+
+// Rebalances reports whether a rebalance is stored, and covers a topic.
+func (s State) Rebalances(topic string) bool { return s.Rebalance && s.Scope.Covers(topic) }
+
+// BytesPerSecond returns what each broker may receive: the rate of the goals, or else that of the policy move.rate,
+// or else the default.
+func (s State) BytesPerSecond() int64 { return cmp.Or(s.Rate, s.Policies[MoveRate], defaultRate) }
+
+// DiskLimit returns the percentage of a log directory that the moves of an operator's goal may fill. Unless the
+// operator has set it, it is PolicyLimit, so that no move causes a relief.
+func (s State) DiskLimit() int {
+	if s.MaxFillPercent != 0 {
+		return s.MaxFillPercent
+	}
+	return s.PolicyLimit()
+}
+
+// PolicyLimit returns the percentage of a log directory that the moves of a policy may fill. It stays below the
+// threshold for a relief. No goal of an operator changes it.
+func (s State) PolicyLimit() int {
+	limit := defaultDiskLimit
+	if threshold := s.Policies[RelieveAbove]; threshold != 0 {
+		limit = min(limit, int(threshold)-ReliefMargin)
+	}
+	return limit
+}
+
+// DiskLimitOf returns the percentage of a log directory that a move may fill.
+func (s State) DiskLimitOf(m Move) int {
+	if m.Automatic {
+		return s.PolicyLimit()
+	}
+	return s.DiskLimit()
+}
+
+// HasLimits reports whether an operator has set a rate or a disk limit for the goals, or has accepted stalls.
+func (s State) HasLimits() bool { return s.Rate != 0 || s.MaxFillPercent != 0 || s.AcceptStalls }
+
+// HasMove reports whether any move matches, including those that are interrupted.
+func (s State) HasMove(matches func(Move) bool) bool {
+	for _, latest := range s.Moves {
+		for m := &latest; m != nil; m = m.Interrupted {
+			if matches(*m) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Throttling reports whether moves or throttles remain.
+func (s State) Throttling() bool { return len(s.Moves) > 0 || s.Throttle != Throttle{} }
+
+// Continued reports whether a restore, a recovery or a migration has happened since the goals were
+// confirmed. The cluster may then be another one than the operator had in mind.
+func (s State) Continued(img *image.Image) bool {
+	return s.Confirmed != 0 && img.ContinuationAfter(s.Confirmed) != nil
+}
+
+// Paused reports whether the goals wait until an operator resumes them.
+func (s State) Paused(img *image.Image) bool {
+	return s.HasGoal() && (s.Confirmed == 0 || s.Continued(img))
+}
+
+// PoliciesPaused reports whether the moves of policies wait until an operator resumes them.
+func (s State) PoliciesPaused(img *image.Image) bool {
+	if !s.Policies.Automatic() {
+		return false
+	}
+	confirmed := s.PolicyConfirmed != 0 && img.ContinuationAfter(s.PolicyConfirmed) == nil
+	return !confirmed || s.Paused(img)
+}
+
+// WhyPoliciesWait says why the policies may start nothing now, if they are paused or held off. Otherwise it returns "".
+func (s State) WhyPoliciesWait(img *image.Image, now time.Time) string {
+	if s.PoliciesPaused(img) {
+		return "Automatic moves are paused, for example by an operator, a restore or a migration; run `yakt goals --resume`."
+	}
+	if left := s.Policies.HoldLeft(now); left > 0 {
+		return fmt.Sprintf("A maintenance window blocks automatic moves for another %s; to end it, run `yakt policy hold off`.",
+			printed.Roughly(int64(left/time.Second)))
+	}
+	return ""
+}
+
+// OperatorDrains reports whether an operator has drained a broker. Only such a drain is a reason to refuse a request for
+// new replicas: nobody has asked for a repair, and nobody can undo one.
+func (s State) OperatorDrains(broker int32) bool { return s.Drain[broker] && !s.Repair[broker] }
+
+// PolicyMovesOff reports whether a repair or a relief takes replicas off a broker.
+func (s State) PolicyMovesOff(broker int32) bool {
+	if s.Repair[broker] {
+		return true
+	}
+	_, relieves := s.Relieve[broker]
+	return relieves && !s.Drain[broker]
+}
+
+// OperatorHasWork reports whether a goal that no policy has set may still give replicas to some broker. A drain does so
+// only while its own broker has some.
+func (s State) OperatorHasWork(hasReplicas func(broker int32) bool) bool {
+	for broker := range s.Drain {
+		if s.OperatorDrains(broker) && hasReplicas(broker) {
+			return true
+		}
+	}
+	return s.Rebalance || len(s.Factors) > 0
+}

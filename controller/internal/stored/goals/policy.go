@@ -1,0 +1,244 @@
+package goals
+
+// This file names, parses and stores the cluster's policies, and the protections of topics against deletion.
+// docs/operate/policies.md says what they do. Package policies acts on those that move replicas, and package plan enforces the
+// limits and protections.
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/stored/ownstate"
+	"yakt/records"
+	"yakt/records/text/printed"
+)
+
+// Policy is a rule that an operator has given the cluster. The value of each is a positive number, or 0 while it is off.
+type Policy int
+
+const (
+	// RepairAfter is the milliseconds for which a broker must be dead until it is drained.
+	RepairAfter Policy = iota
+	// RelieveAbove is the percentage from which on replicas are moved off a disk.
+	RelieveAbove
+	// WarnAbove is the percentage from which on a disk counts as filling up.
+	WarnAbove
+	// MoveRate is the bytes a second that each broker may receive for moves, unless a goal has a rate.
+	MoveRate
+	// MinFactor is the lowest replication factor of a new partition.
+	MinFactor
+	// MaxPerTopic limits the partitions of one topic.
+	MaxPerTopic
+	// MaxPerBroker limits the replicas of one broker.
+	MaxPerBroker
+	// MaxPartitions limits the partitions of the cluster.
+	MaxPartitions
+	// DemoteAfter is the milliseconds for which a broker must be stalled until it is demoted.
+	DemoteAfter
+	// MaxShutdownDelay is the milliseconds for which a controlled shutdown that would block writes may be delayed.
+	MaxShutdownDelay
+	// HoldUntil is the time, in milliseconds since 1970, before which no policy starts a move. It has a command of
+	// its own, and must follow the policies that are set by name.
+	HoldUntil
+	numPolicies
+)
+
+// Policies has the value of each policy.
+type Policies [numPolicies]int64
+
+const (
+	// policyPrefix begins the key of each policy, after the prefix of all keys.
+	policyPrefix = "policy."
+	// protectPrefix begins the whole key of a protection. The name or pattern follows it.
+	protectPrefix = prefix + policyPrefix + "protect."
+	// PolicyConfirmed is the key of State.PolicyConfirmed, after the prefix of all keys.
+	PolicyConfirmed = policyPrefix + "confirmed"
+
+	// defaultWarnAbove is the percentage from which on a disk counts as filling up, unless a policy sets another.
+	defaultWarnAbove = 85
+	// MaxRelieveAbove is the highest value of relieve.above.
+	MaxRelieveAbove = 98
+	// LongestWait limits repair.after, and the time for which automatic moves are held off.
+	LongestWait = 30 * 24 * time.Hour
+	// LongestShutdownDelay limits max.shutdown.delay. After five minutes, a broker stops without handing over its partitions.
+	LongestShutdownDelay = 4 * time.Minute
+)
+
+// definitions has the name of each policy, its unit, and its lowest and highest value.
+var definitions = [numPolicies]struct {
+	name        string
+	unit        unit
+	least, most int64
+}{
+	RepairAfter:   {"repair.after", duration("30m"), time.Second.Milliseconds(), LongestWait.Milliseconds()},
+	RelieveAbove:  {"relieve.above", percent, 10, MaxRelieveAbove},
+	WarnAbove:     {"warn.above", percent, 10, 99},
+	MoveRate:      {"move.rate", rate, printed.MinRate, printed.MaxRate},
+	MinFactor:     {"min.replication.factor", number, 1, math.MaxInt16},
+	MaxPerTopic:   {"max.partitions.per.topic", number, 1, math.MaxInt32},
+	MaxPerBroker:  {"max.partitions.per.broker", number, 1, math.MaxInt32},
+	MaxPartitions: {"max.partitions", number, 1, math.MaxInt32},
+
+	DemoteAfter:      {"demote.after", duration("20s"), (5 * time.Second).Milliseconds(), time.Hour.Milliseconds()},
+	MaxShutdownDelay: {"max.shutdown.delay", duration("2m"), time.Second.Milliseconds(), LongestShutdownDelay.Milliseconds()},
+
+	HoldUntil: {"hold.until", moment, 1, math.MaxInt64},
+}
+
+// policyKeys has the whole key of each policy.
+var policyKeys = func() (keys [numPolicies]string) {
+	for p, definition := range definitions {
+		keys[p] = prefix + policyPrefix + definition.name
+	}
+	return keys
+}()
+
+func (p Policy) String() string { return definitions[p].name }
+
+// Level returns the first level of Feature that knows the policy.
+func (p Policy) Level() int16 {
+	if p == DemoteAfter || p == MaxShutdownDelay {
+		return AvailabilityLevel
+	}
+	return PoliciesLevel
+}
+
+// Text returns a value of the policy as people write it.
+func (p Policy) Text(value int64) string { return definitions[p].unit.format(value) }
+
+// Settable returns the policies that an operator sets by name, which are all but HoldUntil.
+func Settable() (all []Policy) {
+	for p := range HoldUntil {
+		all = append(all, p)
+	}
+	return all
+}
+
+// ParsePolicy returns the policy with a name, and the value of a text. The text "off" is 0.
+func ParsePolicy(name, text string) (Policy, int64, error) {
+	p, err := settableByName(name)
+	if err != nil {
+		return 0, 0, err
+	}
+
+	text = strings.TrimSpace(text)
+	if strings.EqualFold(text, "off") {
+		return p, 0, nil
+	}
+
+	definition := definitions[p]
+	value, err := definition.unit.parse(text)
+	if err != nil || value < definition.least || value > definition.most {
+		return 0, 0, fmt.Errorf("%.40q is not a valid value for %s; use a value from %s to %s, such as %s, or off",
+			text, p, p.Text(definition.least), p.Text(definition.most), definition.unit.example)
+	}
+	return p, value, nil
+}
+
+// settableByName returns the policy with a name, or an error that lists the names.
+func settableByName(name string) (Policy, error) {
+	var names []string
+	for _, p := range Settable() {
+		if p.String() == name {
+			return p, nil
+		}
+		names = append(names, p.String())
+	}
+	return 0, fmt.Errorf("there is no policy %.60q; use one of %s", name, strings.Join(names, ", "))
+}
+
+// In returns the value of the policy in an image.
+func (p Policy) In(img *image.Image) int64 {
+	text, _ := img.Config(image.ConfigBroker, ownstate.Resource, policyKeys[p])
+	return p.Decode(text)
+}
+
+// Decode returns the value of a stored text. A text that is no positive number means that the policy is off.
+func (Policy) Decode(text string) int64 {
+	if text == "" {
+		return 0
+	}
+	value, _ := parseNumber(text)
+	return max(value, 0)
+}
+
+// Record returns the record that stores a value of the policy. For 0, it deletes the key.
+func (p Policy) Record(value int64) records.Record {
+	return record(policyKeys[p], strconv.FormatInt(value, 10), value != 0)
+}
+
+// PolicyOf returns the policy that is stored under a key, if there is one.
+func PolicyOf(key string) (Policy, bool) {
+	i := slices.Index(policyKeys[:], key)
+	return Policy(i), i >= 0
+}
+
+// ReadPolicies returns the policies of an image.
+func ReadPolicies(img *image.Image) (all Policies) {
+	for p := range numPolicies {
+		all[p] = p.In(img)
+	}
+	return all
+}
+
+// HasPolicies reports whether an image has any policy, protection or exemption. A hold alone does not count.
+func HasPolicies(img *image.Image) bool {
+	all := ReadPolicies(img)
+	all[HoldUntil] = 0
+	return all != Policies{} || Protections(img) != nil || Read(img).Exemptions != nil
+}
+
+// Automatic reports whether a policy is on that moves replicas or leaders.
+func (p Policies) Automatic() bool { return p[RepairAfter]+p[RelieveAbove]+p[DemoteAfter] > 0 }
+
+// Level returns the first level of Feature that knows all policies that are on.
+func (p Policies) Level() int16 {
+	level := int16(PoliciesLevel)
+	for policy, value := range p {
+		if value != 0 {
+			level = max(level, Policy(policy).Level())
+		}
+	}
+	return level
+}
+
+// Threshold returns the percentage from which on a disk counts as filling up.
+func (p Policies) Threshold() int {
+	switch {
+	case p[WarnAbove] != 0:
+		return int(p[WarnAbove])
+	case p[RelieveAbove] != 0:
+		return int(min(p[RelieveAbove], defaultWarnAbove))
+	default:
+		return defaultWarnAbove
+	}
+}
+
+// HoldLeft returns for how long automatic moves are still held off.
+func (p Policies) HoldLeft(now time.Time) time.Duration {
+	until := time.UnixMilli(p[HoldUntil])
+	return max(until.Sub(now), 0)
+}
+
+// Protections returns the names and patterns of the topics that cannot be deleted, in order.
+func Protections(img *image.Image) (patterns []string) {
+	for key := range img.Configs(image.ConfigBroker, ownstate.Resource) {
+		if pattern, ok := ProtectionOf(key); ok {
+			patterns = append(patterns, pattern)
+		}
+	}
+	return patterns
+}
+
+// ProtectionOf returns the name or pattern that a key protects, if it is the key of a protection.
+func ProtectionOf(key string) (pattern string, ok bool) { return strings.CutPrefix(key, protectPrefix) }
+
+// Protect returns the record that adds or removes a protection.
+func Protect(pattern string, on bool) records.Record {
+	return record(protectPrefix+pattern, "true", on)
+}

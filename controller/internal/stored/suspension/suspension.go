@@ -1,0 +1,55 @@
+// Package suspension stores to which broker processes the controllers send no more routine requests, because two of them
+// are unanswered (decision 41). Without that, each new active controller would block two more request handlers.
+//
+// Package brokergate sets and clears the marks. They are configs beside the balancer's goals, which brokers, Apache's
+// controller and older releases keep and ignore:
+//
+//	key     yakt.balance.policy.suspended.BROKER
+//	value   the broker epoch
+package suspension
+
+import (
+	"strconv"
+	"strings"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/stored/ownstate"
+	"yakt/records"
+	"yakt/records/collections"
+)
+
+// Marks has the broker epoch of each stored mark, by broker id.
+type Marks map[int32]int64
+
+// Read returns the marks in an image, including those of processes that are no longer registered.
+func Read(img *image.Image) Marks {
+	var marks map[int32]int64
+	for key, value := range img.Configs(image.ConfigBroker, ownstate.Resource) {
+		suffix, isMark := strings.CutPrefix(key, ownstate.SuspensionPrefix)
+		if !isMark {
+			continue
+		}
+		id, idErr := strconv.ParseInt(suffix, 10, 32)
+		epoch, epochErr := strconv.ParseInt(value, 10, 64)
+		if idErr == nil && epochErr == nil {
+			collections.Put(&marks, int32(id), epoch)
+		}
+	}
+	return marks
+}
+
+// Covers reports whether the registered process of a broker is marked.
+func (m Marks) Covers(b *image.Broker) bool {
+	epoch, marked := m[b.ID]
+	return marked && epoch == b.Epoch
+}
+
+// Mark returns the record that marks the registered process of a broker.
+func Mark(b *image.Broker) *records.Config { return record(b.ID, new(strconv.FormatInt(b.Epoch, 10))) }
+
+// Unmark returns the record that clears the mark of a broker.
+func Unmark(broker int32) *records.Config { return record(broker, nil) }
+
+func record(broker int32, value *string) *records.Config {
+	return ownstate.Record(ownstate.SuspensionPrefix+strconv.Itoa(int(broker)), value)
+}
