@@ -16,7 +16,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"yakt/raftlog/internal/contact"
-	"yakt/raftlog/internal/meter"
 	"yakt/raftlog/link"
 	"yakt/raftlog/quorum"
 	"yakt/raftlog/snapshot"
@@ -112,7 +111,7 @@ type Log struct {
 	// diskHangs is set while a write has blocked for too long, so that this is logged once.
 	diskHangs atomic.Bool
 	// loading counts the bytes of snapshots that the state machine has read.
-	loading meter.Meter
+	loading link.Meter
 	// handingOver has a token while this leader hands over to a successor, so that there is one at a time.
 	handingOver chan struct{}
 	// resigned is set once this node has resigned as the leader, as it does when it stops.

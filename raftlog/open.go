@@ -22,7 +22,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"yakt/raftlog/internal/advice"
 	"yakt/raftlog/internal/contact"
 	"yakt/raftlog/link"
 	"yakt/raftlog/quorum"
@@ -459,7 +458,7 @@ func (l *Log) enterQuorum() error {
 	// A node that was just admitted has yet to learn from the log that it is a member.
 	if !justAdmitted && !l.Member() {
 		l.logger.Warn("raftlog: not a member of the quorum; waiting to be added",
-			"node", l.self.String(), "advice", "run `"+advice.AddCommand(l.self.ID, l.config.Advertise)+"`")
+			"node", l.self.String(), "advice", "run `"+quorum.AddCommand(l.self.ID, l.config.Advertise)+"`")
 	}
 
 	// The only voter need not wait for an election timeout, because no other leader can exist.

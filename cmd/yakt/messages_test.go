@@ -94,7 +94,7 @@ func commandsInProgram(t *testing.T) map[string][]printedCommand {
 }
 
 // commandsInDeclaration returns the commands in the strings of a declaration, and those that it builds with
-// shell.Command or query.Command.
+// shell.Command or shell.Command.
 func commandsInDeclaration(declaration ast.Decl) map[token.Pos][]printedCommand {
 	found := map[token.Pos][]printedCommand{}
 	built := map[token.Pos]printedCommand{}
@@ -147,10 +147,10 @@ func textOf(expression ast.Expr) (text string, isText bool) {
 	return runTimeText, false
 }
 
-// builtCommand returns the command that a call of shell.Command or query.Command prints, if its name is a literal.
+// builtCommand returns the command that a call of shell.Command or shell.Command prints, if its name is a literal.
 func builtCommand(expression ast.Expr) (_ printedCommand, ok bool) {
 	call, _ := expression.(*ast.CallExpr)
-	if call == nil || !slices.Contains([]string{"shell.Command", "query.Command"}, types.ExprString(call.Fun)) {
+	if call == nil || !slices.Contains([]string{"shell.Command", "shell.Command"}, types.ExprString(call.Fun)) {
 		return printedCommand{}, false
 	}
 	name, isLiteral := textOf(call.Args[0])

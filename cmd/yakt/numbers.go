@@ -13,7 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"yakt/cmd/internal/cli"
-	"yakt/controller/query"
+	"yakt/records/text/printed"
 )
 
 // numberMappers returns the options with which kong uses a decimalMapper for each type of number that the commands
@@ -36,7 +36,7 @@ func decodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
-	duration, err := query.ParseDuration(token.String())
+	duration, err := printed.ParseDuration(token.String())
 	if err != nil {
 		return fmt.Errorf("%.40q is not a duration; write it like 30s, 1h30m or 1d", token.String())
 	}

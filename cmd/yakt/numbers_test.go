@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/query"
 	"yakt/integration/harness/tier"
+	"yakt/records/text/shell"
 )
 
 // parsed returns the command and the values of a command line.
@@ -73,9 +74,9 @@ func TestPrintedCommandsParseAgain(t *testing.T) {
 	}
 	for _, name := range []string{"orders", "--yes", "-", "-h", "--", "a b", "it's", "$HOME;`x`", "*", "~", "a=b"} {
 		for command, want := range map[string]map[string]string{
-			query.Command("why", []string{name}):                                              {"": "why", "topic": name},
-			query.Command("elect", []string{name, "0"}, "--unclean"):                          {"": "elect", "topic": name, "partition": "0", "unclean": "true"},
-			query.Command("goals", nil, "--command-config="+name):                             {"": "goals", "command-config": name},
+			shell.Command("why", []string{name}):                                              {"": "why", "topic": name},
+			shell.Command("elect", []string{name, "0"}, "--unclean"):                          {"": "elect", "topic": name, "partition": "0", "unclean": "true"},
+			shell.Command("goals", nil, "--command-config="+name):                             {"": "goals", "command-config": name},
 			"yakt " + query.Goal{Kind: query.GoalReplicas, Topic: name, Replicas: 2}.String(): {"": "replicas", "topic": name, "n": "2"},
 			"yakt " + query.Goal{Kind: query.GoalRebalance, Except: name}.String():            {"": "rebalance", "except": "[" + name + "]"},
 		} {

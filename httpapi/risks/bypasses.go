@@ -13,6 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/records"
+	"yakt/records/text/shell"
 )
 
 const (
@@ -212,7 +213,7 @@ func protectionAdvice(acl *records.AccessControlEntry) string {
 	if acl.PatternType == image.ACLPrefixed {
 		pattern += "*"
 	}
-	return "`" + query.Command("protect", []string{pattern}) + "` prevents the deletion"
+	return "`" + shell.Command("protect", []string{pattern}) + "` prevents the deletion"
 }
 
 // otherWays has what requests accept instead of a permission, apart from the kinds of bypasses. These are stated as rules,

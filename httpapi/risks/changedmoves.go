@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"yakt/controller/query"
+	"yakt/records/text/shell"
 )
 
 const (
@@ -29,8 +30,8 @@ func ofChangedMove(m query.MoveForecast) []Risk {
 	if len(m.Cancellable) > 0 {
 		partition := []string{m.Topic, fmt.Sprint(m.Partition)}
 		risk.Message += fmt.Sprintf("; to stop the copying on %s, run these instead of this change: `%s`, and then `%s`",
-			namedBrokers(m.Cancellable), query.Command("reassign cancel", partition),
-			query.Command("reassign start", append(partition, joinedIDs(m.Replicas))))
+			namedBrokers(m.Cancellable), shell.Command("reassign cancel", partition),
+			shell.Command("reassign start", append(partition, joinedIDs(m.Replicas))))
 		// A command prints its warnings also after it has applied the change, when a cancellation would keep that target.
 		risk.Message += "; once this change is applied, a reassignment back to " + joinedIDs(m.Settled) + " must take the place of the cancellation"
 	}
@@ -53,7 +54,7 @@ func (c Cancellation) leftovers() []Risk {
 		if len(without(kept, c.Original)) == 0 {
 			return nil
 		}
-		restore := query.Command("reassign start", []string{c.Topic, fmt.Sprint(c.Partition), joinedIDs(c.Original)}, "--yes")
+		restore := shell.Command("reassign start", []string{c.Topic, fmt.Sprint(c.Partition), joinedIDs(c.Original)}, "--yes")
 		return []Risk{warning(CancelDoesNotRestore, "%s-%d keeps the replicas %s, but had %s before its target was changed; `%s` restores those",
 			c.Topic, c.Partition, joinedIDs(kept), joinedIDs(c.Original), restore)}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/records/text/printed"
 )
 
 // The codes of reassignments.
@@ -107,12 +108,12 @@ func ofReceiver(r query.ReceiverForecast, inactiveState string) (found []Risk) {
 	}
 
 	if r.OverflowsIfShared && !r.Overflows {
-		toCopy, free := query.ComparedBytesText(r.Bytes, r.FreeBytesIfShared)
+		toCopy, free := printed.ComparedBytes(r.Bytes, r.FreeBytesIfShared)
 		found = append(found, warning(SharedDiskOverflows, "the log directories of broker %d appear to share a file system; if they do, "+
 			"it must copy %s into %s of free disk space, which fills them and can halt the broker", r.Broker, toCopy, free))
 	}
 
-	toCopy, free := query.ComparedBytesText(r.Bytes, r.FreeBytes)
+	toCopy, free := printed.ComparedBytes(r.Bytes, r.FreeBytes)
 	figures := fmt.Sprintf("broker %d must copy %s and has %s of free disk space", r.Broker, toCopy, free)
 	switch {
 	case r.WhySpaceUnknown != "":

@@ -20,7 +20,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"yakt/raftlog/internal/meter"
 	"yakt/wire/minrate"
 )
 
@@ -37,7 +36,7 @@ var errInstalling = errors.New("raftlog: this node is installing a snapshot")
 // An installation is a snapshot that raft is receiving or loading.
 type installation struct {
 	req    *raft.InstallSnapshotRequest
-	stream meter.Meter
+	stream Meter
 
 	// received and loaded are the counts of bytes at the last tick.
 	received, loaded int64

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"yakt/raftlog/internal/meter"
 )
 
 // errSnapshotMayBeStale makes raft try again, with the snapshot that is the newest by then.
@@ -19,7 +17,7 @@ var errSnapshotMayBeStale = errors.New("raftlog: the follower is back, and gets 
 
 // An outgoingSnapshot is one that a follower is receiving or loading.
 type outgoingSnapshot struct {
-	stream meter.Meter
+	stream Meter
 	size   int64
 	// lastIndex is the last entry that the snapshot includes.
 	lastIndex uint64

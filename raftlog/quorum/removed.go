@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"yakt/raftlog/internal/advice"
 	"yakt/raftlog/internal/protocol/phrases"
 )
 
@@ -40,7 +39,7 @@ func (q *Quorum) watchRemoval() {
 
 		isMember := q.IsMember(q.ownKey()) && !q.removed.Load()
 		if wasMember && !isMember {
-			addCommand := advice.AddCommand(q.ownKey().ID, q.config.Advertise)
+			addCommand := AddCommand(q.ownKey().ID, q.config.Advertise)
 			q.logger.Warn("raftlog: removed from the quorum; no longer replicating or voting", "node", q.ownKey().String(),
 				"advice", "stop this node, or add it again with `"+addCommand+"` if the removal was a mistake")
 		}

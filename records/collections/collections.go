@@ -12,11 +12,11 @@ func Put[M ~map[K]V, K comparable, V any](m *M, key K, value V) {
 }
 
 // Without returns a list without some values, in the same order. It never writes to the list, but returns the list itself
-// if that contains none of the values. So the caller must not write to the result either.
+// if that contains none of the values. So the caller may append to the result, but must not change its elements.
 func Without[T comparable](list []T, values ...T) []T {
 	unwanted := func(v T) bool { return slices.Contains(values, v) }
 	if !slices.ContainsFunc(list, unwanted) {
-		return list
+		return slices.Clip(list)
 	}
 
 	kept := make([]T, 0, len(list)-1)

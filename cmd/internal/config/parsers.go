@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"yakt/controller/access"
-	"yakt/controller/query"
 	"yakt/raftlog"
 	"yakt/records"
+	"yakt/records/text/printed"
 	"yakt/wire"
 )
 
@@ -67,7 +67,7 @@ func parseNetwork(entry string) (netip.Prefix, error) {
 
 // parseCatchUp reads the value of --dummy-catch-up. The result is a pointer, because 0s differs from a missing flag.
 func parseCatchUp(text string) (*time.Duration, error) {
-	d, err := query.ParseDuration(text)
+	d, err := printed.ParseDuration(text)
 	if err != nil || d < 0 {
 		return nil, fmt.Errorf("%q is not a duration of 0 or more; use a number with a unit, such as 500ms or 2s", text)
 	}

@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"syscall"
 
-	"yakt/controller/query"
 	"yakt/raftlog/store"
+	"yakt/records/text/shell"
 )
 
 // WithRemedy adds a line with the remedy to the error of an operation on a file. If it knows none, the error stays
@@ -105,7 +105,7 @@ func enclosingDataDir(path string) (string, bool) {
 
 // chownCommand returns the command that gives a directory with all its files to a user. It is quoted for a shell.
 func chownCommand(owner, dir string) string {
-	return "chown -R " + query.ShellWord(owner) + " " + query.ShellWord(dir)
+	return "chown -R " + shell.Word(owner) + " " + shell.Word(dir)
 }
 
 // userName returns the name of a user. It falls back to the number, because containers often have no entry for their user.

@@ -13,7 +13,7 @@ import (
 	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/migration/combined"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/records/text/shell"
 )
 
 // startBackground starts all work in the background, and sets n.stopBackground.
@@ -106,7 +106,7 @@ func (n *Node) logIgnoredFlags(ctx context.Context) {
 	if len(ignoredUsers) > 0 {
 		n.logger.Warn("--add-scram ignored; the cluster already exists",
 			"users", strings.Join(ignoredUsers, ","),
-			"advice", "change each password, as in `"+query.Command("users update", ignoredUsers[:1])+"`")
+			"advice", "change each password, as in `"+shell.Command("users update", ignoredUsers[:1])+"`")
 	}
 }
 

@@ -17,9 +17,9 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
 	"yakt/raftlog"
 	"yakt/records"
+	"yakt/records/text/shell"
 	"yakt/wire/sasl"
 )
 
@@ -230,7 +230,7 @@ func (b banner) nextCommand() string {
 	if b.settings.Uses("SSL") || b.settings.Uses("SASL") {
 		flags = append(flags, "--command-config=CLIENT.properties")
 	}
-	return query.Command(name, nil, flags...)
+	return shell.Command(name, nil, flags...)
 }
 
 // writeFirstBroker writes the properties and the commands with which the operator starts a broker.
@@ -241,7 +241,7 @@ func (b banner) writeFirstBroker(w *lineWriter) {
 	w.line("To connect a broker of Kafka %s or later, save this as broker.properties:", release)
 	w.indented(b.brokerProperties())
 
-	clusterID := query.ShellWord(config.ClusterIDArgument(b.clusterID))
+	clusterID := shell.Word(config.ClusterIDArgument(b.clusterID))
 	w.line("Then run these commands in Kafka's directory:")
 	w.line("  bin/kafka-storage.sh format -t %s -c broker.properties", clusterID)
 	w.line("  bin/kafka-server-start.sh broker.properties")

@@ -14,8 +14,8 @@ import (
 
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
-	"yakt/controller/query"
 	"yakt/raftlog"
+	"yakt/records/text/shell"
 )
 
 // diskStuckTimeout is how long a write may block before the node counts as stuck.
@@ -62,7 +62,7 @@ func (n *Node) checkOwnState() error {
 		return errors.New("this node " + client.Snapshot(snapshot).Progress())
 	case !n.log.Member():
 		self := fmt.Sprint(n.settings.NodeID, "/", n.settings.Advertise)
-		return fmt.Errorf("this node is not in the quorum; add it with `%s`", query.Command("quorum add", []string{self}))
+		return fmt.Errorf("this node is not in the quorum; add it with `%s`", shell.Command("quorum add", []string{self}))
 	case n.isolated.Load():
 		return errors.New("some controllers in this node's settings belong to another cluster; see `yakt status`")
 	}

@@ -16,7 +16,7 @@ import (
 
 	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/access"
-	"yakt/controller/query"
+	"yakt/records/text/shell"
 )
 
 const (
@@ -88,7 +88,7 @@ func (s serving) whyNoLog() error {
 		"docs/health.md, and never delete its data directory"
 	if n.log.TakenForCopy() {
 		member := fmt.Sprint(n.settings.NodeID, "/", n.settings.Advertise)
-		command := query.Command("quorum readmit", []string{member})
+		command := shell.Command("quorum readmit", []string{member})
 		text += ". If this is the controller's original data directory and not a clone, run `" + command + "`"
 	}
 	return quarantineError(text)

@@ -20,7 +20,6 @@ import (
 	"sync"
 	"time"
 
-	"yakt/cmd/internal/collections"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/connect/brokerclient"
 	"yakt/cmd/internal/connect/client"
@@ -29,6 +28,7 @@ import (
 	"yakt/cmd/internal/observe/survey"
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/records/collections"
 )
 
 const (

@@ -20,6 +20,7 @@ import (
 	"yakt/controller/query"
 	"yakt/records"
 	"yakt/records/collections"
+	"yakt/records/text/printed"
 )
 
 const (
@@ -362,7 +363,7 @@ func (r *LeaderReturner) whyNotYet(b *returningBroker, stopping int32, now time.
 		return fmt.Sprintf("It has yet to catch up with %d of its replicas.", b.readiness.behind)
 	case b.phase == awaitingTimer:
 		left := r.interval - now.Sub(r.firedAt)
-		wait := fmt.Sprintf("The next periodic election is in %s.", query.Roughly(int64(left.Seconds())+1))
+		wait := fmt.Sprintf("The next periodic election is in %s.", printed.Roughly(int64(left.Seconds())+1))
 		if b.obstacle != "" {
 			wait = b.obstacle + " " + wait
 		}

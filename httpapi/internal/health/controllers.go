@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/controller/query"
+	"yakt/records/text/shell"
 )
 
 const (
@@ -34,7 +34,7 @@ func (c *cluster) lostDiskHint() string {
 	}
 	return fmt.Sprintf("If a controller's disk is lost, start it with the same id on an empty directory. "+
 		"Unless its settings list the other controllers, add `--peers %s`, or it starts a new cluster; "+
-		`see "Replace a disk or a machine" in docs/operate/quorum.md.`, query.ShellWord(strings.Join(peers, ",")))
+		`see "Replace a disk or a machine" in docs/operate/quorum.md.`, shell.Word(strings.Join(peers, ",")))
 }
 
 // checkControllersDown warns of voters that do not answer, while the others have a leader.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/controller/query"
+	"yakt/records/text/shell"
 )
 
 // isEndless reports whether the reassignment of a partition with a leader needs another request in order to end. A shadow takes no
@@ -46,5 +46,5 @@ func (c *cluster) addStepToEndReassignment(fix *remedy, p *partition) {
 		ids = append(ids, fmt.Sprint(broker))
 	}
 	args := []string{p.topic.Name, fmt.Sprint(p.id), strings.Join(ids, ",")}
-	fix.addCommand(RepeatTarget, query.Command("reassign start", args, "--yes"))
+	fix.addCommand(RepeatTarget, shell.Command("reassign start", args, "--yes"))
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"yakt/controller/query"
+	"yakt/records/text/printed"
+	"yakt/records/text/shell"
 )
 
 // checkBalancer runs the checks that fit the state of the balancer.
@@ -94,7 +96,7 @@ func undoCommands(goals []query.Goal) (commands []string) {
 		hidesTopic := goal.Kind == query.GoalReplicas && goal.Topic == ""
 		if goal.Policy == "" && !hidesTopic {
 			args, _ := goal.Words() // The flags of a rebalance do not matter for its end.
-			commands = append(commands, query.Command(string(goal.Kind), args, "--undo"))
+			commands = append(commands, shell.Command(string(goal.Kind), args, "--undo"))
 		}
 	}
 	return commands
@@ -137,7 +139,7 @@ func checkRateTooLow(checks *checkList, progress *query.Progress) {
 	advisedMiB := progress.RateNeeded/mebibyte + 1
 	fix := newRemedy(RaiseRate, noNode)
 	fix.ownSentences = map[Action]string{RaiseRate: fmt.Sprintf("Raise the balancer's rate with `yakt goals --rate %dMiB`.", advisedMiB)}
-	summary := fmt.Sprintf("A new replica cannot catch up at the balancer's throttle of %s/s.", query.ExactBytesText(progress.Rate))
+	summary := fmt.Sprintf("A new replica cannot catch up at the balancer's throttle of %s/s.", printed.ExactBytes(progress.Rate))
 	checks.add("GOALS_RATE_TOO_LOW", Warning, goalsAsFinding(progress.Goals), summary, fix)
 }
 
@@ -231,7 +233,7 @@ func (c *cluster) cancelHint(p *partition) string {
 	if !c.visible(p.topic) {
 		return "To cancel the reassignment, run `yakt reassign cancel TOPIC PARTITION`."
 	}
-	command := query.Command("reassign cancel", []string{p.topic.Name, fmt.Sprint(p.id)})
+	command := shell.Command("reassign cancel", []string{p.topic.Name, fmt.Sprint(p.id)})
 	return "To cancel the reassignment of " + p.name() + ", run `" + command + "`."
 }
 

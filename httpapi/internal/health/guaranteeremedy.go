@@ -14,6 +14,7 @@ import (
 	"yakt/controller/query"
 	"yakt/httpapi/internal/guarantee"
 	"yakt/records"
+	"yakt/records/text/shell"
 )
 
 const (
@@ -135,7 +136,7 @@ func (c *cluster) addStepsToReplicate(fix *remedy, topics []namedAnswer) {
 			fix.addCommand(ReplicateTopics, c.setConfigsCommand(t.topic, []string{fmt.Sprint(configs.MinISR, "=", factor)}))
 		}
 		if factor < restartProofReplicas {
-			fix.addCommand(ReplicateTopics, query.Command("replicas", []string{t.topic, fmt.Sprint(restartProofReplicas)}, "--yes"))
+			fix.addCommand(ReplicateTopics, shell.Command("replicas", []string{t.topic, fmt.Sprint(restartProofReplicas)}, "--yes"))
 		}
 	}
 }
@@ -214,7 +215,7 @@ func (c *cluster) setDefaultCommand(config string) string {
 	if c.facts.Shadow {
 		return "kafka-configs.sh --bootstrap-server BROKER --alter --entity-type brokers --entity-default --add-config " + config
 	}
-	return query.Command("brokers alter", nil, "--all", "--set="+config, "--yes")
+	return shell.Command("brokers alter", nil, "--all", "--set="+config, "--yes")
 }
 
 func (c *cluster) storeMinISRCommand(value string) string {

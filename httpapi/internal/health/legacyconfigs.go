@@ -7,8 +7,8 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/query"
 	"yakt/records"
+	"yakt/records/text/shell"
 )
 
 // levelKafka41 is 4.1-IV0. Brokers that support this metadata.version do not start beside a small segment.bytes.
@@ -78,9 +78,9 @@ func (c *cluster) addLegacyBrokerConfigs(found *finding, fix *remedy) {
 // deleteBrokerConfigCommand returns the command that removes a dynamic config. broker is "" for the default of all brokers.
 func deleteBrokerConfigCommand(broker, key string) string {
 	if broker == "" {
-		return query.Command("brokers alter", nil, "--all", "--delete="+key)
+		return shell.Command("brokers alter", nil, "--all", "--delete="+key)
 	}
-	return query.Command("brokers alter", []string{broker}, "--delete="+key)
+	return shell.Command("brokers alter", []string{broker}, "--delete="+key)
 }
 
 // hasBrokerSince reports whether a broker with a process is registered whose release supports a metadata.version.

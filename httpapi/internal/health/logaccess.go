@@ -12,6 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/records"
+	"yakt/records/text/shell"
 )
 
 // mayBecomeActive reports whether the member is a voter that runs. One that has not answered this node counts too, if the leader
@@ -109,7 +110,7 @@ func (c *cluster) addCommandsToRemoveDenial(fix *remedy, client query.BrokerClie
 	if denial.PatternType == image.ACLLiteral {
 		flags = append(flags, "--resource-pattern-type=literal") // By default, a prefix with the same name would match too.
 	}
-	fix.addCommand(RemoveDenial, query.Command("acls delete", nil, append(flags, "--yes")...))
+	fix.addCommand(RemoveDenial, shell.Command("acls delete", nil, append(flags, "--yes")...))
 }
 
 // widestPattern returns the ACL on a topic whose pattern matches the most names, or nil if the topic has none.
@@ -134,7 +135,7 @@ func grantCommand(client query.BrokerClient, pattern *records.AccessControlEntry
 	}
 	flags = append(flags, "--operation=read")
 	flags = append(flags, patternFlags(pattern)...)
-	return query.Command("acls create", nil, append(flags, "--yes")...)
+	return shell.Command("acls create", nil, append(flags, "--yes")...)
 }
 
 func patternFlags(acl *records.AccessControlEntry) []string {

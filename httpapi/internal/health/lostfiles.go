@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"yakt/controller/query"
+	"yakt/records/text/shell"
 )
 
 // hasLostFiles reports whether the member says that it has lost a file of its data directory.
@@ -31,7 +31,7 @@ func (c *cluster) checkFilesLost(checks *checkList) {
 
 	fix.hint = "Find out what removed the file, for example a cleanup job."
 	if !c.hasLeader() {
-		command := query.Command("backup", []string{"rescued.backup"}, "--server="+strings.Join(running, ","))
+		command := shell.Command("backup", []string{"rescued.backup"}, "--server="+strings.Join(running, ","))
 		fix.hint = fmt.Sprintf("The command is `%s`. %s", command, fix.hint)
 	}
 	summary := found.subjectWith("has lost a data file and takes",

@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/query"
+	"yakt/records/text/shell"
 )
 
 // lossReportPeriod is how long the status names an election that may have lost records.
@@ -53,7 +54,7 @@ func withFirstTopic(hint string, partitions []Partition) string {
 	if len(partitions) == 0 {
 		return hint
 	}
-	return strings.Replace(hint, "yakt why TOPIC", query.Command("why", []string{partitions[0].Topic}), 1)
+	return strings.Replace(hint, "yakt why TOPIC", shell.Command("why", []string{partitions[0].Topic}), 1)
 }
 
 // partitionObject returns a partition as a check lists it.

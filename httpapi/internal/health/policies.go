@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"yakt/controller/query"
+	"yakt/records/text/printed"
 )
 
 // listDisks returns the log directories of the brokers, as far as the active controller knows them.
@@ -61,11 +62,11 @@ func checkDisksFilling(checks *checkList, watch *query.Watch) {
 
 // describeDisk says how full a disk is and, if it grows, when it will be full.
 func describeDisk(disk query.Disk) string {
-	text := fmt.Sprintf("%.255s is %d %% full, with %s free", disk.Path, disk.Percent, query.BytesText(disk.FreeBytes))
+	text := fmt.Sprintf("%.255s is %d %% full, with %s free", disk.Path, disk.Percent, printed.Bytes(disk.FreeBytes))
 	if disk.FullInSeconds == 0 {
 		return text
 	}
-	return text + "; at its current growth rate it will be full in about " + query.Roughly(disk.FullInSeconds)
+	return text + "; at its current growth rate it will be full in about " + printed.Roughly(disk.FullInSeconds)
 }
 
 // checkDisksUnchecked notes the brokers that do not tell how full their disks are, so that nothing would warn of that.
@@ -107,7 +108,7 @@ func checkRepairPending(checks *checkList, watch *query.Watch) {
 	var found finding
 	for _, intent := range watch.Intents {
 		if !intent.Held && intent.Policy == repairPolicy {
-			found.addNode(kindBroker, intent.Broker, cmp.Or(intent.Reason, "its replicas begin to move in "+query.Roughly(intent.Seconds)))
+			found.addNode(kindBroker, intent.Broker, cmp.Or(intent.Reason, "its replicas begin to move in "+printed.Roughly(intent.Seconds)))
 		}
 	}
 

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/controller/query"
+	"yakt/records/text/shell"
 )
 
 // minSafeQuorum is the size of the smallest quorum that survives the failure of a controller.
@@ -169,7 +169,7 @@ func (c *cluster) checkSetAside(checks *checkList) {
 // quorumCommand returns a command of yakt whose argument is a controller, written as ID/HOST:PORT.
 func quorumCommand(name string, id int32, address string) string {
 	controller := fmt.Sprint(id, "/", address)
-	return query.Command(name, []string{controller})
+	return shell.Command(name, []string{controller})
 }
 
 // addReadmission adds the step that ends the quarantine of a member, with its command.

@@ -5,7 +5,7 @@ package health
 import (
 	"fmt"
 
-	"yakt/controller/query"
+	"yakt/records/text/printed"
 )
 
 // checkShutdownsDelayed notes the brokers that keep serving although they have asked to shut down.
@@ -14,7 +14,7 @@ func (c *cluster) checkShutdownsDelayed(checks *checkList) {
 	for b := range c.img.Brokers() {
 		if account := c.active.Brokers[b.ID]; account.ShutdownDelaySeconds > 0 && b.Active() {
 			found.addNode(kindBroker, b.ID, fmt.Sprintf("it keeps serving until broker %d has caught up, for at most %s more",
-				account.ShutdownAwaits, query.Roughly(account.ShutdownDelaySeconds)))
+				account.ShutdownAwaits, printed.Roughly(account.ShutdownDelaySeconds)))
 		}
 	}
 

@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/records/text/shell"
 )
 
 // confiningRack returns the rack that contains all replicas of a partition, or "". The replicas of one that moves are not final.
@@ -65,7 +66,7 @@ func (c *cluster) spreadCommand(p *partition, rack string) string {
 	for _, broker := range with(p.Replicas[:len(p.Replicas)-1], emptiest) {
 		ids = append(ids, fmt.Sprint(broker))
 	}
-	return query.Command("reassign start", []string{p.topic.Name, fmt.Sprint(p.id), strings.Join(ids, ",")})
+	return shell.Command("reassign start", []string{p.topic.Name, fmt.Sprint(p.id), strings.Join(ids, ",")})
 }
 
 // checkRackSpread is only a note, because an operator may keep a topic in one rack on purpose.

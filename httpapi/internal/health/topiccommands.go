@@ -11,6 +11,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/records/text/shell"
 )
 
 // setConfigsCommand returns the command that sets configs, each given as KEY=VALUE.
@@ -23,7 +24,7 @@ func (c *cluster) setConfigsCommand(topic string, values []string) string {
 	for _, config := range values {
 		flags = append(flags, "--set="+config)
 	}
-	return query.Command("topics alter", []string{topic}, append(flags, "--yes")...)
+	return shell.Command("topics alter", []string{topic}, append(flags, "--yes")...)
 }
 
 // deleteConfigsCommand returns the command that removes configs.
@@ -31,7 +32,7 @@ func (c *cluster) deleteConfigsCommand(topic string, keys []string) string {
 	if c.facts.Shadow {
 		return kafkaConfigsCommand(topic, "--delete-config", keys)
 	}
-	return query.Command("topics alter", []string{topic}, "--delete="+strings.Join(keys, ","))
+	return shell.Command("topics alter", []string{topic}, "--delete="+strings.Join(keys, ","))
 }
 
 // kafkaConfigsCommand returns a call of kafka-configs.sh. No character of a topic's name means anything to a shell.
@@ -85,7 +86,7 @@ func (c *cluster) addReplicasCommand(fix *remedy, p *partition) {
 	for _, other := range p.topic.Partitions() {
 		factor = max(factor, len(other.Replicas)-len(other.Adding))
 	}
-	fix.addCommand(AddReplicas, query.Command("replicas", []string{p.topic.Name, fmt.Sprint(factor)}, "--yes"))
+	fix.addCommand(AddReplicas, shell.Command("replicas", []string{p.topic.Name, fmt.Sprint(factor)}, "--yes"))
 }
 
 // configuredMinISR returns the min.insync.replicas that a partition would need with enough replicas, or 0 if that is

@@ -12,7 +12,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/records/text/shell"
 )
 
 // AllPartitions asks Explain for a whole topic.
@@ -384,8 +384,8 @@ func (c *cluster) howToElectUncleanly(p *partition) string {
 	}
 
 	args := []string{p.topic.Name, fmt.Sprint(p.id)}
-	previewCommand := query.Command("elect", args, flags...)
-	electCommand := query.Command("elect", args, append(flags, "--yes")...)
+	previewCommand := shell.Command("elect", args, flags...)
+	electCommand := shell.Command("elect", args, append(flags, "--yes")...)
 	return fmt.Sprintf("Run `%s` to compare the logs%s. To accept the loss, run `%s`.", previewCommand, choice, electCommand) +
 		c.warnOfStartingReplicas(p)
 }

@@ -21,6 +21,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/query"
 	"yakt/httpapi"
+	"yakt/records/text/printed"
 )
 
 // goalsPath is the route of the HTTP API that shows the goals (GET), and previews or stores a change of them (POST).
@@ -321,10 +322,10 @@ type Rate int64
 
 // UnmarshalText implements encoding.TextUnmarshaler, with which kong reads a rate such as 100MiB.
 func (r *Rate) UnmarshalText(text []byte) error {
-	bytesPerSecond, err := query.ParseRate(string(text))
+	bytesPerSecond, err := printed.ParseRate(string(text))
 	*r = Rate(bytesPerSecond)
 	return err
 }
 
 // flag returns the flag --rate with this value, for a command that the operator can paste.
-func (r Rate) flag() string { return "--rate=" + query.RateText(int64(r)) }
+func (r Rate) flag() string { return "--rate=" + printed.Rate(int64(r)) }

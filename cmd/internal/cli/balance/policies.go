@@ -18,8 +18,8 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/controller/query"
 	"yakt/httpapi"
+	"yakt/records/text/printed"
 )
 
 // policiesPath is the route of the HTTP API that shows the policies (GET), and changes them (POST).
@@ -212,8 +212,8 @@ func (p *policies) Text(w io.Writer) {
 // printTimesInWords repeats the times that the command has set, so that a wrong unit stands out.
 func (p *policies) printTimesInWords(w io.Writer) {
 	printIfTime := func(subject, value string) {
-		if duration, err := query.ParseDuration(value); err == nil && duration > 0 {
-			cli.Line(w, "%s is %s.", subject, query.TimeInWords(duration))
+		if duration, err := printed.ParseDuration(value); err == nil && duration > 0 {
+			cli.Line(w, "%s is %s.", subject, printed.TimeInWords(duration))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.change.Set)) {

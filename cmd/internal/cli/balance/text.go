@@ -14,6 +14,8 @@ import (
 	"yakt/controller/query"
 	"yakt/httpapi"
 	"yakt/records/text/escape"
+	"yakt/records/text/printed"
+	"yakt/records/text/shell"
 )
 
 // preview is the result of a command that sets or removes a goal.
@@ -34,7 +36,7 @@ func (p *preview) command(moreFlags ...string) string {
 		goalArgs, goalFlags = goal.Words()
 		args = append(args, goalArgs...)
 	}
-	return query.Command(string(p.goals[0].Kind), args, append(goalFlags, moreFlags...)...)
+	return shell.Command(string(p.goals[0].Kind), args, append(goalFlags, moreFlags...)...)
 }
 
 // hasWork reports whether a preview has anything to do, including what is blocked for now.
@@ -88,10 +90,10 @@ func (p *preview) printTotals(w io.Writer) {
 	}
 
 	if p.Moves > 0 {
-		rate := query.ExactBytesText(p.Rate)
+		rate := printed.ExactBytes(p.Rate)
 		if p.Sized {
-			cli.Line(w, "Data to copy:      %s", query.BytesText(p.Bytes))
-			cli.Line(w, "Expected time:     about %s at %s/s for each broker", query.Roughly(p.Seconds), rate)
+			cli.Line(w, "Data to copy:      %s", printed.Bytes(p.Bytes))
+			cli.Line(w, "Expected time:     about %s at %s/s for each broker", printed.Roughly(p.Seconds), rate)
 		} else {
 			cli.Line(w, "Rate:              %s/s for each broker", rate)
 		}
@@ -114,7 +116,7 @@ func (p *preview) printNextStep(w io.Writer) {
 		cli.Line(w, "\nThe goal is stored.") // A note says why there is nothing to wait for.
 	case p.Stored:
 		flags := append([]string{"--wait"}, p.options.ConnectionFlags()...)
-		cli.Line(w, "\nThe goal is stored. To follow it:\n\n    %s", query.Command("goals", nil, flags...))
+		cli.Line(w, "\nThe goal is stored. To follow it:\n\n    %s", shell.Command("goals", nil, flags...))
 	case planPath == planOnStdout:
 		// The plan follows.
 	case planPath != "" && len(p.Assignments) == 0:
@@ -191,7 +193,7 @@ func (p *progress) Text(w io.Writer) {
 		cli.Line(w, "State: %s", p.summary())
 	}
 	if !reached {
-		cli.Line(w, "Rate:  %s/s for each broker", query.ExactBytesText(p.Rate))
+		cli.Line(w, "Rate:  %s/s for each broker", printed.ExactBytes(p.Rate))
 	}
 	if p.BySteadyISR > 0 && (p.waited || len(goals) > 0) {
 		cli.Line(w, "For %s the balancer has relied on a steady ISR, because the brokers did not report their log end offsets in time. "+
@@ -236,7 +238,7 @@ func (p *progress) summary() string {
 		text += " " + p.Reason
 	}
 	if p.RateNeeded > 0 {
-		raiseRate := query.Command("goals", nil, nextWholeMiB(p.RateNeeded).flag())
+		raiseRate := shell.Command("goals", nil, nextWholeMiB(p.RateNeeded).flag())
 		text += " The throttle is too low for a new replica to catch up; run `" + raiseRate + "`."
 	}
 	return text
@@ -270,7 +272,7 @@ func printBrokers(w io.Writer, brokers []query.BrokerLoad, hasSizes bool) {
 		leaders := formatChange(fmt.Sprint(b.Now.Leaders), fmt.Sprint(b.Goal.Leaders))
 		dataColumn := ""
 		if hasSizes {
-			dataColumn = "\t" + formatChange(query.ComparedBytesText(b.Now.Bytes, b.Goal.Bytes))
+			dataColumn = "\t" + formatChange(printed.ComparedBytes(b.Now.Bytes, b.Goal.Bytes))
 		}
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s%s\n", b.Broker, rack, replicas, leaders, dataColumn)
 	}

@@ -11,6 +11,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/controller/query"
 	"yakt/httpapi"
+	"yakt/records/text/printed"
 )
 
 // trialPath is the route of the HTTP API that tries the policies (POST).
@@ -79,12 +80,12 @@ func (t *trial) printWork(w io.Writer) {
 	}
 	cli.Line(w, "Goals:             %s", cli.List(goals))
 	cli.Line(w, "Replicas to copy:  %d", t.Moves)
-	cli.Line(w, "Data to copy:      %s, at %s/s for each broker", query.BytesText(t.Bytes), query.ExactBytesText(t.Rate))
+	cli.Line(w, "Data to copy:      %s, at %s/s for each broker", printed.Bytes(t.Bytes), printed.ExactBytes(t.Rate))
 	printBrokers(w, t.Brokers, t.Bytes > 0)
 
 	moves := query.NamedPartitions{Count: t.Moves}
 	for _, move := range t.First {
-		text := fmt.Sprintf("%s from broker %d to broker %d", query.BytesText(move.Bytes), move.From, move.To)
+		text := fmt.Sprintf("%s from broker %d to broker %d", printed.Bytes(move.Bytes), move.From, move.To)
 		moves.First = append(moves.First, query.NamedPartition{Topic: move.Topic, Partition: move.Partition, Reason: text})
 	}
 	printPartitions(w, "Would move", moves)

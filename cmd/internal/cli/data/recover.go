@@ -18,8 +18,8 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/observe/progress"
-	"yakt/controller/query"
 	"yakt/raftlog/offline"
+	"yakt/records/text/shell"
 )
 
 // Recover restores a quorum that has lost its majority for good. One remaining node becomes the
@@ -188,7 +188,7 @@ func (r *recovery) printUncommitted(w io.Writer) {
 	fmt.Fprintf(w, "\nIn this log, %s.\n", r.certainty())
 	if r.Committed < r.End {
 		fmt.Fprintf(w, "The recovery commits these %d records, offsets %d to %d. To see them, run: %s\n",
-			r.End-r.Committed, r.Committed, r.End-1, query.Command("dump", []string{r.layout.Dir}))
+			r.End-r.Committed, r.Committed, r.End-1, shell.Command("dump", []string{r.layout.Dir}))
 	}
 }
 
@@ -225,5 +225,5 @@ func (r *recovery) printNextStep(w io.Writer) {
 		condition = "To keep this log and discard the other controllers' logs"
 	}
 	fmt.Fprintf(w, "\nNothing has changed. %s, run:\n  %s\n",
-		condition, query.Command("quorum recover", []string{r.layout.Dir}, "--yes"))
+		condition, shell.Command("quorum recover", []string{r.layout.Dir}, "--yes"))
 }

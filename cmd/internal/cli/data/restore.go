@@ -22,6 +22,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/raftlog/migrate"
+	"yakt/records/text/shell"
 )
 
 // resetBrokersGuide has the steps for the brokers. Messages do not summarize them, because a skipped step can lose messages.
@@ -252,7 +253,7 @@ func (r restored) Text(w io.Writer) {
 		return
 	}
 
-	dir, addr := query.ShellWord(r.DataDir), query.ShellWord(r.Addr)
+	dir, addr := shell.Word(r.DataDir), shell.Word(r.Addr)
 	fmt.Fprintf(w, "\nThe backup is restored into %s.\n", dir)
 	if r.ownedByRoot {
 		fmt.Fprintf(w, "The files belong to root. If the controller runs as another user, first run `chown -R USER %s`.\n", dir)
@@ -303,5 +304,5 @@ so follow %[6]s. Each partition then waits for the logs of all its replicas, and
 Brokers in the backup: %[7]s. More may have been added since.
 
 Nothing has changed. To write %[1]s, add --yes.
-`, query.ShellWord(r.DataDir), r.NodeID, query.ShellWord(r.Addr), r.End, datadir.MetadataDir, resetBrokersGuide, cli.List(r.brokers))
+`, shell.Word(r.DataDir), r.NodeID, shell.Word(r.Addr), r.End, datadir.MetadataDir, resetBrokersGuide, cli.List(r.brokers))
 }

@@ -13,8 +13,8 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/events"
-	"yakt/controller/query"
 	"yakt/records/text/escape"
+	"yakt/records/text/shell"
 )
 
 // print prints and counts some events. It returns the error of the last one, since the writer keeps its first error.
@@ -50,8 +50,8 @@ func recreateCommand(deletion events.Event, cluster client.Flags) string {
 
 	// Without these flags, the command would create the topic in the default cluster.
 	const name = "topics create"
-	arguments := strings.TrimPrefix(command, query.Command(name, nil))
-	return escape.Text(query.Command(name, nil, cluster.ConnectionFlags()...) + arguments)
+	arguments := strings.TrimPrefix(command, shell.Command(name, nil))
+	return escape.Text(shell.Command(name, nil, cluster.ConnectionFlags()...) + arguments)
 }
 
 // formatEvent returns an event as one line for a terminal: its time, its id, what has happened, and at whose request.

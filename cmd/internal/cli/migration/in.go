@@ -17,8 +17,8 @@ import (
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/byhand"
 	"yakt/cmd/internal/migration/combined/election"
-	"yakt/controller/query"
 	"yakt/raftlog/migrate"
+	"yakt/records/text/shell"
 )
 
 // In writes a data directory that continues the log of an Apache controller. Without
@@ -241,7 +241,7 @@ FILE is the properties file of the old controller. Start the node now:
 On each of the other controllers:
   yakt migrate seal OLD-DIR
   yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %[1]d/%[2]s --config FILE
-`, c.NodeID, query.ShellWord(c.Addr), query.ShellWord(c.DataDir))
+`, c.NodeID, shell.Word(c.Addr), shell.Word(c.DataDir))
 	}
 
 	// The directory of a broker has been sealed like the others, but the broker has to start on it again.
@@ -249,7 +249,7 @@ On each of the other controllers:
 		isOfBroker := old.Follows()
 		if isOfBroker {
 			fmt.Fprintf(w, "If a broker still needs the sealed directory, unseal it once the new controller runs:\n  %s\n",
-				query.Command("migrate seal", []string{old.Dir()}, "--undo"))
+				shell.Command("migrate seal", []string{old.Dir()}, "--undo"))
 		}
 	}
 	if c.Lossy {

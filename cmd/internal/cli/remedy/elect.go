@@ -16,9 +16,9 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/image"
-	"yakt/controller/query"
 	"yakt/httpapi"
 	"yakt/records/text/escape"
+	"yakt/records/text/shell"
 )
 
 const (
@@ -246,7 +246,7 @@ func (e *elections) printTotals(w io.Writer) {
 func (e *elections) whyCommand() string {
 	for _, p := range e.Partitions {
 		if !p.Elected {
-			return query.Command("why", []string{p.Topic})
+			return shell.Command("why", []string{p.Topic})
 		}
 	}
 	return "yakt status"

@@ -15,7 +15,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/controller/query"
+	"yakt/records/text/printed"
 )
 
 const (
@@ -79,7 +79,7 @@ func bytesCell(bytes *int64) string {
 	if bytes == nil {
 		return "unknown"
 	}
-	return strings.ReplaceAll(query.BytesText(*bytes), " ", "")
+	return strings.ReplaceAll(printed.Bytes(*bytes), " ", "")
 }
 
 // sizesOrigin is what a response says about all its sizes.

@@ -16,9 +16,9 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
-	"yakt/controller/query"
 	"yakt/httpapi/risks"
 	"yakt/records"
+	"yakt/records/text/printed"
 )
 
 const quotasPath = "/v1/quotas"
@@ -111,7 +111,7 @@ func echoQuota(key string, value float64) string {
 	if !strings.HasSuffix(key, "_byte_rate") || bytes < 0 || float64(bytes) != value {
 		return formatQuota(value)
 	}
-	return formatQuota(value) + " = " + query.ExactBytesText(bytes) + " per second"
+	return formatQuota(value) + " = " + printed.ExactBytes(bytes) + " per second"
 }
 
 // ListQuotas lists the quotas of the entities that have the given parts.
@@ -223,7 +223,7 @@ func parseQuota(key, text string) (float64, error) {
 	if !strings.HasSuffix(key, "_byte_rate") {
 		return 0, fmt.Errorf("it cannot be %.60q; give a number without a unit", text)
 	}
-	bytes, err := query.ParseBytes(text)
+	bytes, err := printed.ParseBytes(text)
 	return float64(bytes), err
 }
 

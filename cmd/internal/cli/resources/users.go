@@ -19,8 +19,8 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
 	"yakt/httpapi/risks"
+	"yakt/records/text/shell"
 )
 
 const usersPath = "/v1/users"
@@ -247,7 +247,7 @@ func (c *CreateUser) keepExisting() (cli.Result, error) {
 		return c.carryOut(emptyChange(nil))
 	}
 	return nil, fmt.Errorf("user %q already exists, and keeps its password; to replace that, use `%s`",
-		c.Name, query.Command("users update", []string{c.Name}))
+		c.Name, shell.Command("users update", []string{c.Name}))
 }
 
 // UpdateUser sets the password of an existing user.
@@ -261,7 +261,7 @@ func (c *UpdateUser) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	}
 	if len(stored) == 0 {
 		return nil, fmt.Errorf("user %q does not exist; check the name, or use `%s`",
-			c.Name, query.Command("users create", []string{c.Name}))
+			c.Name, shell.Command("users create", []string{c.Name}))
 	}
 	wanted, err := c.credentialsToSet(stored)
 	if err != nil {

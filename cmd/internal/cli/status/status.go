@@ -22,6 +22,7 @@ import (
 	"yakt/controller/query"
 	"yakt/httpapi"
 	"yakt/records/text/escape"
+	"yakt/records/text/printed"
 )
 
 // healthPath is the route of the HTTP API that answers with the health of the cluster.
@@ -349,7 +350,7 @@ func printDisks(w io.Writer, disks []query.Disk) {
 
 	title := "disks:"
 	for _, d := range shown {
-		cli.Line(w, "%-12s %d %% on broker %d (%s), %s free", title, d.Percent, d.Broker, d.Path, query.BytesText(d.FreeBytes))
+		cli.Line(w, "%-12s %d %% on broker %d (%s), %s free", title, d.Percent, d.Broker, d.Path, printed.Bytes(d.FreeBytes))
 		title = "" // Only the first line has it.
 	}
 

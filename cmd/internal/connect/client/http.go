@@ -19,8 +19,8 @@ import (
 
 	"yakt/cmd/internal/connect/dialer"
 	"yakt/cmd/internal/connect/security"
-	"yakt/controller/query"
 	"yakt/records/text/escape"
+	"yakt/records/text/shell"
 	"yakt/wire"
 	"yakt/wire/minrate"
 	"yakt/wire/sasl"
@@ -305,5 +305,5 @@ func HintAtPartition(err error, command, topic string, flags ...string) error {
 	}
 
 	topicAndPartition := match[1:]
-	return fmt.Errorf("%w\nif you mean a partition, run `%s`", err, query.Command(command, topicAndPartition, flags...))
+	return fmt.Errorf("%w\nif you mean a partition, run `%s`", err, shell.Command(command, topicAndPartition, flags...))
 }

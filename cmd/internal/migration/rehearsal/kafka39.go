@@ -10,8 +10,8 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/query"
 	"yakt/records"
+	"yakt/records/text/shell"
 )
 
 // maxNamedOwners is the number of topics or brokers that one note names.
@@ -46,7 +46,7 @@ func (r *Report) checkKafka39Configs() {
 		}
 		r.addNote("%s is set on these topics: %s. YAKt keeps it. %s To delete it: kafka-configs.sh --bootstrap-server BROKER "+
 			"--alter --entity-type topics --entity-name %s --delete-config %[1]s",
-			c.key, nameOwners(c.owners), consequence, query.ShellWord(c.owners[0]))
+			c.key, nameOwners(c.owners), consequence, shell.Word(c.owners[0]))
 	}
 
 	for _, c := range r.findOutdated(image.ConfigBroker, configs.BrokerUpgradeEffect) {

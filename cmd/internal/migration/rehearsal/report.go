@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
-	"yakt/controller/query"
+	"yakt/records/text/printed"
 )
 
 // restOfPause is the pause of a migration beside the time to copy the log. See docs/reference/performance.md.
@@ -127,7 +127,7 @@ func (r *Report) printSteps(w io.Writer) {
 	copyTime := r.migrationTime.Round(100 * time.Millisecond)
 	fmt.Fprintf(w, "\nTopics and configs cannot change for about %v, plus %s.\n"+
 		"That includes %v to copy %s with %d records after the checkpoint, measured on this machine.\n",
-		pause, delay, copyTime, query.BytesText(r.logBytes), r.recordsAfterCheckpoint)
+		pause, delay, copyTime, printed.Bytes(r.logBytes), r.recordsAfterCheckpoint)
 	fmt.Fprintf(w, "\nNext: %s\n", next)
 }
 

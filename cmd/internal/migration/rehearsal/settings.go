@@ -21,8 +21,8 @@ import (
 	"yakt/cmd/internal/connect/security"
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/query"
 	"yakt/raftlog/migrate"
+	"yakt/records/text/shell"
 )
 
 // Settings is the properties file of an Apache controller, as YAKt would use it.
@@ -274,7 +274,7 @@ func (r *Report) checkOldKeysOf(kind resourceKind) {
 		owners := ownersByKey[key]
 		r.addNote("Kafka 4 has no config %q, but it is set on %d of the %s. YAKt keeps the value, but you cannot change it. "+
 			"To delete it: kafka-configs.sh --bootstrap-server BROKER --alter --entity-type %[3]s --entity-name %s --delete-config %s",
-			key, len(owners), kind.entityType, query.ShellWord(owners[0]), query.ShellWord(key))
+			key, len(owners), kind.entityType, shell.Word(owners[0]), shell.Word(key))
 	}
 }
 

@@ -20,9 +20,9 @@ import (
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/cmd/internal/observe/progress"
-	"yakt/controller/query"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
+	"yakt/records/text/shell"
 )
 
 // open reads Apache's directory, and reports whether the data directory has a log already. If so, nothing is left
@@ -176,7 +176,7 @@ func (t *Takeover) inspectDataDir(phase agreement.Phase) (hasData bool, err erro
 	if phase == agreement.Open && hasLog(s.ApacheDir) {
 		return false, fmt.Errorf("both %s and %s have a log, and Apache's is not sealed, so its controller could still start. "+
 			"If %[1]s was imported from Apache's log, run `%[3]s`. Only if %[1]s is left over from an earlier test, move it elsewhere",
-			s.DataDir, s.ApacheDir, query.Command("migrate seal", []string{s.ApacheDir}))
+			s.DataDir, s.ApacheDir, shell.Command("migrate seal", []string{s.ApacheDir}))
 	}
 	return true, nil
 }

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"testing"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // createReplicated creates topics t0, t1, … on the brokers 1 to 3, and registers those.

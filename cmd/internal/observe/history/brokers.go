@@ -7,11 +7,11 @@ import (
 	"iter"
 	"slices"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // The sentences of package events recognize these two values.

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // row is an event as it is stored. Its ID and its Text are empty, since a query computes them.

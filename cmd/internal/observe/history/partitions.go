@@ -6,10 +6,10 @@ package history
 import (
 	"slices"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // usualBrokers is enough for the brokers that one record involves, in all but unusual partitions.

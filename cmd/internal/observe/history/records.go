@@ -6,11 +6,11 @@ package history
 import (
 	"strconv"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // record adds the event for the current record of an operation, which is no PartitionChange. Some records, such as

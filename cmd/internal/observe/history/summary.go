@@ -7,9 +7,9 @@ package history
 import (
 	"slices"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/events"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 const (

@@ -7,10 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/collections"
 	"yakt/cmd/internal/shadow/oracle"
 	"yakt/controller/plan"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // registrations returns the registration after an unclean shutdown, and the one after a clean shutdown unless the records

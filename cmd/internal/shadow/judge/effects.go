@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/collections"
 	"yakt/cmd/internal/shadow/oracle"
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // requestSize limits the partitions in a request that this package makes up. The plans refuse much larger ones.

@@ -8,10 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // These are the election types of ElectLeaders.

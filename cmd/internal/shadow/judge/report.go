@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/image"
+	"yakt/records/collections"
 )
 
 const (

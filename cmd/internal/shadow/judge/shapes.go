@@ -6,10 +6,10 @@ package judge
 import (
 	"slices"
 
-	"yakt/cmd/internal/collections"
 	"yakt/cmd/internal/shadow/oracle"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // noBroker stands for a broker id where there is none.

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 const (

@@ -13,11 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // requestedConfigs returns what the request sets or deletes for the subject.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // proposal returns what an AlterPartition request asks for the partition, or nil.

@@ -5,8 +5,8 @@ package oracle
 import (
 	"slices"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/image"
+	"yakt/records/collections"
 )
 
 const (

@@ -12,11 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // These differences show in several ways.

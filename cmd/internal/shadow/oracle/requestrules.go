@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/collections"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // dispute is a subject for which the responses have different error codes.

@@ -14,7 +14,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/internal/signals"
+	"yakt/controller/internal/brokers/scheduler"
 )
 
 const (
@@ -120,7 +120,7 @@ func (g *Gate) beginCheck(p *process, due *check, now time.Time) {
 		if due.isProbe {
 			p.contact.awaitsProbe = false
 		}
-		if !signals.IsClosed(a.sent) {
+		if !scheduler.IsClosed(a.sent) {
 			p.contact.noteConnect(a.err, g.tasks.Now())
 		}
 	})

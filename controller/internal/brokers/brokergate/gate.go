@@ -27,7 +27,6 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/brokers/scheduler"
-	"yakt/controller/internal/signals"
 )
 
 // Transport has the functions that send requests. Each may be nil. controller.Config describes them.
@@ -77,7 +76,7 @@ type process struct {
 	epoch int64
 	lanes [numLanes]lane
 	// changed is signalled whenever a lane may have become free or stuck.
-	changed signals.Cond
+	changed scheduler.Cond
 	mark    markState
 	// contact is what the present term has seen since the broker was unfenced.
 	contact contact

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/internal/signals"
+	"yakt/controller/internal/brokers/scheduler"
 )
 
 // laneID names one of the lanes to a broker.
@@ -82,7 +82,7 @@ func newAttempt(ctx context.Context, now time.Time) *attempt {
 }
 
 func (a *attempt) settle() {
-	if !signals.IsClosed(a.settled) {
+	if !scheduler.IsClosed(a.settled) {
 		close(a.settled)
 	}
 }
@@ -113,22 +113,22 @@ func (a *attempt) stopTimer() {
 func (l *lane) isFree() bool { return len(l.attempts) == 0 }
 
 // isSent reports whether the broker has received the lane's request.
-func (l *lane) isSent() bool { return !l.isFree() && signals.IsClosed(l.attempts[0].sent) }
+func (l *lane) isSent() bool { return !l.isFree() && scheduler.IsClosed(l.attempts[0].sent) }
 
 // isStuck reports whether the lane's request is overdue.
-func (l *lane) isStuck() bool { return !l.isFree() && signals.IsClosed(l.attempts[0].overdue) }
+func (l *lane) isStuck() bool { return !l.isFree() && scheduler.IsClosed(l.attempts[0].overdue) }
 
 // needsRepeat reports whether the request is overdue, and has not been repeated.
 func (l *lane) needsRepeat() bool { return l.isStuck() && len(l.attempts) == 1 }
 
 // isExhausted reports whether the repeat is overdue too.
 func (l *lane) isExhausted() bool {
-	return len(l.attempts) == 2 && signals.IsClosed(l.attempts[1].overdue)
+	return len(l.attempts) == 2 && scheduler.IsClosed(l.attempts[1].overdue)
 }
 
 // awaitsLateAnswer reports whether an overdue request still has its connection, so that the end of the hang would show.
 func (l *lane) awaitsLateAnswer() bool {
-	return slices.ContainsFunc(l.attempts, func(a *attempt) bool { return signals.IsClosed(a.overdue) && !signals.IsClosed(a.ended) })
+	return slices.ContainsFunc(l.attempts, func(a *attempt) bool { return scheduler.IsClosed(a.overdue) && !scheduler.IsClosed(a.ended) })
 }
 
 // remove drops an attempt that occupies no handler.

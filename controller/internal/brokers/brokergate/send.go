@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/internal/signals"
+	"yakt/controller/internal/brokers/scheduler"
 	"yakt/wire/minrate"
 )
 
@@ -28,16 +28,16 @@ func (g *Gate) send(ctx context.Context, b *image.Broker, lanes []laneID, req re
 
 	g.tasks.Wait(a.ended, a.sent)
 	g.tasks.Wait(a.settled, ctx.Done())
-	if !signals.IsClosed(a.ended) {
+	if !scheduler.IsClosed(a.ended) {
 		return nil, errNoAnswerYet
 	}
 
 	switch {
 	case a.err == nil:
 		return a.resp, nil
-	case signals.IsClosed(a.overdue):
+	case scheduler.IsClosed(a.overdue):
 		return nil, errNoAnswerYet
-	case !signals.IsClosed(a.sent) && (ctx.Err() != nil || brokerinfo.IsTimeout(a.err)):
+	case !scheduler.IsClosed(a.sent) && (ctx.Err() != nil || brokerinfo.IsTimeout(a.err)):
 		return nil, g.connectTimedOut(p, a.err)
 	}
 	return a.resp, a.err
@@ -151,7 +151,7 @@ func (g *Gate) connectContext(ctx context.Context, p *process, a *attempt) (cont
 func (g *Gate) noteSent(p *process, a *attempt) context.Context {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if signals.IsClosed(a.sent) {
+	if scheduler.IsClosed(a.sent) {
 		return a.lifetime
 	}
 	close(a.sent)
@@ -187,7 +187,7 @@ func (g *Gate) restartTimer(p *process, a *attempt, timeout time.Duration) {
 
 // noteOverdue notes that an attempt may block a handler, unless it is over.
 func (p *process) noteOverdue(a *attempt) {
-	if a.lifetime.Err() == nil && !signals.IsClosed(a.overdue) {
+	if a.lifetime.Err() == nil && !scheduler.IsClosed(a.overdue) {
 		close(a.overdue)
 		a.settle()
 		p.changed.Broadcast()
@@ -199,7 +199,7 @@ func (g *Gate) noteEnd(p *process, l *lane, a *attempt) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	answered := a.err == nil || (signals.IsClosed(a.sent) && !isUnanswered(a.err))
+	answered := a.err == nil || (scheduler.IsClosed(a.sent) && !isUnanswered(a.err))
 	if answered && a.lifetime.Err() == nil {
 		p.noteResponse(l, a, g.tasks.Now())
 	}

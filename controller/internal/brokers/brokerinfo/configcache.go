@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/signals"
+	"yakt/controller/internal/brokers/scheduler"
 	"yakt/wire/minrate"
 )
 
@@ -43,7 +43,7 @@ type ConfigCache struct {
 	// stored has the min.insync.replicas that the metadata sets for each broker, as of the last call of Observe.
 	stored map[int32]storedMinISR
 	// changed is signalled whenever a request ends or becomes slow.
-	changed signals.Cond
+	changed scheduler.Cond
 	// warned says that the log has a warning about missing defaults which no success has followed.
 	warned bool
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/signals"
+	"yakt/controller/internal/brokers/scheduler"
 	"yakt/controller/query"
 	"yakt/wire/minrate"
 )
@@ -80,7 +80,7 @@ func (r *ConfigReader) forgetExpired() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.requests, func(_ process, request *configsRequest) bool {
-		return signals.IsClosed(request.done) && time.Now().After(request.expires)
+		return scheduler.IsClosed(request.done) && time.Now().After(request.expires)
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/signals"
+	"yakt/controller/internal/brokers/scheduler"
 	"yakt/controller/query"
 	"yakt/records"
 )
@@ -62,7 +62,7 @@ func awaitUntil(ctx context.Context, done <-chan struct{}, deadline time.Time) b
 	case <-done:
 	case <-ctx.Done():
 	}
-	return signals.IsClosed(done)
+	return scheduler.IsClosed(done)
 }
 
 // latestCollection returns the last collection that has ended, or nil.

@@ -1,5 +1,6 @@
-// Package advice has the commands that the log lines of raftlog tell an operator to run.
-package advice
+package quorum
+
+// This file has the commands that the log lines of raftlog tell an operator to run.
 
 import (
 	"fmt"

@@ -1,5 +1,6 @@
-// Package meter lets one goroutine see how far another has read a stream, such as a snapshot.
-package meter
+package link
+
+// This file lets one goroutine see how far another has read a stream, such as a snapshot.
 
 import (
 	"io"
@@ -13,7 +14,7 @@ type Meter struct {
 }
 
 // Reader returns a reader of r whose reads the meter measures.
-func (m *Meter) Reader(r io.Reader) io.Reader { return reader{source: r, meter: m} }
+func (m *Meter) Reader(r io.Reader) io.Reader { return meteredReader{source: r, meter: m} }
 
 // BytesRead returns the bytes that all of the meter's readers have read.
 func (m *Meter) BytesRead() int64 { return m.bytesRead.Load() }
@@ -21,13 +22,13 @@ func (m *Meter) BytesRead() int64 { return m.bytesRead.Load() }
 // IsReading reports whether a read is under way. If so, it is the source that keeps the caller waiting.
 func (m *Meter) IsReading() bool { return m.isReading.Load() }
 
-type reader struct {
+type meteredReader struct {
 	source io.Reader
 	meter  *Meter
 }
 
 // Read implements io.Reader.
-func (r reader) Read(p []byte) (int, error) {
+func (r meteredReader) Read(p []byte) (int, error) {
 	r.meter.isReading.Store(true)
 	defer r.meter.isReading.Store(false)
 	n, err := r.source.Read(p)

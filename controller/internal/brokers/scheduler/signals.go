@@ -1,5 +1,6 @@
-// Package signals lets goroutines signal each other by closing channels.
-package signals
+package scheduler
+
+// This file lets goroutines signal each other by closing channels.
 
 import (
 	"context"
