@@ -18,14 +18,14 @@ import (
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
-func draining(broker int32) query.GoalChange {
-	return query.GoalChange{Add: []query.Goal{{Kind: query.GoalDrain, Broker: &broker}}, Store: true}
+func draining(broker int32) report.GoalChange {
+	return report.GoalChange{Add: []report.Goal{{Kind: report.GoalDrain, Broker: &broker}}, Store: true}
 }
 
-func changeGoals(t testing.TB, c *Controller, from access.Caller, change query.GoalChange) *plan.Refusal {
+func changeGoals(t testing.TB, c *Controller, from access.Caller, change report.GoalChange) *plan.Refusal {
 	t.Helper()
 	preview, refusal, err := c.ChangeGoals(t.Context(), from, change)
 	if err != nil || preview.Stored != (refusal == nil && change.Store) {
@@ -68,7 +68,7 @@ func TestNewTermCancelsTheMovesOfAnEarlierOne(t *testing.T) {
 	}
 	l.lead(9)
 	awaitActive(t, c, l)
-	if refusal := changeGoals(t, c, script, query.GoalChange{Undo: draining(12).Add, Store: true}); refusal != nil {
+	if refusal := changeGoals(t, c, script, report.GoalChange{Undo: draining(12).Add, Store: true}); refusal != nil {
 		t.Fatal(refusal)
 	}
 	awaitImage(t, c, func(img *image.Image) bool { return !goals.Stored(img) })
@@ -87,14 +87,14 @@ func TestGoalsWaitUntilEveryVoterKnowsThem(t *testing.T) {
 	if refusal := changeGoals(t, c, script, draining(11)); refusal == nil || !strings.Contains(refusal.Message, "Controller 2") {
 		t.Fatalf("with an older release in the quorum: %v", refusal)
 	}
-	registration.Features = []kmsg.ControllerRegistrationRequestFeature{{Name: query.GoalsFeature, MaxSupportedVersion: 1}}
+	registration.Features = []kmsg.ControllerRegistrationRequestFeature{{Name: report.GoalsFeature, MaxSupportedVersion: 1}}
 	handle[*kmsg.ControllerRegistrationResponse](t, c, registration)
 	if refusal := changeGoals(t, c, script, draining(11)); refusal != nil {
 		t.Fatal(refusal)
 	}
 	handle[*kmsg.ControllerRegistrationResponse](t, c, registrationOf(2))
 	for _, pause := range []bool{true, false} {
-		if refusal := changeGoals(t, c, script, query.GoalChange{Pause: &pause, Store: true}); (refusal == nil) != pause {
+		if refusal := changeGoals(t, c, script, report.GoalChange{Pause: &pause, Store: true}); (refusal == nil) != pause {
 			t.Errorf("with the older release again, pause=%v: %v", pause, refusal)
 		}
 	}
@@ -165,7 +165,7 @@ func TestAvailabilityPoliciesWaitUntilEveryVoterKnowsThem(t *testing.T) {
 // registerVoter2 registers controller 2 with a level of goals.Feature.
 func registerVoter2(t *testing.T, c *Controller, level int16) {
 	registration := registrationOf(2)
-	registration.Features = []kmsg.ControllerRegistrationRequestFeature{{Name: query.GoalsFeature, MaxSupportedVersion: level}}
+	registration.Features = []kmsg.ControllerRegistrationRequestFeature{{Name: report.GoalsFeature, MaxSupportedVersion: level}}
 	handle[*kmsg.ControllerRegistrationResponse](t, c, registration)
 }
 
@@ -185,7 +185,7 @@ func TestNoBrokerSharesItsIDWithGoals(t *testing.T) {
 	if manual.Refusal == nil || process.Refusal == nil || process.Refusal.Message != manual.Refusal.Message {
 		t.Errorf("a broker would load the goals as its configs: %v, %v", manual.Refusal, process.Refusal)
 	}
-	changeGoals(t, c, script, query.GoalChange{Undo: draining(11).Add, Store: true})
+	changeGoals(t, c, script, report.GoalChange{Undo: draining(11).Add, Store: true})
 	registerManually(t, c, ownstate.BrokerID, 1)
 	if changeGoals(t, c, script, draining(11)) == nil {
 		t.Error("the goals have become the configs of a broker")
@@ -216,7 +216,7 @@ func TestGoalsNeedThePermissionsForReassignmentsAndConfigs(t *testing.T) {
 			t.Errorf("the refusal names a hidden topic: %v", refusal)
 		}
 		for _, topic := range []string{"orders", "missing"} {
-			change := query.GoalChange{Add: []query.Goal{{Kind: query.GoalReplicas, Topic: topic, Replicas: 1}}}
+			change := report.GoalChange{Add: []report.Goal{{Kind: report.GoalReplicas, Topic: topic, Replicas: 1}}}
 			if refusal := changeGoals(t, c, script, change); refusal == nil || refusal.Err != lacking.err {
 				t.Errorf("fewer replicas for %s without %v on %s: %v", topic, lacking.op, lacking.name, refusal)
 			}
@@ -278,7 +278,7 @@ func BenchmarkPlanningBesideChanges(b *testing.B) {
 			took, mostLive = append(took, time.Since(began)), max(mostLive, live())
 		}
 	}
-	rebalance := []query.Goal{{Kind: query.GoalRebalance}}
+	rebalance := []report.Goal{{Kind: report.GoalRebalance}}
 	for b.Loop() {
 		runtime.GC()
 		quiet, stop := context.WithTimeout(b.Context(), 3*time.Second)
@@ -289,13 +289,13 @@ func BenchmarkPlanningBesideChanges(b *testing.B) {
 		go func() {
 			defer close(done)
 			began := time.Now()
-			changeGoals(b, c, script, query.GoalChange{Add: rebalance, Store: true})
+			changeGoals(b, c, script, report.GoalChange{Add: rebalance, Store: true})
 			planning = time.Since(began)
-			awaitImage(b, c, query.Throttling)
+			awaitImage(b, c, report.Throttling)
 			<-time.After(3 * time.Second)
 		}()
 		during, most := changes(done)
-		changeGoals(b, c, script, query.GoalChange{Undo: rebalance, Store: true})
+		changeGoals(b, c, script, report.GoalChange{Undo: rebalance, Store: true})
 		awaitImage(b, c, func(img *image.Image) bool { return !goals.Stored(img) })
 		b.ReportMetric(planning.Seconds(), "s/preview")
 		b.ReportMetric((most-heap)/1e6, "MB-more")

@@ -8,13 +8,13 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // ReplicaSizes returns recent sizes from the balancer's cache, and collects them if necessary. It waits only a few seconds
 // for a broker. If topic is not nil, the sizes are from after its creation. The result is nil without Config.AskLogDirs.
 // A standby reports a failure for each broker, because only the active controller may send requests that can block a handler.
-func (c *Controller) ReplicaSizes(ctx context.Context, topic *image.Topic) *query.Sizes {
+func (c *Controller) ReplicaSizes(ctx context.Context, topic *image.Topic) *report.Sizes {
 	collector := &c.balancing.collector
 	if !collector.Client.CanDescribeReplicas() {
 		return nil
@@ -30,8 +30,8 @@ func (c *Controller) ReplicaSizes(ctx context.Context, topic *image.Topic) *quer
 	return collector.Summary(ctx, q, topic)
 }
 
-func sizesOfStandby(img *image.Image) *query.Sizes {
-	sizes := &query.Sizes{Failures: map[int32]string{}}
+func sizesOfStandby(img *image.Image) *report.Sizes {
+	sizes := &report.Sizes{Failures: map[int32]string{}}
 	for b := range img.Brokers() {
 		sizes.Failures[b.ID] = "only the active controller queries it for sizes, and this standby cannot reach that node's HTTP API"
 	}
@@ -40,7 +40,7 @@ func sizesOfStandby(img *image.Image) *query.Sizes {
 
 // BrokerConfigs asks some brokers for all their configs. It waits only a few seconds for a broker. The result is nil without
 // Config.AskConfigs.
-func (c *Controller) BrokerConfigs(ctx context.Context, brokers []int32) *query.ConfigAnswers {
+func (c *Controller) BrokerConfigs(ctx context.Context, brokers []int32) *report.ConfigAnswers {
 	if !c.brokerConfigs.hasAll {
 		return nil
 	}

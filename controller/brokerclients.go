@@ -8,19 +8,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
-// describeBrokerClient answers a forwarded DescribeQuorum with query.ClientTag, and returns nil for any other request. It needs
+// describeBrokerClient answers a forwarded DescribeQuorum with report.ClientTag, and returns nil for any other request. It needs
 // no permission, because the response has only the caller's own principal and host.
 func describeBrokerClient(from access.Caller, req kmsg.Request) kmsg.Response {
 	describe, isDescribeQuorum := req.(*kmsg.DescribeQuorumRequest)
-	if !isDescribeQuorum || from.Forwarder == "" || !hasTag(describe, query.ClientTag) {
+	if !isDescribeQuorum || from.Forwarder == "" || !hasTag(describe, report.ClientTag) {
 		return nil
 	}
 
 	resp := describe.ResponseKind().(*kmsg.DescribeQuorumResponse)
-	client, _ := json.Marshal(query.BrokerClient{Principal: from.Principal, Host: from.Host}) // Plain data cannot fail to encode.
-	resp.UnknownTags.Set(query.ClientTag, client)
+	client, _ := json.Marshal(report.BrokerClient{Principal: from.Principal, Host: from.Host}) // Plain data cannot fail to encode.
+	resp.UnknownTags.Set(report.ClientTag, client)
 	return resp
 }

@@ -6,14 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 func TestClientOfABrokerLearnsItsIdentityAndNothingElse(t *testing.T) {
 	closed, _ := access.New("User:broker", "")
 	c, _ := startWith(t, func(cfg *Config) { cfg.Settings.Authorizer = closed })
 	req := describeQuorumRequest()
-	req.UnknownTags.Set(query.ClientTag, nil)
+	req.UnknownTags.Set(report.ClientTag, nil)
 
 	outer, err := c.Handle(t.Context(), access.Caller{Principal: "User:broker", Host: "10.0.0.1"}, forward(req))
 	if err != nil {

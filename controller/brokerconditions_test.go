@@ -7,12 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/internal/writer"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
-func (b *brokerProcess) condition() query.Condition { return b.c.BrokerAccounts()[b.id].Condition }
+func (b *brokerProcess) condition() report.Condition { return b.c.BrokerAccounts()[b.id].Condition }
 
-func (b *brokerProcess) wantCondition(want query.Condition) {
+func (b *brokerProcess) wantCondition(want report.Condition) {
 	b.t.Helper()
 	if got := b.condition(); got != want {
 		b.t.Fatalf("broker %d is %s, want %s", b.id, got, want)
@@ -26,7 +26,7 @@ type habit struct {
 }
 
 // behave lets a broker follow a habit while the log grows, and returns its conditions in their order.
-func (b *brokerProcess) behave(h habit, d time.Duration) (seen []query.Condition) {
+func (b *brokerProcess) behave(h habit, d time.Duration) (seen []report.Condition) {
 	const step = 500 * time.Millisecond
 	var ends []int64
 	for at := step; at <= d; at += step {
@@ -53,16 +53,16 @@ func TestAccountOfABrokerChangesOnlyWithItsHabit(t *testing.T) {
 	for name, test := range map[string]struct {
 		habit
 		lasts time.Duration
-		want  query.Condition
+		want  report.Condition
 	}{
-		"well":                     {well, time.Minute, query.Serving},
-		"rare heartbeats":          {habit{6 * s, 0, true}, time.Minute, query.Serving},
-		"always a little behind":   {habit{2 * s, 3 * s, true}, time.Minute, query.Serving},
-		"always far behind":        {habit{2 * s, 15 * s, true}, time.Minute, query.Lagging},
-		"gets no metadata":         {habit{2 * s, time.Hour, true}, time.Minute, query.Lagging},
-		"asks for no metadata":     {habit{2 * s, 0, false}, time.Minute, query.Lagging},
-		"frozen":                   {habit{}, 6 * s, query.Silent},
-		"fetches, but never beats": {habit{0, 0, true}, 6 * s, query.Silent},
+		"well":                     {well, time.Minute, report.Serving},
+		"rare heartbeats":          {habit{6 * s, 0, true}, time.Minute, report.Serving},
+		"always a little behind":   {habit{2 * s, 3 * s, true}, time.Minute, report.Serving},
+		"always far behind":        {habit{2 * s, 15 * s, true}, time.Minute, report.Lagging},
+		"gets no metadata":         {habit{2 * s, time.Hour, true}, time.Minute, report.Lagging},
+		"asks for no metadata":     {habit{2 * s, 0, false}, time.Minute, report.Lagging},
+		"frozen":                   {habit{}, 6 * s, report.Silent},
+		"fetches, but never beats": {habit{0, 0, true}, 6 * s, report.Silent},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, nil, func(s *site) {
@@ -71,11 +71,11 @@ func TestAccountOfABrokerChangesOnlyWithItsHabit(t *testing.T) {
 					a.behave(well, 4*time.Second)
 				}
 				seen := a.behave(test.habit, test.lasts)
-				if seen[0] != query.Serving || len(seen) > 2 || seen[len(seen)-1] != test.want {
+				if seen[0] != report.Serving || len(seen) > 2 || seen[len(seen)-1] != test.want {
 					s.t.Errorf("it was %v, want %s in the end", seen, test.want)
 				}
 				a.behave(well, 6*time.Second)
-				a.wantCondition(query.Serving)
+				a.wantCondition(report.Serving)
 			})
 		})
 	}
@@ -88,14 +88,14 @@ func TestNewActiveControllerKnowsNoBrokerUntilItFollows(t *testing.T) {
 		before := s.l.EndOffset()
 		s.l.lead(2)
 		s.pass(time.Second)
-		a.wantCondition(query.Unheard)
+		a.wantCondition(report.Unheard)
 		if manual := s.c.BrokerAccounts()[12]; !manual.Condition.Serves() {
 			s.t.Errorf("a broker without a process is %+v", manual)
 		}
 		a.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.CurrentMetadataOffset = before - 1 })
-		a.wantCondition(query.Unheard)
+		a.wantCondition(report.Unheard)
 		a.beat(nil)
-		a.wantCondition(query.Serving)
+		a.wantCondition(report.Serving)
 	})
 }
 
@@ -107,11 +107,11 @@ func TestAccountHasTheSignsOfACrashThatFenceNobody(t *testing.T) {
 		b.crash()
 		c.listen(unreachable)
 		c.disconnect()
-		a.wantCondition(query.Fenced)
-		b.wantCondition(query.Crashed)
-		c.wantCondition(query.Disconnected)
+		a.wantCondition(report.Fenced)
+		b.wantCondition(report.Crashed)
+		c.wantCondition(report.Disconnected)
 		c.connect()
-		c.wantCondition(query.Serving)
+		c.wantCondition(report.Serving)
 	})
 }
 
@@ -120,7 +120,7 @@ func TestFetchesOfTheNextProcessDoNotReviveABroker(t *testing.T) {
 		a := s.startBroker(11, "") // then its machine loses power, and starts again
 		a.fetches = s.t.Context()
 		a.behave(habit{fetches: true}, 5*time.Second)
-		a.wantCondition(query.Silent)
+		a.wantCondition(report.Silent)
 	})
 }
 
@@ -139,12 +139,12 @@ func TestAccountTellsAStartFromAStop(t *testing.T) {
 	inSite(t, nil, func(s *site) {
 		a := s.startBroker(11, "")
 		a.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
-		a.wantCondition(query.Starting)
+		a.wantCondition(report.Starting)
 		a.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.Version, r.OfflineLogDirs = 1, a.registration.LogDirs[:1] })
 		if got := s.c.BrokerAccounts()[11]; !got.Condition.Serves() || got.FailedDirs != 1 {
 			s.t.Errorf("with a failed directory: %+v", got)
 		}
 		a.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true })
-		a.wantCondition(query.Fenced)
+		a.wantCondition(report.Fenced)
 	})
 }

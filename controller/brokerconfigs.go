@@ -9,7 +9,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokergate"
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // configsWatchInterval is the time between two looks at the stored min.insync.replicas and the age of the brokers' answers.
@@ -87,7 +87,7 @@ func (state *brokerConfigs) staticMinISRs(img *image.Image) func(broker int32) i
 
 // BrokerMinISRs compares the stored min.insync.replicas with what each broker has reported, by broker id. Only the active
 // controller keeps that up to date, and only with Config.AskConfigs.
-func (c *Controller) BrokerMinISRs() map[int32]query.BrokerMinISR {
+func (c *Controller) BrokerMinISRs() map[int32]report.BrokerMinISR {
 	if !c.brokerConfigs.hasAll {
 		return nil
 	}

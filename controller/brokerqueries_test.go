@@ -12,7 +12,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/handlerpool"
 	"yakt/integration/harness/tier"
 	"yakt/records"
@@ -112,7 +112,7 @@ func testHungLeader(t *testing.T, duration time.Duration) {
 
 		s.pools[11].Set(handlerpool.Faults{})
 		s.wait(60)
-		s.brokers[11].wantCondition(query.QueriesSuspended)
+		s.brokers[11].wantCondition(report.QueriesSuspended)
 		for broker, want := range map[int32]bool{11: true, 12: true, 99: false} {
 			if refusal := s.resumeQueries(broker); (refusal == nil) != want || (!want && refusal.Err != kerr.BrokerIDNotRegistered) {
 				s.t.Errorf("the refusal for broker %d is %v", broker, refusal)
@@ -130,7 +130,7 @@ func TestBrokerWithAHungDiskLeadsUntilItAnswersNothing(t *testing.T) {
 		s.turnOnPolicies()
 		s.pools[11].Set(handlerpool.Faults{DiskHangs: true})
 		s.wait(300)
-		s.brokers[11].wantCondition(query.Hung)
+		s.brokers[11].wantCondition(report.Hung)
 		s.wantLeader(11)
 
 		s.pools[11].Set(handlerpool.Faults{DiskHangs: true, BlockedByClients: handlerpool.Size})
@@ -146,13 +146,13 @@ func TestLostResponsesSuspendQueriesUntilAnOperatorResumesThem(t *testing.T) {
 		s.wait(60)
 		s.failOver()
 		s.wait(120)
-		s.brokers[13].wantCondition(query.QueriesSuspended)
+		s.brokers[13].wantCondition(report.QueriesSuspended)
 
 		if refusal := s.resumeQueries(13); refusal != nil {
 			s.t.Fatal(refusal)
 		}
 		s.wait(5)
-		s.brokers[13].wantCondition(query.Serving)
+		s.brokers[13].wantCondition(report.Serving)
 	})
 }
 
@@ -161,7 +161,7 @@ func TestMetadataThatResumesEndsTheSuspension(t *testing.T) {
 		sick := s.brokers[13]
 		s.pools[13].Set(handlerpool.Faults{DiskHangs: true, ClosesAfter: time.Minute})
 		s.wait(120)
-		sick.wantCondition(query.QueriesSuspended)
+		sick.wantCondition(report.QueriesSuspended)
 
 		stuckAt := s.l.EndOffset() - 1
 		s.setTopicConfig("retention.ms", "1000")
@@ -174,7 +174,7 @@ func TestMetadataThatResumesEndsTheSuspension(t *testing.T) {
 
 		s.pools[13].Set(handlerpool.Faults{})
 		s.wait(5)
-		sick.wantCondition(query.Serving)
+		sick.wantCondition(report.Serving)
 	})
 }
 
@@ -190,7 +190,7 @@ func TestBrokerAtItsConnectionLimitIsNoSuccessorAndIsNotDemoted(t *testing.T) {
 				s.t.Fatalf("a stop may rely on the account %+v", account)
 			}
 		}
-		s.brokers[11].wantCondition(query.Unresponsive)
+		s.brokers[11].wantCondition(report.Unresponsive)
 		s.wantLeader(11)
 	})
 }
@@ -201,7 +201,7 @@ func (s pooledSite) suspendLongestLog() {
 	s.boot(12, 100)
 	s.pools[12].Set(handlerpool.Faults{DiskHangs: true})
 	s.wait(60)
-	s.brokers[12].wantCondition(query.Hung)
+	s.brokers[12].wantCondition(report.Hung)
 }
 
 func TestBestLogWinsAlthoughAnotherDiskOfItsBrokerHangs(t *testing.T) {

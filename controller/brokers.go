@@ -21,6 +21,7 @@ import (
 	"yakt/controller/internal/writer/fair"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // confirmationsPerSession is how often in one session timeout a majority must confirm this node as the
@@ -172,7 +173,7 @@ func (c *Controller) noteOtherCluster(from access.Caller, req *kmsg.FetchRequest
 }
 
 // RefusedBrokers returns the brokers that this node has refused lately, unless their id has registered since.
-func (c *Controller) RefusedBrokers() (all []query.RefusedBroker) { return c.brokers.RefusedBrokers() }
+func (c *Controller) RefusedBrokers() (all []report.RefusedBroker) { return c.brokers.RefusedBrokers() }
 
 // HasBrokers reports whether any broker has used this cluster: this process has had a heartbeat, or a
 // registration is at or after the offset since. An older one shows nothing: a backup has unfenced brokers too.
@@ -187,15 +188,15 @@ func (c *Controller) HasBrokers(since int64) bool {
 
 // BrokerAccounts returns, for each registered broker, whether it serves and what shows that. It returns
 // nil unless this node is the active controller.
-func (c *Controller) BrokerAccounts() map[int32]query.Account {
+func (c *Controller) BrokerAccounts() map[int32]report.Account {
 	if !c.Active() {
 		return nil
 	}
 
 	now := c.clock()
 	img := c.Image()
-	hasNewReplicas := query.BrokersWithNewReplicas(img)
-	accounts := map[int32]query.Account{}
+	hasNewReplicas := report.BrokersWithNewReplicas(img)
+	accounts := map[int32]report.Account{}
 	for broker := range img.Brokers() {
 		account := c.brokers.Describe(broker, now)
 		account.NewDirectory = hasNewReplicas[broker.ID] && account.FailedDirs == 0

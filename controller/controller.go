@@ -36,7 +36,7 @@ import (
 	"yakt/controller/internal/writer"
 	"yakt/controller/internal/writer/fair"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -157,7 +157,7 @@ func New(cfg Config) *Controller {
 	c.lease.expire() // This creates the channel on which requests learn of the next expiry.
 
 	c.balancing.configure(&cfg, gate, c.brokerConfigs.cache)
-	c.recovering.configure(&cfg, &c.balancing.collector, func(b *image.Broker, now time.Time) query.Account {
+	c.recovering.configure(&cfg, &c.balancing.collector, func(b *image.Broker, now time.Time) report.Account {
 		return c.brokers.Describe(b, now)
 	})
 

@@ -12,7 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/dummies"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // catchUpTime passes in virtual time.
@@ -86,7 +86,7 @@ func TestDummiesFinishAReassignmentAndADrain(t *testing.T) {
 			t.Fatal(refusal)
 		}
 		expectOrders(t, c, 5*catchUpTime, []int32{101, 103}, []int32{101, 103})
-		if progress := c.GoalProgress(); progress.State != query.GoalsReached || progress.Endless != "" {
+		if progress := c.GoalProgress(); progress.State != report.GoalsReached || progress.Endless != "" {
 			t.Errorf("got %+v", progress)
 		}
 	})
@@ -119,7 +119,7 @@ func TestWithoutCatchUpDummiesStayBehindAndTheBalancerSaysSo(t *testing.T) {
 		}
 
 		expectOrders(t, c, time.Minute, []int32{101, 102, 103}, []int32{101, 102})
-		if progress := c.GoalProgress(); progress.State != query.GoalsMoving || progress.Endless == "" {
+		if progress := c.GoalProgress(); progress.State != report.GoalsMoving || progress.Endless == "" {
 			t.Errorf("got %+v", progress)
 		}
 	})

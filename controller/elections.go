@@ -12,7 +12,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -22,7 +22,7 @@ type Elections struct {
 	// Records has one record for each election that has succeeded, or would succeed in a dry run.
 	Records []records.Record
 	// Findings has what the brokers have told about the logs of a partition, or how long its election has to wait.
-	Findings map[image.Place]query.Finding
+	Findings map[image.Place]report.Finding
 }
 
 // HoldElections answers a request that names its partitions, but first asks the brokers about their logs. A

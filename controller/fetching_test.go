@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // registerSilently registers a new process that sends no heartbeat, and opens its connections.
@@ -39,7 +39,7 @@ func TestRegisteredBrokerIsStartingWhileItFetches(t *testing.T) {
 		a.onlyFetch(time.Minute)
 		a.wantFetching(true)
 		a.wantFenced(true)
-		a.wantCondition(query.Fenced)
+		a.wantCondition(report.Fenced)
 
 		s.failOver()
 		a.fetches, a.endFetches = context.WithCancel(s.t.Context())

@@ -18,7 +18,7 @@ import (
 	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // firstGoalsLevel is the level of goals.Feature with which a release knows goals at all.
@@ -27,11 +27,11 @@ const firstGoalsLevel = 1
 // ChangeGoals returns the preview of a change of the balancer's goals, and stores the change if it
 // says so. It checks the caller's permissions. An error means that ctx ended first.
 func (c *Controller) ChangeGoals(
-	ctx context.Context, from access.Caller, change query.GoalChange,
-) (query.Preview, *plan.Refusal, error) {
-	var preview query.Preview
+	ctx context.Context, from access.Caller, change report.GoalChange,
+) (report.Preview, *plan.Refusal, error) {
+	var preview report.Preview
 	done := make(chan *plan.Refusal, 1)
-	c.SubmitGoals(ctx, from, change, func(p query.Preview, refusal *plan.Refusal) {
+	c.SubmitGoals(ctx, from, change, func(p report.Preview, refusal *plan.Refusal) {
 		preview = p
 		done <- refusal
 	})
@@ -40,14 +40,14 @@ func (c *Controller) ChangeGoals(
 	case refusal := <-done:
 		return preview, refusal, nil
 	case <-ctx.Done():
-		return query.Preview{}, nil, fmt.Errorf("controller: ChangeGoals: %w", ctx.Err())
+		return report.Preview{}, nil, fmt.Errorf("controller: ChangeGoals: %w", ctx.Err())
 	}
 }
 
 // SubmitGoals is ChangeGoals without the wait for the commit. It calls respond exactly once, on this
 // goroutine or on the one that runs Step.
 func (c *Controller) SubmitGoals(
-	ctx context.Context, from access.Caller, change query.GoalChange, respond func(query.Preview, *plan.Refusal),
+	ctx context.Context, from access.Caller, change report.GoalChange, respond func(report.Preview, *plan.Refusal),
 ) {
 	proposal, refusal := c.proposeGoals(ctx, from, change)
 	if refusal != nil || !change.Store {
@@ -65,7 +65,7 @@ func (c *Controller) SubmitGoals(
 
 // proposeGoals checks a change of the goals and the caller's permissions, and plans the work that the change means.
 func (c *Controller) proposeGoals(
-	ctx context.Context, from access.Caller, change query.GoalChange,
+	ctx context.Context, from access.Caller, change report.GoalChange,
 ) (balance.Proposal, *plan.Refusal) {
 	if refusal := c.checkMayChangeGoals(from, change); refusal != nil {
 		return balance.Proposal{}, refusal
@@ -118,7 +118,7 @@ func (b *balancing) beginPreview(ctx context.Context) *plan.Refusal {
 func (b *balancing) endPreview() { <-b.previewSlot }
 
 // checkMayChangeGoals makes the checks of a change that need no plan.
-func (c *Controller) checkMayChangeGoals(from access.Caller, change query.GoalChange) *plan.Refusal {
+func (c *Controller) checkMayChangeGoals(from access.Caller, change report.GoalChange) *plan.Refusal {
 	cluster := c.cluster()
 	if cluster.Accounts == nil {
 		return errNotController
@@ -215,24 +215,24 @@ func newestPartOf(change plan.PolicyChange) (what string, level int16) {
 // TryPolicies returns what the policies would do under some assumptions, and changes nothing. It costs as much as the
 // preview of a goal, so the caller needs the same permissions on the cluster.
 func (c *Controller) TryPolicies(
-	ctx context.Context, from access.Caller, assumed query.TrialAssumptions,
-) (query.PolicyTrial, *plan.Refusal) {
-	if refusal := c.checkMayChangeGoals(from, query.GoalChange{}); refusal != nil {
-		return query.PolicyTrial{}, refusal
+	ctx context.Context, from access.Caller, assumed report.TrialAssumptions,
+) (report.PolicyTrial, *plan.Refusal) {
+	if refusal := c.checkMayChangeGoals(from, report.GoalChange{}); refusal != nil {
+		return report.PolicyTrial{}, refusal
 	}
 	if refusal := c.balancing.beginPreview(ctx); refusal != nil {
-		return query.PolicyTrial{}, refusal
+		return report.PolicyTrial{}, refusal
 	}
 	defer c.balancing.endPreview()
 
 	balancer := c.balancing.balancer.Load()
 	cluster := c.cluster()
 	if balancer == nil || cluster.Accounts == nil {
-		return query.PolicyTrial{}, errNotController
+		return report.PolicyTrial{}, errNotController
 	}
 	trial, refusal := balancer.Try(cluster, *c.settings, &c.balancing.collector, assumed)
 	if refusal != nil {
-		return query.PolicyTrial{}, refusal
+		return report.PolicyTrial{}, refusal
 	}
 	if policy := c.demoting.term.Load(); policy != nil {
 		policy.Try(cluster.Image, c.clock(), assumed, &trial)
@@ -267,7 +267,7 @@ func (c *Controller) storeOperatorChange(
 
 // Watched returns what this node sees of the brokers' disks, and what the policies are about to do. It is
 // quick, and returns nil unless this node is the active controller.
-func (c *Controller) Watched() *query.Watch {
+func (c *Controller) Watched() *report.Watch {
 	balancer := c.balancing.balancer.Load()
 	if balancer == nil {
 		return nil
@@ -290,7 +290,7 @@ func (c *Controller) Watched() *query.Watch {
 
 // GoalProgress says how far the goals are. It is quick, and returns nil unless this node is the
 // active controller.
-func (c *Controller) GoalProgress() *query.Progress {
+func (c *Controller) GoalProgress() *report.Progress {
 	balancer := c.balancing.balancer.Load()
 	if balancer == nil {
 		return nil
@@ -301,7 +301,7 @@ func (c *Controller) GoalProgress() *query.Progress {
 // BrokerLoads returns what each broker holds now and once the goals are reached, or nil unless this
 // node is the active controller. It reads all partitions. It does not wait for the brokers' sizes,
 // so bytes may appear only in a later call.
-func (c *Controller) BrokerLoads() []query.BrokerLoad {
+func (c *Controller) BrokerLoads() []report.BrokerLoad {
 	balancer := c.balancing.balancer.Load()
 	cluster := c.cluster()
 	if balancer == nil || cluster.Accounts == nil {

@@ -9,7 +9,7 @@ import (
 
 	"yakt/controller/internal/balance"
 	"yakt/controller/internal/writer"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // returnOperation stands for these elections in logs, and as the author of their records.
@@ -52,7 +52,7 @@ func (c *Controller) returnLeaders(now time.Time) {
 }
 
 // LeaderReturns returns the running brokers that wait for automatic preferred leader elections. It returns nil on a standby.
-func (c *Controller) LeaderReturns() []query.LeaderReturn {
+func (c *Controller) LeaderReturns() []report.LeaderReturn {
 	term := c.returning.term.Load()
 	if term == nil || c.Image().NumUnpreferred() == 0 { // The report can be a moment older than the image.
 		return nil

@@ -14,7 +14,7 @@ import (
 	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/replay"
 	"yakt/integration/harness/tier"
 	"yakt/records"
@@ -221,7 +221,7 @@ func TestInSyncReplicasThatAnOlderReleaseHasForgottenCanLead(t *testing.T) {
 				admissions = append(admissions, change)
 			}
 			o.write(admissions...)
-			atRisk := func() int { return query.BrokerFaults{}.StopRisks(o.c.Image())[0].Offline }
+			atRisk := func() int { return report.BrokerFaults{}.StopRisks(o.c.Image())[0].Offline }
 
 			o.failOver()
 			o.run(2*time.Second, o.keeper)

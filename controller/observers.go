@@ -11,7 +11,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/internal/observers"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // fetch serves Fetch v4–18. The request is also evidence that its broker lives, which is noted on arrival.
@@ -38,13 +38,13 @@ func fetchSnapshot(
 
 // describeQuorum serves DescribeQuorum v0–2.
 //
-// If the request has YAKt's own tagged field query.StopRisksTag, the active controller puts the risks of
+// If the request has YAKt's own tagged field report.StopRisksTag, the active controller puts the risks of
 // stopping each broker into the same field of the response. A client could not count these risks itself:
 // ACLs may hide topics from it without an error.
 func describeQuorum(
 	c *Controller, _ context.Context, _ access.Caller, req *kmsg.DescribeQuorumRequest,
 ) (answer, error) {
-	wantsRisks := hasTag(req, query.StopRisksTag)
+	wantsRisks := hasTag(req, report.StopRisksTag)
 	resp, notLeader := c.observers.DescribeQuorum(req)
 	a := answer{response: resp, notController: notLeader}
 	if !wantsRisks || notLeader {
@@ -56,10 +56,10 @@ func describeQuorum(
 	}
 
 	img := c.Image()
-	isGone := func(account query.Account) bool { return !account.CanTakeOver() }
-	risks := query.FaultsOf(accounts, isGone, c.brokerConfigs.staticMinISRs(img)).StopRisks(img)
+	isGone := func(account report.Account) bool { return !account.CanTakeOver() }
+	risks := report.FaultsOf(accounts, isGone, c.brokerConfigs.staticMinISRs(img)).StopRisks(img)
 	encoded, err := json.Marshal(risks)
-	resp.UnknownTags.Set(query.StopRisksTag, encoded)
+	resp.UnknownTags.Set(report.StopRisksTag, encoded)
 	return a, err
 }
 
@@ -89,4 +89,4 @@ func (c *Controller) WaitingBrokers() (ids []int32) { return c.observers.Waiting
 
 // BrokersAhead returns the brokers, registered or not, that keep fetching from a position which this node's log does not
 // have. On a standby, that may only mean that the node lags.
-func (c *Controller) BrokersAhead() []query.BrokerAhead { return c.observers.BrokersAhead() }
+func (c *Controller) BrokersAhead() []report.BrokerAhead { return c.observers.BrokersAhead() }

@@ -11,12 +11,12 @@ import (
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // ForecastReassignments applies the balancer's checks of disks, racks and stalls to some reassignments. It runs beside the
 // writer, waits only a few seconds for a broker, and checks no permission.
-func (c *Controller) ForecastReassignments(ctx context.Context, orders []query.PartitionOrder) query.Forecast {
+func (c *Controller) ForecastReassignments(ctx context.Context, orders []report.PartitionOrder) report.Forecast {
 	cluster := c.cluster()
 	return cluster.Forecast(orders, func() *brokerinfo.Sizes {
 		if cluster.Accounts == nil {

@@ -15,7 +15,7 @@ import (
 	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 const (
@@ -44,7 +44,7 @@ type recovering struct {
 
 // configure turns unclean recovery on, if the config allows it.
 func (r *recovering) configure(
-	cfg *Config, collector *brokerinfo.Collector, account func(*image.Broker, time.Time) query.Account,
+	cfg *Config, collector *brokerinfo.Collector, account func(*image.Broker, time.Time) report.Account,
 ) {
 	if cfg.AskOffsets == nil || cfg.RecoveryTimeout <= 0 {
 		return
@@ -171,7 +171,7 @@ func admitElections(c *Controller, op writer.Operation) {
 
 // Recoveries returns what the elections that go by the replicas' logs wait for. It returns nil on a standby, and if
 // elections go by the metadata alone.
-func (c *Controller) Recoveries() *query.Recoveries {
+func (c *Controller) Recoveries() *report.Recoveries {
 	term := c.recovering.term.Load()
 	if term == nil {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 const (
@@ -103,7 +103,7 @@ func (c *Controller) continuity(img *image.Image, now time.Time) func(*image.Bro
 func (c *Controller) ElectRestored(
 	ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest, includeEmpty, dryRun bool,
 ) (Elections, error) {
-	var findings map[image.Place]query.Finding
+	var findings map[image.Place]report.Finding
 	held, err := c.runElections(ctx, from, "ElectLeaders", req, dryRun, func(v *plan.View) (planned plan.Result) {
 		if term := c.recovering.term.Load(); term != nil {
 			v = term.WithRestoredLogs(v)

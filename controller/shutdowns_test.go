@@ -15,7 +15,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -263,21 +263,21 @@ func TestWhichShutdownsAreDelayed(t *testing.T) {
 		}), true},
 
 		"the replica has just shut down": {func(r *rollingSite) { r.terminate(r.a) }, false},
-		"the replica has died again":     {restarted(func(r *rollingSite) { delete(r.heartbeats, r.a); r.runFor(query.LongPause) }), false},
+		"the replica has died again":     {restarted(func(r *rollingSite) { delete(r.heartbeats, r.a); r.runFor(report.LongPause) }), false},
 		"the replica's start has failed": {func(r *rollingSite) {
 			r.restartA(recoversLogs)
 			delete(r.heartbeats, r.a)
 			r.a.endBeats()
-			r.runFor(query.LongPause)
+			r.runFor(report.LongPause)
 		}, false},
 		"the replica is stalled": {restarted(func(r *rollingSite) {
 			r.heartbeats[r.a] = r.stalled()
-			r.runFor(query.LongPause + testSession)
+			r.runFor(report.LongPause + testSession)
 		}), false},
 		"the replica lags briefly": {restarted(func(r *rollingSite) {
 			r.heartbeats[r.a] = r.stalled()
 			r.runFor(7 * time.Second)
-			r.a.wantCondition(query.Lagging)
+			r.a.wantCondition(report.Lagging)
 		}), true},
 		"the replica may be on a failed disk": {restarted(func(r *rollingSite) { r.a.beat(r.a.reportsFailedDisk) }), false},
 		"the replica only fetches": {func(r *rollingSite) {
@@ -485,17 +485,17 @@ func TestDelayHasOneEvent(t *testing.T) {
 
 func TestDryRunNamesTheShutdownsThatWouldWait(t *testing.T) {
 	inRollingSite(t, func(r *rollingSite) {
-		want := func(assumed query.TrialAssumptions, text string) {
+		want := func(assumed report.TrialAssumptions, text string) {
 			t.Helper()
 			trial, refusal := r.site.c.TryPolicies(r.t.Context(), script, assumed)
 			if refusal != nil || !strings.Contains(strings.Join(trial.Notes, " "), text) {
 				t.Errorf("with %+v, the notes are %q (%v), want %q", assumed, trial.Notes, refusal, text)
 			}
 		}
-		want(query.TrialAssumptions{}, "would delay no shutdown")
+		want(report.TrialAssumptions{}, "would delay no shutdown")
 		r.restartA(nil)
-		want(query.TrialAssumptions{}, "would delay a shutdown of broker 12 or 13")
-		want(query.TrialAssumptions{Dead: []int32{11}}, "would delay no shutdown")
+		want(report.TrialAssumptions{}, "would delay a shutdown of broker 12 or 13")
+		want(report.TrialAssumptions{Dead: []int32{11}}, "would delay no shutdown")
 	})
 }
 
@@ -506,7 +506,7 @@ func TestDryRunSaysWhatTheShutdownDelayWouldDoIfItWereOn(t *testing.T) {
 		const policy = "max.shutdown.delay"
 		want := func(set map[string]string, wantNote string) {
 			t.Helper()
-			trial, refusal := r.site.c.TryPolicies(r.t.Context(), script, query.TrialAssumptions{Set: set})
+			trial, refusal := r.site.c.TryPolicies(r.t.Context(), script, report.TrialAssumptions{Set: set})
 			if refusal != nil {
 				r.t.Fatal(refusal)
 			}

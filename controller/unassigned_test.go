@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -43,8 +43,8 @@ func TestStopRisksCountNoUnassignedReplicaAfterADiskFailure(t *testing.T) {
 			req.Topics = []kmsg.DescribeQuorumRequestTopic{
 				{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
 			}
-			req.UnknownTags.Set(query.StopRisksTag, nil)
-			var risks []query.StopRisk
+			req.UnknownTags.Set(report.StopRisksTag, nil)
+			var risks []report.StopRisk
 			handle[*kmsg.DescribeQuorumResponse](s.t, s.c, req).UnknownTags.Each(func(_ uint32, value []byte) {
 				if err := json.Unmarshal(value, &risks); err != nil {
 					s.t.Fatal(err)

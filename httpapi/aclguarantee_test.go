@@ -9,7 +9,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -22,16 +22,16 @@ func TestPreviewOfAnACLNamesTheTopicsWhoseLogsItHides(t *testing.T) {
 		}
 	}
 	for name, tc := range map[string]struct {
-		restricted query.Permission
+		restricted report.Permission
 		created    *records.AccessControlEntry
 		want       string
 	}{
-		"a topic":             {query.Denied, grant("User:app", image.ACLLiteral, "pay"), "topic pay out"},
-		"a prefix":            {query.Denied, grant("User:app", image.ACLPrefixed, "pay"), "2 topics (pay, payments) out"},
-		"all topics":          {query.Denied, grant("User:app", image.ACLLiteral, "*"), "3 topics (audit, pay, payments) out"},
-		"no topic":            {query.Denied, grant("User:app", image.ACLLiteral, "other"), ""},
-		"the controller":      {query.Denied, grant("User:c", image.ACLLiteral, "pay"), ""},
-		"a super user":        {query.Allowed, grant("User:app", image.ACLLiteral, "pay"), ""},
+		"a topic":             {report.Denied, grant("User:app", image.ACLLiteral, "pay"), "topic pay out"},
+		"a prefix":            {report.Denied, grant("User:app", image.ACLPrefixed, "pay"), "2 topics (pay, payments) out"},
+		"all topics":          {report.Denied, grant("User:app", image.ACLLiteral, "*"), "3 topics (audit, pay, payments) out"},
+		"no topic":            {report.Denied, grant("User:app", image.ACLLiteral, "other"), ""},
+		"the controller":      {report.Denied, grant("User:c", image.ACLLiteral, "pay"), ""},
+		"a super user":        {report.Allowed, grant("User:app", image.ACLLiteral, "pay"), ""},
 		"a likely super user": {"", grant("User:app", image.ACLLiteral, "pay"), ""},
 	} {
 		c := newPlannedCluster()
@@ -39,7 +39,7 @@ func TestPreviewOfAnACLNamesTheTopicsWhoseLogsItHides(t *testing.T) {
 			c.replay(topicOn(topic, 1, 101, 102, 103)...)
 		}
 		for id := range c.node.LogAccess {
-			c.node.LogAccess[id] = query.LogAccess{Client: query.BrokerClient{Principal: "User:c"}, Open: query.Allowed, Restricted: tc.restricted}
+			c.node.LogAccess[id] = report.LogAccess{Client: report.BrokerClient{Principal: "User:c"}, Open: report.Allowed, Restricted: tc.restricted}
 		}
 
 		planned := securityPlan{before: viewer{image: c.Image()}, records: []records.Record{tc.created}}

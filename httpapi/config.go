@@ -17,7 +17,7 @@ import (
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -66,7 +66,7 @@ type Admin interface {
 	// PlanReassignments returns the response that a request would have, and changes nothing.
 	PlanReassignments(context.Context, access.Caller, *kmsg.AlterPartitionAssignmentsRequest) (kmsg.Response, error)
 	// ForecastReassignments says what some reassignments would cause.
-	ForecastReassignments(context.Context, []query.PartitionOrder) query.Forecast
+	ForecastReassignments(context.Context, []report.PartitionOrder) report.Forecast
 
 	// HoldElections asks the brokers about their logs, and then elects. winner is the broker that is to win unclean
 	// elections, or nil.
@@ -79,15 +79,15 @@ type Admin interface {
 	) (controller.Elections, error)
 
 	// ChangeGoals previews a change of the goals, and stores it if the change says so.
-	ChangeGoals(context.Context, access.Caller, query.GoalChange) (query.Preview, *plan.Refusal, error)
+	ChangeGoals(context.Context, access.Caller, report.GoalChange) (report.Preview, *plan.Refusal, error)
 	// GoalProgress says how far the goals are. It returns nil unless this node is the active controller.
-	GoalProgress() *query.Progress
+	GoalProgress() *report.Progress
 	// BrokerLoads returns what each broker holds now and once the goals are reached. It reads all partitions.
-	BrokerLoads() []query.BrokerLoad
+	BrokerLoads() []report.BrokerLoad
 	// ChangePolicies calls its last argument exactly once: with a refusal, or with nil when the change is committed.
 	ChangePolicies(context.Context, access.Caller, plan.PolicyChange, func(*plan.Refusal))
 	// TryPolicies returns what the policies would do under some assumptions.
-	TryPolicies(context.Context, access.Caller, query.TrialAssumptions) (query.PolicyTrial, *plan.Refusal)
+	TryPolicies(context.Context, access.Caller, report.TrialAssumptions) (report.PolicyTrial, *plan.Refusal)
 
 	// ChangeUser changes the credentials of a user.
 	ChangeUser(context.Context, access.Caller, plan.UserChange) (plan.ManualResponse, error)
@@ -99,9 +99,9 @@ type Admin interface {
 	PlanFeatures(*image.Image, *kmsg.UpdateFeaturesRequest) []records.Record
 
 	// ReplicaSizes returns recent sizes of the replicas, or nil if this node can ask no broker.
-	ReplicaSizes(context.Context, *image.Topic) *query.Sizes
+	ReplicaSizes(context.Context, *image.Topic) *report.Sizes
 	// BrokerConfigs asks some brokers for their configs. It returns nil if this node can ask no broker.
-	BrokerConfigs(ctx context.Context, brokers []int32) *query.ConfigAnswers
+	BrokerConfigs(ctx context.Context, brokers []int32) *report.ConfigAnswers
 	// BrokersWithoutAuthorizer returns the sorted ids of the brokers that are known to enforce no ACLs.
 	BrokersWithoutAuthorizer() []int32
 	// ResumeQueries lets the controller query a broker again, after unanswered requests have made it stop.

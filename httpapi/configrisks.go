@@ -16,6 +16,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -100,7 +101,7 @@ func (s *Server) brokerConfigRisks(r *changeRequest, resource string, edits map[
 
 // brokerConfigLayers returns the configs of some brokers. They are asked together, once a rule needs a value from a file.
 func (s *Server) brokerConfigLayers(r *changeRequest, v viewer, ids []int32) (all []risks.BrokerConfigs) {
-	answers := sync.OnceValue(func() query.ConfigAnswers {
+	answers := sync.OnceValue(func() report.ConfigAnswers {
 		answers, _ := s.askConfigs(r.Request, v, ids)
 		return answers
 	})

@@ -15,7 +15,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/internal/guarantee"
 	"yakt/httpapi/internal/health"
 	"yakt/httpapi/risks"
@@ -240,7 +240,7 @@ func (s *Server) newTopicGuaranteeRisks(r *changeRequest, body createTopicBody, 
 }
 
 // moveGuaranteeRisks judges new lists of replicas for some partitions.
-func (v viewer) moveGuaranteeRisks(judge *guarantee.Judge, orders []query.PartitionOrder) []risks.Risk {
+func (v viewer) moveGuaranteeRisks(judge *guarantee.Judge, orders []report.PartitionOrder) []risks.Risk {
 	targets := map[string][][]int32{}
 	for _, order := range orders {
 		targets[order.Topic] = append(targets[order.Topic], order.Replicas)
@@ -266,9 +266,9 @@ func (s *Server) judgeOf(ctx context.Context, v viewer) *guarantee.Judge {
 
 // reassignmentGuaranteeRisks judges a validated plan.
 func (s *Server) reassignmentGuaranteeRisks(r *changeRequest, entries []assignment) []risks.Risk {
-	var orders []query.PartitionOrder
+	var orders []report.PartitionOrder
 	for _, a := range entries {
-		orders = append(orders, query.PartitionOrder{Topic: a.Topic, Partition: a.Partition, Replicas: a.Replicas})
+		orders = append(orders, report.PartitionOrder{Topic: a.Topic, Partition: a.Partition, Replicas: a.Replicas})
 	}
 	v := s.viewerOf(r.Request)
 	return v.moveGuaranteeRisks(s.judgeOf(r.ctx, v), orders)
@@ -296,7 +296,7 @@ func (s *Server) cancellationGuaranteeRisks(r *changeRequest, selected []image.P
 
 // changeGoalsWithGuarantee is ChangeGoals with a note on the topics that the planned moves take out of the guarantee. The
 // balancer keeps each replication factor at min.insync.replicas or above, so only a move to an unfit broker does that.
-func (s *Server) changeGoalsWithGuarantee(r *changeRequest, change query.GoalChange) (query.Preview, *plan.Refusal, error) {
+func (s *Server) changeGoalsWithGuarantee(r *changeRequest, change report.GoalChange) (report.Preview, *plan.Refusal, error) {
 	if len(change.Add) == 0 {
 		return s.config.Admin.ChangeGoals(r.ctx, r.caller, change)
 	}

@@ -17,7 +17,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/internal/guarantee"
 	"yakt/httpapi/risks"
 	"yakt/integration/harness/testenv"
@@ -33,24 +33,24 @@ type plannedCluster struct {
 	// node is the report of the active controller.
 	node NodeFacts
 	// moves is the balancer's plan for any goal.
-	moves []query.PartitionOrder
+	moves []report.PartitionOrder
 }
 
 func newPlannedCluster() *plannedCluster {
 	c := &plannedCluster{
 		settings: plan.Settings{MinISR: 1, NumPartitions: 1, DefaultReplicationFactor: 3},
 		random:   testenv.Rand(),
-		node:     NodeFacts{ID: 1, Active: true, Elections: new(ElectionFacts), Recoveries: new(query.Recoveries)},
+		node:     NodeFacts{ID: 1, Active: true, Elections: new(ElectionFacts), Recoveries: new(report.Recoveries)},
 	}
 	c.settings.ControllerIDs = func(id int32) bool { return id == 1 || id == 2 }
-	c.node.BrokerMinISRs = map[int32]query.BrokerMinISR{}
-	c.node.LogAccess = map[int32]query.LogAccess{}
+	c.node.BrokerMinISRs = map[int32]report.BrokerMinISR{}
+	c.node.LogAccess = map[int32]report.LogAccess{}
 	c.replay(&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(records.LatestMetadataVersion)},
 		&records.FeatureLevel{Name: records.FeatureELRVersion, Level: 1}, nodeConfig("", configs.MinISR, "2"))
 	for id := int32(101); id <= 105; id++ {
 		c.replay(&records.RegisterBroker{BrokerID: id, IncarnationID: records.UUID{1}, Features: records.SupportedFeatures()})
-		c.node.BrokerMinISRs[id] = query.BrokerMinISR{Static: 2, Applied: 2}
-		c.node.LogAccess[id] = query.LogAccess{Open: query.Allowed}
+		c.node.BrokerMinISRs[id] = report.BrokerMinISR{Static: 2, Applied: 2}
+		c.node.LogAccess[id] = report.LogAccess{Open: report.Allowed}
 	}
 	return c
 }
@@ -112,8 +112,8 @@ func (c *plannedCluster) PlanFeatures(_ *image.Image, req *kmsg.UpdateFeaturesRe
 	return plan.UpdateFeatures(c.view(), &applied).Records
 }
 
-func (c *plannedCluster) ForecastReassignments(context.Context, []query.PartitionOrder) query.Forecast {
-	return query.Forecast{}
+func (c *plannedCluster) ForecastReassignments(context.Context, []report.PartitionOrder) report.Forecast {
+	return report.Forecast{}
 }
 
 func (c *plannedCluster) PlanReassignments(
@@ -122,15 +122,15 @@ func (c *plannedCluster) PlanReassignments(
 	return plan.AlterPartitionAssignments(c.view(), req).Response, nil
 }
 
-func (c *plannedCluster) ChangeGoals(_ context.Context, _ access.Caller, r query.GoalChange) (query.Preview, *plan.Refusal, error) {
+func (c *plannedCluster) ChangeGoals(_ context.Context, _ access.Caller, r report.GoalChange) (report.Preview, *plan.Refusal, error) {
 	if !r.ListMoves {
-		return query.Preview{}, nil, nil
+		return report.Preview{}, nil, nil
 	}
-	return query.Preview{Assignments: c.moves}, nil, nil
+	return report.Preview{Assignments: c.moves}, nil, nil
 }
 
-func (c *plannedCluster) GoalProgress() *query.Progress   { return nil }
-func (c *plannedCluster) BrokerLoads() []query.BrokerLoad { return nil }
+func (c *plannedCluster) GoalProgress() *report.Progress   { return nil }
+func (c *plannedCluster) BrokerLoads() []report.BrokerLoad { return nil }
 
 // httpChange is one request that changes something.
 type httpChange struct{ method, path, body string }
@@ -229,7 +229,7 @@ func newRandomCluster(r *rand.Rand) *plannedCluster {
 	case 1:
 		c.node.Recoveries.Unconfirmed = []int32{105}
 	case 2:
-		c.node.BrokerMinISRs[103] = query.BrokerMinISR{Applied: 1, TooLow: true}
+		c.node.BrokerMinISRs[103] = report.BrokerMinISR{Applied: 1, TooLow: true}
 		c.replay(topicConfig("topic-0", configs.MinISR, "2"), topicConfig("topic-1", configs.MinISR, "2"))
 	}
 	return c
@@ -346,11 +346,11 @@ func TestCancellationWarnsIfItTakesTheISRBelowTheMinimum(t *testing.T) {
 func TestGoalNamesTheTopicsThatMoveToAnUnfitBroker(t *testing.T) {
 	c := newPlannedCluster()
 	c.replay(slices.Concat(topicOn("exposed", 1, 101, 102, 103), topicOn("safe", 1, 101, 102, 103))...)
-	c.node.BrokerMinISRs[105] = query.BrokerMinISR{Applied: 1, TooLow: true}
-	c.moves = []query.PartitionOrder{{Topic: "exposed", Replicas: []int32{105, 102, 103}}, {Topic: "safe", Replicas: []int32{104, 102, 103}}}
+	c.node.BrokerMinISRs[105] = report.BrokerMinISR{Applied: 1, TooLow: true}
+	c.moves = []report.PartitionOrder{{Topic: "exposed", Replicas: []int32{105, 102, 103}}, {Topic: "safe", Replicas: []int32{104, 102, 103}}}
 
 	w := send(c.server(nil), "POST", "/v1/goals", `{"add": [{"kind": "drain", "broker": 101}]}`)
-	var preview query.Preview
+	var preview report.Preview
 	if err := json.Unmarshal(w.Body.Bytes(), &preview); err != nil || len(preview.Notes) != 1 || preview.Assignments != nil ||
 		!strings.Contains(preview.Notes[0], "takes topic exposed out") {
 		t.Errorf("got %s", w.Body)
@@ -363,7 +363,7 @@ func withoutELR(inFiles ...int) *plannedCluster {
 	c.replay(topicOn("a", 1, 101, 102, 103)...)
 	c.replay(&records.FeatureLevel{Name: records.FeatureELRVersion}, &records.Config{ResourceType: image.ConfigBroker, Name: configs.MinISR})
 	for id := range c.node.BrokerMinISRs {
-		c.node.BrokerMinISRs[id] = query.BrokerMinISR{Static: inFiles[int(id)%len(inFiles)]}
+		c.node.BrokerMinISRs[id] = report.BrokerMinISR{Static: inFiles[int(id)%len(inFiles)]}
 	}
 	return c
 }

@@ -11,7 +11,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -55,16 +55,16 @@ func (idleAdmin) ElectRestored(context.Context, access.Caller, *kmsg.ElectLeader
 	return controller.Elections{}, errIdle
 }
 
-func (idleAdmin) ChangeGoals(context.Context, access.Caller, query.GoalChange) (query.Preview, *plan.Refusal, error) {
-	return query.Preview{}, nil, errIdle
+func (idleAdmin) ChangeGoals(context.Context, access.Caller, report.GoalChange) (report.Preview, *plan.Refusal, error) {
+	return report.Preview{}, nil, errIdle
 }
 
 func (idleAdmin) ChangePolicies(_ context.Context, _ access.Caller, _ plan.PolicyChange, done func(*plan.Refusal)) {
 	done(idleRefusal)
 }
 
-func (idleAdmin) TryPolicies(context.Context, access.Caller, query.TrialAssumptions) (query.PolicyTrial, *plan.Refusal) {
-	return query.PolicyTrial{}, idleRefusal
+func (idleAdmin) TryPolicies(context.Context, access.Caller, report.TrialAssumptions) (report.PolicyTrial, *plan.Refusal) {
+	return report.PolicyTrial{}, idleRefusal
 }
 
 func (idleAdmin) PlanUserChange(*image.Image, access.Caller, plan.UserChange) (plan.ManualResponse, []records.Record) {
@@ -75,13 +75,13 @@ func (idleAdmin) PlanACLs(*image.Image, access.Caller, kmsg.Request) (kmsg.Respo
 	return nil, nil, errIdle
 }
 
-func (idleAdmin) ForecastReassignments(context.Context, []query.PartitionOrder) query.Forecast {
-	return query.Forecast{}
+func (idleAdmin) ForecastReassignments(context.Context, []report.PartitionOrder) report.Forecast {
+	return report.Forecast{}
 }
 
 func (idleAdmin) PlanFeatures(*image.Image, *kmsg.UpdateFeaturesRequest) []records.Record { return nil }
-func (idleAdmin) GoalProgress() *query.Progress                                           { return new(query.Progress) }
-func (idleAdmin) BrokerLoads() []query.BrokerLoad                                         { return nil }
-func (idleAdmin) ReplicaSizes(context.Context, *image.Topic) *query.Sizes                 { return nil }
-func (idleAdmin) BrokerConfigs(context.Context, []int32) *query.ConfigAnswers             { return nil }
+func (idleAdmin) GoalProgress() *report.Progress                                          { return new(report.Progress) }
+func (idleAdmin) BrokerLoads() []report.BrokerLoad                                        { return nil }
+func (idleAdmin) ReplicaSizes(context.Context, *image.Topic) *report.Sizes                { return nil }
+func (idleAdmin) BrokerConfigs(context.Context, []int32) *report.ConfigAnswers            { return nil }
 func (idleAdmin) BrokersWithoutAuthorizer() []int32                                       { return nil }

@@ -12,7 +12,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/internal/effective"
 	"yakt/wire/minrate"
 )
@@ -99,13 +99,13 @@ type effectiveConfigsJSON struct {
 }
 
 // askConfigs asks some brokers for their configs. whyUnknown is empty if all have answered.
-func (s *Server) askConfigs(r *http.Request, v viewer, brokers []int32) (_ query.ConfigAnswers, whyUnknown string) {
-	var answers *query.ConfigAnswers
+func (s *Server) askConfigs(r *http.Request, v viewer, brokers []int32) (_ report.ConfigAnswers, whyUnknown string) {
+	var answers *report.ConfigAnswers
 	if s.config.Admin != nil {
 		answers = s.config.Admin.BrokerConfigs(r.Context(), brokers)
 	}
 	if answers == nil {
-		return query.ConfigAnswers{}, s.whyNoBrokerIsAsked()
+		return report.ConfigAnswers{}, s.whyNoBrokerIsAsked()
 	}
 
 	silent := slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool {

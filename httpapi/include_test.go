@@ -15,7 +15,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/internal/effective"
 	"yakt/httpapi/internal/health"
 	"yakt/records"
@@ -24,17 +24,17 @@ import (
 // askingController has fixed answers of brokers, and counts how often it is asked for them.
 type askingController struct {
 	fakeController
-	sizes   *query.Sizes
-	answers query.ConfigAnswers
+	sizes   *report.Sizes
+	answers report.ConfigAnswers
 	calls   int
 }
 
-func (c *askingController) ReplicaSizes(context.Context, *image.Topic) *query.Sizes {
+func (c *askingController) ReplicaSizes(context.Context, *image.Topic) *report.Sizes {
 	c.calls++
 	return c.sizes
 }
 
-func (c *askingController) BrokerConfigs(context.Context, []int32) *query.ConfigAnswers {
+func (c *askingController) BrokerConfigs(context.Context, []int32) *report.ConfigAnswers {
 	c.calls++
 	return &c.answers
 }
@@ -49,21 +49,21 @@ func newAskingController() *askingController {
 		img = with(img, topicOn(name, 1, 1, 2, 3)...)
 	}
 	c := &askingController{fakeController: fakeController{image: img}}
-	c.measure(map[string]int64{"a": 20, "b": query.UnknownBytes, "c": 0, "d": 20, "e": 100})
+	c.measure(map[string]int64{"a": 20, "b": report.UnknownBytes, "c": 0, "d": 20, "e": 100})
 	return c
 }
 
 // measure replaces the sizes. Broker 3 has not answered.
 func (c *askingController) measure(bytes map[string]int64) {
-	c.sizes = &query.Sizes{
+	c.sizes = &report.Sizes{
 		CollectedAt: time.Now(),
-		Topics:      map[records.UUID]query.TopicSizes{},
+		Topics:      map[records.UUID]report.TopicSizes{},
 		Brokers:     map[int32]int64{1: 140, 2: 0},
 		Failures:    map[int32]string{3: "connection refused"},
 	}
 	for name, n := range bytes {
-		size := query.Size{OneCopy: n, AllReplicas: query.UnknownBytes}
-		c.sizes.Topics[topicID(name)] = query.TopicSizes{Name: name, Total: size, Partitions: []query.Size{size}}
+		size := report.Size{OneCopy: n, AllReplicas: report.UnknownBytes}
+		c.sizes.Topics[topicID(name)] = report.TopicSizes{Name: name, Total: size, Partitions: []report.Size{size}}
 	}
 }
 
@@ -212,7 +212,7 @@ func TestIncludeNeedsKafkasPermissions(t *testing.T) {
 
 func TestTenantDoesNotLearnWhyABrokerFails(t *testing.T) {
 	s := guarded(t, entry(access.Topic("orders"), access.Describe), entry(access.Topic("orders"), access.DescribeConfigs))
-	c := &askingController{answers: query.ConfigAnswers{Failures: map[int32]string{1: "10.0.0.1 refuses"}}}
+	c := &askingController{answers: report.ConfigAnswers{Failures: map[int32]string{1: "10.0.0.1 refuses"}}}
 	c.image = with(s.config.Controller.Image(), &records.Partition{TopicID: records.UUID{1}, Replicas: []int32{1}})
 	s.config.Controller, s.config.Admin = c, c
 	wantInBody(t, s, "/v1/topics/orders?include=effectiveConfigs", "The reason needs the permission Describe on the cluster.")

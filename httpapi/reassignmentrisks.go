@@ -8,17 +8,17 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/risks"
 )
 
 // previewReassignments returns the risks of a valid plan, and the plan that would undo it.
-func (s *Server) previewReassignments(r *changeRequest, entries []assignment) (found []risks.Risk, rollback []query.PartitionOrder) {
+func (s *Server) previewReassignments(r *changeRequest, entries []assignment) (found []risks.Risk, rollback []report.PartitionOrder) {
 	v := s.viewerOf(r.Request)
-	var visible []query.PartitionOrder
+	var visible []report.PartitionOrder
 	for _, a := range entries {
 		if v.seesTopic(a.Topic) {
-			visible = append(visible, query.PartitionOrder{Topic: a.Topic, Partition: a.Partition, Replicas: a.Replicas})
+			visible = append(visible, report.PartitionOrder{Topic: a.Topic, Partition: a.Partition, Replicas: a.Replicas})
 		}
 	}
 	var unchecked []risks.Risk
@@ -39,14 +39,14 @@ func (s *Server) previewReassignments(r *changeRequest, entries []assignment) (f
 	}
 
 	for _, move := range forecast.Moves {
-		rollback = append(rollback, query.PartitionOrder{Topic: move.Topic, Partition: move.Partition, Replicas: move.Settled})
+		rollback = append(rollback, report.PartitionOrder{Topic: move.Topic, Partition: move.Partition, Replicas: move.Settled})
 	}
 	return append(risks.OfReassignments(forecast, inactive), unchecked...), rollback
 }
 
 // hideStalls removes what would reveal a min.insync.replicas that the caller may not see. It reports whether that leaves a
 // check out, whatever its result was.
-func (v viewer) hideStalls(forecast *query.Forecast) (hidden bool) {
+func (v viewer) hideStalls(forecast *report.Forecast) (hidden bool) {
 	for i := range forecast.Moves {
 		move := &forecast.Moves[i]
 		if !v.seesConfigs(image.ConfigTopic, move.Topic) {
@@ -59,14 +59,14 @@ func (v viewer) hideStalls(forecast *query.Forecast) (hidden bool) {
 }
 
 // withoutClusterFacts keeps only what follows from the topics and their configs.
-func withoutClusterFacts(forecast query.Forecast) (kept query.Forecast) {
+func withoutClusterFacts(forecast report.Forecast) (kept report.Forecast) {
 	for _, m := range forecast.Moves {
-		move := query.MoveForecast{PartitionOrder: m.PartitionOrder, Settled: m.Settled, Factor: m.Factor, Stalls: m.Stalls}
+		move := report.MoveForecast{PartitionOrder: m.PartitionOrder, Settled: m.Settled, Factor: m.Factor, Stalls: m.Stalls}
 		move.FormerTargets, move.Cancellable = m.FormerTargets, m.Cancellable
 		kept.Moves = append(kept.Moves, move)
 	}
 	for _, r := range forecast.Receivers {
-		kept.Receivers = append(kept.Receivers, query.ReceiverForecast{Broker: r.Broker})
+		kept.Receivers = append(kept.Receivers, report.ReceiverForecast{Broker: r.Broker})
 	}
 	return kept
 }

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -64,7 +64,7 @@ func newRanking(sizes *shownSizes, descending bool) *ranking {
 
 func (r *ranking) isMeasured(id records.UUID) bool {
 	topic, existed := r.sizes.Topics[id]
-	return existed && topic.Total.OneCopy != query.UnknownBytes
+	return existed && topic.Total.OneCopy != report.UnknownBytes
 }
 
 // cursorOf returns the text by which a topic sorts. It does not depend on later changes of the topic. Unknown sizes come last

@@ -9,15 +9,15 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // numberOrNull is null if it is unknown. A field is a pointer to it, so that it is missing unless the caller has asked for it.
 type numberOrNull = *int64
 
-// bytesField returns the field for a size that may be query.UnknownBytes.
+// bytesField returns the field for a size that may be report.UnknownBytes.
 func bytesField(bytes int64) *numberOrNull {
-	if bytes == query.UnknownBytes {
+	if bytes == report.UnknownBytes {
 		return new(numberOrNull)
 	}
 	return new(&bytes)
@@ -29,7 +29,7 @@ type sizeJSON struct {
 	DiskBytes *numberOrNull `json:"diskBytes,omitempty" doc:"With include=sizes: the bytes of all replicas. Null if any part is unknown."`
 }
 
-func toSize(size query.Size) sizeJSON {
+func toSize(size report.Size) sizeJSON {
 	return sizeJSON{SizeBytes: bytesField(size.OneCopy), DiskBytes: bytesField(size.AllReplicas)}
 }
 
@@ -39,11 +39,11 @@ type sizesOriginJSON struct {
 	WhySizesUnknown string        `json:"whySizesUnknown,omitempty" doc:"Why sizes in this response are null. Missing if none is."`
 }
 
-var unknownSize = query.Size{OneCopy: query.UnknownBytes, AllReplicas: query.UnknownBytes}
+var unknownSize = report.Size{OneCopy: report.UnknownBytes, AllReplicas: report.UnknownBytes}
 
 // shownSizes has the sizes for one response. It is nil if the caller has not asked for any, and then yields no fields.
 type shownSizes struct {
-	*query.Sizes
+	*report.Sizes
 	// whyNone is set if this server cannot ask brokers at all.
 	whyNone string
 }
@@ -55,11 +55,11 @@ func (s *Server) askSizes(r *http.Request, topic *image.Topic) *shownSizes {
 			return &shownSizes{Sizes: sizes}
 		}
 	}
-	return &shownSizes{Sizes: new(query.Sizes), whyNone: s.whyNoBrokerIsAsked()}
+	return &shownSizes{Sizes: new(report.Sizes), whyNone: s.whyNoBrokerIsAsked()}
 }
 
 // total returns the size of a topic. It is unknown if the topic has gained partitions since the brokers were asked.
-func (s *shownSizes) total(t *image.Topic) query.Size {
+func (s *shownSizes) total(t *image.Topic) report.Size {
 	topic, measured := s.Topics[t.ID]
 	if !measured || len(topic.Partitions) != t.NumPartitions() {
 		return unknownSize
@@ -91,7 +91,7 @@ func (s *shownSizes) ofBroker(id int32) *numberOrNull {
 	}
 	bytes, known := s.Brokers[id]
 	if !known {
-		return bytesField(query.UnknownBytes)
+		return bytesField(report.UnknownBytes)
 	}
 	return bytesField(bytes)
 }
@@ -103,7 +103,7 @@ func (s *shownSizes) originForTopics(img *image.Image, topics ...*image.Topic) s
 	}
 	incomplete := slices.DeleteFunc(slices.Clone(topics), func(t *image.Topic) bool {
 		total := s.total(t)
-		return total.OneCopy != query.UnknownBytes && total.AllReplicas != query.UnknownBytes
+		return total.OneCopy != report.UnknownBytes && total.AllReplicas != report.UnknownBytes
 	})
 
 	origin := s.originForBrokers(img, brokersOf(incomplete...))

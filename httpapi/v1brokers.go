@@ -15,7 +15,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/internal/effective"
 	"yakt/records"
 )
@@ -150,9 +150,9 @@ func (v viewer) brokerSummaries(brokers ...*image.Broker) []brokerSummaryJSON {
 
 // markGoals notes in the summaries which brokers are draining or demoted, and by whom.
 func markGoals(img *image.Image, byID map[int32]*brokerSummaryJSON) {
-	goals := query.Goals(img)
-	if d := query.AutomaticDemotionIn(img); d != nil {
-		goals = append(goals, query.Goal{Kind: query.GoalDemote, Broker: &d.Broker, Policy: d.Policy})
+	goals := report.Goals(img)
+	if d := report.AutomaticDemotionIn(img); d != nil {
+		goals = append(goals, report.Goal{Kind: report.GoalDemote, Broker: &d.Broker, Policy: d.Policy})
 	}
 
 	for _, goal := range goals {
@@ -162,10 +162,10 @@ func markGoals(img *image.Image, byID map[int32]*brokerSummaryJSON) {
 		summary := byID[*goal.Broker]
 		author := cmp.Or(goal.Policy, "operator")
 		switch goal.Kind {
-		case query.GoalDrain:
+		case report.GoalDrain:
 			summary.Draining = true
 			summary.DrainingBy = append(summary.DrainingBy, author)
-		case query.GoalDemote:
+		case report.GoalDemote:
 			summary.Demoted = true
 			summary.DemotedBy = append(summary.DemotedBy, author)
 		}

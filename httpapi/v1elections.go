@@ -23,7 +23,7 @@ import (
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/internal/health"
 	"yakt/records"
 )
@@ -164,7 +164,7 @@ type electionRun struct {
 // duePartitions returns the partitions that a request covers and that need its kind of election, topic by topic.
 func (e *electionRun) duePartitions(body electBody) ([]image.Place, *problem) {
 	img := e.before.image
-	demoted := query.Demoted(img)
+	demoted := report.Demoted(img)
 
 	var due []image.Place
 	addIfDue := func(t *image.Topic, id int32, p *image.Partition) (goOn bool) {
@@ -318,7 +318,7 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 
 // noteWaiting counts a failed election as waiting if a later attempt may succeed: the brokers have not shown yet that
 // the new leader has all records. The finding has the controller's advice on when to try again, if there is any.
-func (e *electionRun) noteWaiting(code int16, finding query.Finding) {
+func (e *electionRun) noteWaiting(code int16, finding report.Finding) {
 	// HoldElections uses two of Kafka's codes for this. REPLICA_NOT_AVAILABLE means that the brokers' reports were too
 	// old by the time of the write. POLICY_VIOLATION with a wait means that the new leader may still lack records.
 	evidenceOutdated := code == kerr.ReplicaNotAvailable.Code

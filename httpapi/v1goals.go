@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/wire/minrate"
 )
 
@@ -45,15 +45,15 @@ func (s *Server) goalRoutes() []route {
 
 // goalsJSON is the response to GET /v1/goals.
 type goalsJSON struct {
-	query.Progress
+	report.Progress
 	PoliciesPaused    bool      `json:"policiesPaused" doc:"If true, no automatic move starts until the goals are resumed."`
 	PoliciesHeldUntil time.Time `json:"policiesHeldUntil,omitzero" doc:"No automatic move starts before this time."`
 
-	AutomaticDemotion *query.AutomaticDemotion `json:"automaticDemotion,omitempty" doc:"The broker that a policy has demoted. Missing if there is none."`
+	AutomaticDemotion *report.AutomaticDemotion `json:"automaticDemotion,omitempty" doc:"The broker that a policy has demoted. Missing if there is none."`
 
-	Brokers     []query.BrokerLoad `json:"brokers" doc:"Each broker's load now and after the goals are reached. Empty with brokers=false."`
-	Controllers []string           `json:"controllers" doc:"The addresses of the voters, to ask after a failover."`
-	Offset      int64              `json:"offset" doc:"The response shows the metadata up to this offset."`
+	Brokers     []report.BrokerLoad `json:"brokers" doc:"Each broker's load now and after the goals are reached. Empty with brokers=false."`
+	Controllers []string            `json:"controllers" doc:"The addresses of the voters, to ask after a failover."`
+	Offset      int64               `json:"offset" doc:"The response shows the metadata up to this offset."`
 }
 
 // progressTimeout limits how long another node waits for the active controller's answer to GET /v1/goals.
@@ -86,8 +86,8 @@ func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 		Progress:          progress.Visible(v.seesTopic),
 		PoliciesPaused:    policies.Paused,
 		PoliciesHeldUntil: policies.HeldUntil,
-		AutomaticDemotion: query.AutomaticDemotionIn(v.image),
-		Brokers:           []query.BrokerLoad{},
+		AutomaticDemotion: report.AutomaticDemotionIn(v.image),
+		Brokers:           []report.BrokerLoad{},
 		Controllers:       voterAddresses(v.image),
 		Offset:            v.image.EndOffset(),
 	}
@@ -137,16 +137,16 @@ func (goalsBody) refine(s *schema) {
 func (body goalsBody) isPreview() bool { return !isTrue(body.Store) }
 
 // toChange returns the change in the controller's terms.
-func (body goalsBody) toChange() (query.GoalChange, *problem) {
+func (body goalsBody) toChange() (report.GoalChange, *problem) {
 	// To the controller, a rate or a limit of zero would look as if the field were missing. It checks the rest.
 	if body.Rate != nil && *body.Rate <= 0 {
-		return query.GoalChange{}, badRequest("The field rate must be positive; its unit is bytes/s.")
+		return report.GoalChange{}, badRequest("The field rate must be positive; its unit is bytes/s.")
 	}
 	if body.DiskLimit != nil && *body.DiskLimit <= 0 {
-		return query.GoalChange{}, badRequest("The disk limit must be a percentage, such as 90.")
+		return report.GoalChange{}, badRequest("The disk limit must be a percentage, such as 90.")
 	}
 
-	return query.GoalChange{
+	return report.GoalChange{
 		Add:          body.Add,
 		Undo:         body.Undo,
 		Rate:         valueOr(body.Rate, 0),
@@ -160,18 +160,18 @@ func (body goalsBody) toChange() (query.GoalChange, *problem) {
 }
 
 // changeGoals returns what a change of the goals would move. It also stores the change if the body says so.
-func (s *Server) changeGoals(r *changeRequest, body goalsBody) (query.Preview, error) {
+func (s *Server) changeGoals(r *changeRequest, body goalsBody) (report.Preview, error) {
 	change, p := body.toChange()
 	if p != nil {
-		return query.Preview{}, p
+		return report.Preview{}, p
 	}
 
 	preview, refusal, err := s.changeGoalsWithGuarantee(r, change)
 	if err != nil {
-		return query.Preview{}, err
+		return report.Preview{}, err
 	}
 	if refusal != nil {
-		return query.Preview{}, kafkaProblem(refusal.Err, refusal.Message)
+		return report.Preview{}, kafkaProblem(refusal.Err, refusal.Message)
 	}
 
 	// These lists must not name topics that the caller may not describe.
@@ -179,14 +179,14 @@ func (s *Server) changeGoals(r *changeRequest, body goalsBody) (query.Preview, e
 	preview.Blocked = preview.Blocked.Visible(v.seesTopic)
 	preview.Stalling = preview.Stalling.Visible(v.seesTopic)
 
-	preview.AutomaticDemotion = query.AutomaticDemotionIn(v.image)
+	preview.AutomaticDemotion = report.AutomaticDemotionIn(v.image)
 	preview.Brokers = orEmpty(preview.Brokers)
 	preview.Notes = orEmpty(preview.Notes)
 	return preview, nil
 }
 
 // goalList is a list of goals in a body. It refuses unknown fields inside a goal, as parseBody does at the top level.
-type goalList []query.Goal
+type goalList []report.Goal
 
 // expected tells a client that has sent another value what the field must be.
 func (*goalList) expected() string {
@@ -218,5 +218,5 @@ func (*goalList) schema() schema {
 func (l *goalList) UnmarshalJSON(text []byte) error {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
-	return decoder.Decode((*[]query.Goal)(l))
+	return decoder.Decode((*[]report.Goal)(l))
 }

@@ -9,32 +9,32 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // fakeBalancer adds a balancer to a fakeController.
 type fakeBalancer struct {
 	*fakeController
-	progress *query.Progress
-	preview  query.Preview
+	progress *report.Progress
+	preview  report.Preview
 }
 
 func (f *fakeBalancer) ChangeGoals(
-	_ context.Context, _ access.Caller, c query.GoalChange,
-) (query.Preview, *plan.Refusal, error) {
+	_ context.Context, _ access.Caller, c report.GoalChange,
+) (report.Preview, *plan.Refusal, error) {
 	f.asked = c
 	return f.preview, nil, nil
 }
 
-func (f *fakeBalancer) GoalProgress() *query.Progress { return f.progress }
+func (f *fakeBalancer) GoalProgress() *report.Progress { return f.progress }
 
-func (f *fakeBalancer) BrokerLoads() []query.BrokerLoad { return []query.BrokerLoad{{Broker: 101}} }
+func (f *fakeBalancer) BrokerLoads() []report.BrokerLoad { return []report.BrokerLoad{{Broker: 101}} }
 
 func TestGoalsAreOnlyStoredOnRequestAndReadStrictly(t *testing.T) {
 	fake := &fakeBalancer{fakeController: new(fakeController)}
 	s := serverOf(fake)
 	w := send(s, "POST", "/v1/goals", `{"add":[{"kind":"drain","broker":0}],"rate":2048}`)
-	want := query.GoalChange{Add: []query.Goal{{Kind: query.GoalDrain, Broker: new(int32(0))}}, Rate: 2048}
+	want := report.GoalChange{Add: []report.Goal{{Kind: report.GoalDrain, Broker: new(int32(0))}}, Rate: 2048}
 	if w.Code != 200 || !reflect.DeepEqual(fake.asked, want) || strings.Contains(w.Body.String(), "null") {
 		t.Errorf("%d %s after %+v", w.Code, w.Body, fake.asked)
 	}
@@ -55,8 +55,8 @@ func TestGoalsAreOnlyStoredOnRequestAndReadStrictly(t *testing.T) {
 }
 
 func TestStandbyAsksTheActiveControllerForGoals(t *testing.T) {
-	leader := &fakeBalancer{fakeController: new(fakeController), progress: &query.Progress{State: query.GoalsMoving}}
-	leader.preview.Assignments = make([]query.PartitionOrder, 100_000) // several MiB
+	leader := &fakeBalancer{fakeController: new(fakeController), progress: &report.Progress{State: report.GoalsMoving}}
+	leader.preview.Assignments = make([]report.PartitionOrder, 100_000) // several MiB
 	standby := &fakeBalancer{fakeController: &fakeController{
 		standby: true, leader: 1, image: votersAt(t, serving(t, serverOf(leader))),
 	}}
@@ -64,12 +64,12 @@ func TestStandbyAsksTheActiveControllerForGoals(t *testing.T) {
 	t.Cleanup(s.leaderTransport.CloseIdleConnections)
 	for path, brokers := range map[string]int{"/v1/goals": 1, "/v1/goals?brokers=false": 0} {
 		var got goalsJSON
-		if w := get(s, path); json.Unmarshal(w.Body.Bytes(), &got) != nil || got.State != query.GoalsMoving ||
+		if w := get(s, path); json.Unmarshal(w.Body.Bytes(), &got) != nil || got.State != report.GoalsMoving ||
 			len(got.Brokers) != brokers {
 			t.Errorf("%s: %d %s", path, w.Code, w.Body)
 		}
 	}
-	var p query.Preview
+	var p report.Preview
 	w := send(s, "POST", "/v1/goals", `{"listMoves":true}`)
 	if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil || len(p.Assignments) != 100_000 {
 		t.Errorf("status %d with %d moves: %v", w.Code, len(p.Assignments), err)
@@ -81,12 +81,12 @@ func TestStandbyAsksTheActiveControllerForGoals(t *testing.T) {
 }
 
 func TestGoalsNameOnlyVisibleTopics(t *testing.T) {
-	blocked := query.NamedPartitions{Count: 2, First: []query.NamedPartition{{Topic: "secret"}, {Topic: "orders"}}}
+	blocked := report.NamedPartitions{Count: 2, First: []report.NamedPartition{{Topic: "secret"}, {Topic: "orders"}}}
 	s := guarded(t, entry(access.Cluster, access.Describe), entry(access.Topic("orders"), access.Describe))
-	fake := &fakeBalancer{s.config.Controller.(*fakeController), &query.Progress{
-		Goals:   []query.Goal{{Kind: query.GoalReplicas, Topic: "secret", Replicas: 3}},
-		Running: []query.RunningMove{{Topic: "secret"}}, Blocked: blocked,
-	}, query.Preview{Blocked: blocked, Stalling: blocked}}
+	fake := &fakeBalancer{s.config.Controller.(*fakeController), &report.Progress{
+		Goals:   []report.Goal{{Kind: report.GoalReplicas, Topic: "secret", Replicas: 3}},
+		Running: []report.RunningMove{{Topic: "secret"}}, Blocked: blocked,
+	}, report.Preview{Blocked: blocked, Stalling: blocked}}
 	s.config.Controller, s.config.Admin = fake, fake
 	for _, body := range []string{get(s, "/v1/goals").Body.String(), send(s, "POST", "/v1/goals", "{}").Body.String()} {
 		if strings.Contains(body, "secret") || !strings.Contains(body, `{"count":2,"first":[{"topic":"orders"`) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // policyRoutes returns the routes of /v1/policies.
@@ -41,7 +41,7 @@ func (s *Server) policyRoutes() []route {
 
 // policiesJSON is the response of GET and POST /v1/policies.
 type policiesJSON struct {
-	query.Policies
+	report.Policies
 	Notes  []string `json:"notes" doc:"Warnings about a change, such as a pattern that matches no topic."`
 	Offset int64    `json:"offset" doc:"The response shows the metadata up to this offset."`
 }
@@ -49,7 +49,7 @@ type policiesJSON struct {
 // policies returns the policies in the viewer's image, without notes.
 func (v viewer) policies() policiesJSON {
 	return policiesJSON{
-		Policies: query.PoliciesOf(v.image, time.Now(), v.seesTopic),
+		Policies: report.PoliciesOf(v.image, time.Now(), v.seesTopic),
 		Notes:    []string{},
 		Offset:   v.image.EndOffset(),
 	}
@@ -145,9 +145,9 @@ func (s *Server) commitPolicyChange(r *changeRequest, change plan.PolicyChange) 
 
 // policyNotes returns what the caller may have overlooked in a change that the viewer's image contains.
 // before has the visible policies before it.
-func (v viewer) policyNotes(body policiesBody, before query.Policies) []string {
+func (v viewer) policyNotes(body policiesBody, before report.Policies) []string {
 	changedPolicies := slices.Collect(maps.Keys(body.Set))
-	notes := query.PolicyNotes(v.image, changedPolicies, v.visiblePatterns(slices.Concat(body.Protect, body.Exempt)))
+	notes := report.PolicyNotes(v.image, changedPolicies, v.visiblePatterns(slices.Concat(body.Protect, body.Exempt)))
 
 	// The caller may believe that it has lifted the protection of a topic that another pattern protects.
 	for _, pattern := range v.visiblePatterns(body.Unprotect) {
@@ -174,15 +174,15 @@ type trialBody struct {
 func (trialBody) isPreview() bool { return true }
 
 // tryPolicies returns what the policies would do.
-func (s *Server) tryPolicies(r *changeRequest, body trialBody) (query.PolicyTrial, error) {
+func (s *Server) tryPolicies(r *changeRequest, body trialBody) (report.PolicyTrial, error) {
 	values, p := policyValues(body.Set)
 	if p != nil {
-		return query.PolicyTrial{}, p
+		return report.PolicyTrial{}, p
 	}
 
-	trial, refusal := s.config.Admin.TryPolicies(r.ctx, r.caller, query.TrialAssumptions{Set: values, Dead: body.Dead})
+	trial, refusal := s.config.Admin.TryPolicies(r.ctx, r.caller, report.TrialAssumptions{Set: values, Dead: body.Dead})
 	if refusal != nil {
-		return query.PolicyTrial{}, kafkaProblem(refusal.Err, refusal.Message)
+		return report.PolicyTrial{}, kafkaProblem(refusal.Err, refusal.Message)
 	}
 	return trial.Visible(s.viewerOf(r.Request).seesTopic), nil
 }

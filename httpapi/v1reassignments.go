@@ -18,6 +18,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/risks"
 )
 
@@ -272,10 +273,10 @@ func (postReassignmentsBody) refine(s *schema) {
 
 // startedReassignmentsJSON is the response to POST /v1/reassignments.
 type startedReassignmentsJSON struct {
-	Offset   int64                  `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	Accepted int                    `json:"accepted" doc:"The number of partitions in the request. Those that need no copying are complete already."`
-	Warnings []string               `json:"warnings,omitempty" doc:"The parts of the request that have no effect."`
-	Rollback []query.PartitionOrder `json:"rollback,omitempty" doc:"With validateOnly, the present replicas of the partitions that the caller may describe, without those that a move is adding."`
+	Offset   int64                   `json:"offset" doc:"Responses whose offset is at least this value include the change."`
+	Accepted int                     `json:"accepted" doc:"The number of partitions in the request. Those that need no copying are complete already."`
+	Warnings []string                `json:"warnings,omitempty" doc:"The parts of the request that have no effect."`
+	Rollback []report.PartitionOrder `json:"rollback,omitempty" doc:"With validateOnly, the present replicas of the partitions that the caller may describe, without those that a move is adding."`
 	validationJSON
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/internal/health"
 	"yakt/records"
 )
@@ -30,8 +30,8 @@ func TestTopicsHaveTheStateThatWhyGives(t *testing.T) {
 				ResourceType: image.ConfigTopic, ResourceName: "below", Name: "min.insync.replicas", Value: new("2"),
 			},
 		})...)
-	leader := MemberFacts{Node: &NodeFacts{Active: true, Brokers: map[int32]query.Account{
-		1: {Condition: query.Serving}, 2: {Condition: query.Serving}, 3: {Condition: query.Silent},
+	leader := MemberFacts{Node: &NodeFacts{Active: true, Brokers: map[int32]report.Account{
+		1: {Condition: report.Serving}, 2: {Condition: report.Serving}, 3: {Condition: report.Silent},
 	}}}
 	leader.Role, leader.Reachable, leader.CaughtUp = "leader", true, true
 	s := newServer(Config{Controller: &fakeController{image: img}, Facts: func(context.Context) (Facts, error) {

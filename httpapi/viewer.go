@@ -11,6 +11,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -84,7 +85,7 @@ func (v viewer) visibleConfigs(img *image.Image, resourceType int8, name string)
 // isBalancerState reports whether a config record is no real config, but stores the balancer's state. Responses leave
 // such records out, and /v1/goals shows that state instead.
 func (v viewer) isBalancerState(r *records.Config) bool {
-	_, ofBalancer := query.GoalOf(v.image, r)
+	_, ofBalancer := report.GoalOf(v.image, r)
 	return ofBalancer
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 	"yakt/records/text/shell"
 )
@@ -74,11 +74,11 @@ func TestPrintedCommandsParseAgain(t *testing.T) {
 	}
 	for _, name := range []string{"orders", "--yes", "-", "-h", "--", "a b", "it's", "$HOME;`x`", "*", "~", "a=b"} {
 		for command, want := range map[string]map[string]string{
-			shell.Command("why", []string{name}):                                              {"": "why", "topic": name},
-			shell.Command("elect", []string{name, "0"}, "--unclean"):                          {"": "elect", "topic": name, "partition": "0", "unclean": "true"},
-			shell.Command("goals", nil, "--command-config="+name):                             {"": "goals", "command-config": name},
-			"yakt " + query.Goal{Kind: query.GoalReplicas, Topic: name, Replicas: 2}.String(): {"": "replicas", "topic": name, "n": "2"},
-			"yakt " + query.Goal{Kind: query.GoalRebalance, Except: name}.String():            {"": "rebalance", "except": "[" + name + "]"},
+			shell.Command("why", []string{name}):                                                {"": "why", "topic": name},
+			shell.Command("elect", []string{name, "0"}, "--unclean"):                            {"": "elect", "topic": name, "partition": "0", "unclean": "true"},
+			shell.Command("goals", nil, "--command-config="+name):                               {"": "goals", "command-config": name},
+			"yakt " + report.Goal{Kind: report.GoalReplicas, Topic: name, Replicas: 2}.String(): {"": "replicas", "topic": name, "n": "2"},
+			"yakt " + report.Goal{Kind: report.GoalRebalance, Except: name}.String():            {"": "rebalance", "except": "[" + name + "]"},
 		} {
 			out, err := exec.Command("sh", "-c", `yakt() { printf '%s\n' "$@"; }; `+command).Output()
 			if err != nil {

@@ -13,7 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/internal/stored/ownstate"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -47,7 +47,7 @@ var limitNames = map[string]string{"rate": "rate", "fill": "diskLimit", "stalls"
 // are bookkeeping, and have none. before is the image without the record; later has the records that
 // the same request has written after it.
 func OfBalancer(before *image.Image, r *records.Config, later []records.Record, request string) (_ *Event, own bool) {
-	goal, isState := query.GoalOf(before, r)
+	goal, isState := report.GoalOf(before, r)
 	if !isState {
 		// The balancer also writes an ordinary config of topics: the list of their throttled replicas.
 		isThrottle := request == balancerRequest && r.Name == goals.ListConfig
@@ -74,7 +74,7 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 }
 
 // typeOfGoalChange says what it means that a record stores or deletes a goal.
-func typeOfGoalChange(goal *query.Goal, r *records.Config, request string) Type {
+func typeOfGoalChange(goal *report.Goal, r *records.Config, request string) Type {
 	switch {
 	case r.Value != nil:
 		return GoalSet
@@ -100,7 +100,7 @@ func demotionEvent(before *image.Image, r *records.Config) *Event {
 		return nil
 	}
 
-	e := goalEvent(eventType, query.Goal{Kind: query.GoalDemote, Broker: &demotion.Broker, Policy: goals.DemoteAfter.String()})
+	e := goalEvent(eventType, report.Goal{Kind: report.GoalDemote, Broker: &demotion.Broker, Policy: goals.DemoteAfter.String()})
 	if eventType == GoalSet {
 		e.Values = append(e.Values, Value{Name: evidenceName, After: new(string(demotion.Cause))})
 	}
@@ -173,7 +173,7 @@ func changedValue(before *image.Image, r *records.Config, name string, format fu
 
 // goalEvent returns an event about a goal. Its value is the policy that has set the goal, or else the replication
 // factor that the goal asks for, if there is either.
-func goalEvent(eventType Type, goal query.Goal) *Event {
+func goalEvent(eventType Type, goal report.Goal) *Event {
 	e := &Event{Type: eventType, Name: string(goal.Kind), Broker: goal.Broker, Topic: goal.Topic}
 	switch {
 	case goal.Policy != "":
@@ -186,13 +186,13 @@ func goalEvent(eventType Type, goal query.Goal) *Event {
 
 // goalsRemain reports whether any goal is stored once some later records have been applied to an image.
 func goalsRemain(img *image.Image, later []records.Record) bool {
-	remaining := len(query.Goals(img))
+	remaining := len(report.Goals(img))
 	for _, record := range later {
 		config, ok := record.(*records.Config)
 		if !ok {
 			continue
 		}
-		goal, _ := query.GoalOf(img, config)
+		goal, _ := report.GoalOf(img, config)
 		if goal == nil {
 			continue
 		}
@@ -241,7 +241,7 @@ func drainReachedEvent(before *image.Image, r *records.Config, later []records.R
 	if hasReplicas(before, broker) {
 		return nil
 	}
-	return goalEvent(GoalReached, query.Goal{Kind: query.GoalDrain, Broker: &broker})
+	return goalEvent(GoalReached, report.Goal{Kind: report.GoalDrain, Broker: &broker})
 }
 
 // storesMoveOff reports whether one of some records stores a move that takes a replica from a broker.

@@ -11,7 +11,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/bestlog"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -154,9 +154,9 @@ func (c *partitionChange) describeRestoredReplica(id int32, evidence *bestlog.Ev
 
 // ElectRestored ends the wait for the logs at an operator's request, for the partitions that a request names. Each gets the
 // backup's leader, unless a better log is known. includeEmpty adds those that may have moved. The findings describe the logs.
-func ElectRestored(v *View, req *kmsg.ElectLeadersRequest, includeEmpty bool) (Result, map[image.Place]query.Finding) {
+func ElectRestored(v *View, req *kmsg.ElectLeadersRequest, includeEmpty bool) (Result, map[image.Place]report.Finding) {
 	var result Result
-	findings := map[image.Place]query.Finding{}
+	findings := map[image.Place]report.Finding{}
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	for _, reqTopic := range req.Topics {
 		t, known := v.Image.TopicByName(reqTopic.Topic)
@@ -172,7 +172,7 @@ func ElectRestored(v *View, req *kmsg.ElectLeadersRequest, includeEmpty bool) (R
 				continue
 			}
 
-			findings[image.Place{Topic: t.Name, Partition: id}] = query.Finding{Text: "The logs: " + e.DescribeLogs() + "."}
+			findings[image.Place{Topic: t.Name, Partition: id}] = report.Finding{Text: "The logs: " + e.DescribeLogs() + "."}
 			refusal := v.checkForcedElection(e, includeEmpty)
 			resp.Topics = appendElectionAnswer(resp.Topics, t.Name, electionAnswer(id, refusal))
 			if refusal == nil {

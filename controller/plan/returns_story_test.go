@@ -12,16 +12,16 @@ import (
 	"yakt/controller/internal/balance"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 func init() { plan.ReturnLeaders = returnLeaders }
 
 func returnLeaders(v *plan.View) func(*plan.View) plan.Result {
-	cluster := balance.Cluster{Image: v.Image, Now: v.Now, Accounts: map[int32]query.Account{}}
+	cluster := balance.Cluster{Image: v.Image, Now: v.Now, Accounts: map[int32]report.Account{}}
 	for b := range v.Image.Brokers() {
 		if !b.Fenced {
-			cluster.Accounts[b.ID] = query.Account{Condition: query.Serving}
+			cluster.Accounts[b.ID] = report.Account{Condition: report.Serving}
 		}
 	}
 

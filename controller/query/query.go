@@ -11,9 +11,6 @@
 //	encoded.go      joins topics that are already encoded
 //	secrets.go      removes secrets from all output
 //
-// The package also has the types in which the controller reports on brokers, goals and policies, for
-// the HTTP routes and the commands. printed.go lets these print values as the controller does.
-//
 // A response may share lists with the image, so callers encode it and never change it. A list that
 // clients must not see as null is never nil.
 package query

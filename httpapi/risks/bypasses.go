@@ -11,7 +11,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 	"yakt/records/text/shell"
 )
@@ -247,7 +247,7 @@ func (s *Security) unenforced() string {
 		return ""
 	}
 	brokers := "at least one broker"
-	if s.SeesSettings && s.BrokersWithoutAuthorizer[0] != query.UnnamedBroker {
+	if s.SeesSettings && s.BrokersWithoutAuthorizer[0] != report.UnnamedBroker {
 		brokers = brokersInBrief(s.BrokersWithoutAuthorizer)
 	}
 	return "there is no authorizer on " + brokers + ", so no ACL is enforced there, and anybody can produce and consume; " +

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/text/shell"
 )
 
@@ -20,7 +20,7 @@ const (
 )
 
 // ofChangedMove names the former targets of a move, and the commands that remove them first.
-func ofChangedMove(m query.MoveForecast) []Risk {
+func ofChangedMove(m report.MoveForecast) []Risk {
 	if len(m.FormerTargets) == 0 {
 		return nil
 	}
@@ -39,7 +39,7 @@ func ofChangedMove(m query.MoveForecast) []Risk {
 }
 
 // ofFormerTarget returns the risks for the disks of a former target. They need no consent, because the change adds no copy to it.
-func ofFormerTarget(r query.ReceiverForecast) []Risk {
+func ofFormerTarget(r report.ReceiverForecast) []Risk {
 	found := ofReceiver(r, "")
 	for i := range found {
 		found[i].NeedsConsent = false

@@ -31,7 +31,7 @@ type Security struct {
 	// SeesSettings says that the risks may reveal the controller's settings to the caller.
 	SeesSettings bool
 	Logins       Logins
-	// BrokersWithoutAuthorizer has the sorted ids of the brokers that are known to enforce no ACLs, or only query.UnnamedBroker.
+	// BrokersWithoutAuthorizer has the sorted ids of the brokers that are known to enforce no ACLs, or only report.UnnamedBroker.
 	BrokersWithoutAuthorizer []int32
 }
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/text/printed"
 )
 
@@ -46,7 +46,7 @@ const (
 const maxMoveRisks = 10
 
 // OfReassignments returns the risks of starting some reassignments. inactive has the state of each broker that is not active.
-func OfReassignments(forecast query.Forecast, inactive map[int32]string) []Risk {
+func OfReassignments(forecast report.Forecast, inactive map[int32]string) []Risk {
 	var ofMoves, ofReceivers []Risk
 	for _, move := range forecast.Moves {
 		ofMoves = append(ofMoves, ofMove(move)...)
@@ -68,7 +68,7 @@ func OfReassignments(forecast query.Forecast, inactive map[int32]string) []Risk 
 	return found
 }
 
-func ofMove(m query.MoveForecast) (found []Risk) {
+func ofMove(m report.MoveForecast) (found []Risk) {
 	name := fmt.Sprintf("%s-%d", m.Topic, m.Partition)
 	if len(m.Replicas) < m.Factor {
 		found = append(found, danger(FewerReplicas,
@@ -101,7 +101,7 @@ func ofMove(m query.MoveForecast) (found []Risk) {
 }
 
 // ofReceiver returns the risks for a broker that copies replicas. inactiveState is "" if the broker is active.
-func ofReceiver(r query.ReceiverForecast, inactiveState string) (found []Risk) {
+func ofReceiver(r report.ReceiverForecast, inactiveState string) (found []Risk) {
 	if inactiveState != "" {
 		found = append(found, warning(TargetInactive,
 			"broker %d is %s, so a move onto it waits until it is active again", r.Broker, inactiveState))

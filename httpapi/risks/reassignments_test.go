@@ -4,29 +4,29 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 func TestOnlyKnownHarmOfAMoveNeedsConsent(t *testing.T) {
 	for _, test := range []struct {
-		move     query.MoveForecast
-		receiver query.ReceiverForecast
+		move     report.MoveForecast
+		receiver report.ReceiverForecast
 		code     Code
 		consent  bool
 	}{
 		{code: MoveUnthrottled},
-		{move: query.MoveForecast{Factor: 1}, code: FewerReplicas, consent: true},
-		{move: query.MoveForecast{Stalls: true}, code: MoveStallsWrites, consent: true},
-		{move: query.MoveForecast{WhyStallUnknown: "it is"}, code: NotChecked},
-		{move: query.MoveForecast{SizeUnknown: true}, code: NotChecked},
-		{move: query.MoveForecast{OnlyRack: "a"}, code: PoorRackSpread},
-		{move: query.MoveForecast{WorseSpread: true}, code: PoorRackSpread},
-		{move: query.MoveForecast{Balanced: true}, code: BalancerMayOverride},
-		{receiver: query.ReceiverForecast{Overflows: true, ExceedsLimit: true}, code: DiskOverflows, consent: true},
-		{receiver: query.ReceiverForecast{ExceedsLimit: true}, code: DiskAboveLimit},
-		{receiver: query.ReceiverForecast{WhySpaceUnknown: "it is"}, code: NotChecked},
+		{move: report.MoveForecast{Factor: 1}, code: FewerReplicas, consent: true},
+		{move: report.MoveForecast{Stalls: true}, code: MoveStallsWrites, consent: true},
+		{move: report.MoveForecast{WhyStallUnknown: "it is"}, code: NotChecked},
+		{move: report.MoveForecast{SizeUnknown: true}, code: NotChecked},
+		{move: report.MoveForecast{OnlyRack: "a"}, code: PoorRackSpread},
+		{move: report.MoveForecast{WorseSpread: true}, code: PoorRackSpread},
+		{move: report.MoveForecast{Balanced: true}, code: BalancerMayOverride},
+		{receiver: report.ReceiverForecast{Overflows: true, ExceedsLimit: true}, code: DiskOverflows, consent: true},
+		{receiver: report.ReceiverForecast{ExceedsLimit: true}, code: DiskAboveLimit},
+		{receiver: report.ReceiverForecast{WhySpaceUnknown: "it is"}, code: NotChecked},
 	} {
-		forecast := query.Forecast{Moves: []query.MoveForecast{test.move}, Receivers: []query.ReceiverForecast{test.receiver}}
+		forecast := report.Forecast{Moves: []report.MoveForecast{test.move}, Receivers: []report.ReceiverForecast{test.receiver}}
 		if got := OfReassignments(forecast, nil)[0]; got.Code != test.code || got.NeedsConsent != test.consent {
 			t.Errorf("got %+v for %+v", got, test)
 		}
@@ -34,13 +34,13 @@ func TestOnlyKnownHarmOfAMoveNeedsConsent(t *testing.T) {
 }
 
 func TestManyWarningsOfAPlanHideNoDanger(t *testing.T) {
-	moves := make([]query.MoveForecast, 100)
+	moves := make([]report.MoveForecast, 100)
 	for i := range moves {
 		moves[i].Partition = int32(i)
 		moves[i].Balanced = true
 	}
 	moves[99].Stalls = true
-	got := OfReassignments(query.Forecast{Moves: moves}, nil)
+	got := OfReassignments(report.Forecast{Moves: moves}, nil)
 	if len(got) != 11 || !strings.Contains(got[9].Message, "90 more") || !got[10].NeedsConsent {
 		t.Errorf("got %+v, want ten warnings that count the others, and the stall", got)
 	}
@@ -65,9 +65,9 @@ func TestCancellationIsRiskyUnlessTheInSyncReplicasStay(t *testing.T) {
 }
 
 func TestDisksOfFormerTargetsAndSharedFileSystemsNeedNoConsent(t *testing.T) {
-	former := query.Forecast{FormerTargets: []query.ReceiverForecast{{Overflows: true, OverflowsIfShared: true}}}
+	former := report.Forecast{FormerTargets: []report.ReceiverForecast{{Overflows: true, OverflowsIfShared: true}}}
 	wantSecurityCodes(t, "a former target", OfReassignments(former, nil), "DISK_OVERFLOWS")
-	shared := query.Forecast{Receivers: []query.ReceiverForecast{{OverflowsIfShared: true}}}
+	shared := report.Forecast{Receivers: []report.ReceiverForecast{{OverflowsIfShared: true}}}
 	wantSecurityCodes(t, "a shared file system", OfReassignments(shared, nil), "SHARED_DISK_OVERFLOWS MOVE_UNTHROTTLED")
 }
 

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi"
 	"yakt/records"
 )
@@ -56,14 +56,14 @@ func (w *world) guaranteeFacts() (facts httpapi.Facts) {
 		return facts
 	}
 
-	node := &httpapi.NodeFacts{ID: active.id, Recoveries: active.ctl.Recoveries(), BrokerMinISRs: map[int32]query.BrokerMinISR{}}
+	node := &httpapi.NodeFacts{ID: active.id, Recoveries: active.ctl.Recoveries(), BrokerMinISRs: map[int32]report.BrokerMinISR{}}
 	node.Elections = &httpapi.ElectionFacts{
 		UncleanElection: w.settings.UncleanElection, RecoveryOff: w.recoveryTimeout == 0, WaitLimited: w.startupTimeout > 0,
 	}
-	node.LogAccess = map[int32]query.LogAccess{}
+	node.LogAccess = map[int32]report.LogAccess{}
 	for _, b := range w.brokers {
-		node.LogAccess[b.id] = query.LogAccess{Open: query.Allowed, Restricted: query.Allowed}
-		node.BrokerMinISRs[b.id] = query.BrokerMinISR{Applied: w.oracle.rulesOf(w.oracle.head, "").minISR}
+		node.LogAccess[b.id] = report.LogAccess{Open: report.Allowed, Restricted: report.Allowed}
+		node.BrokerMinISRs[b.id] = report.BrokerMinISR{Applied: w.oracle.rulesOf(w.oracle.head, "").minISR}
 	}
 	facts.LeaderID = active.id
 	facts.Members = []httpapi.MemberFacts{{Node: node}}

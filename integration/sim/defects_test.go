@@ -146,14 +146,14 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "ignore-lag", // a broker serves although it gets no metadata
 		File: "controller/internal/brokers/liveness/condition.go",
-		Old:  "return query.Lagging",
-		New:  "return query.Serving",
+		Old:  "return report.Lagging",
+		New:  "return report.Serving",
 	}, "yes-means-no-harm"},
 	{harness.Defect{
 		Name: "ignore-crash", // a broker that has crashed serves until it is fenced
 		File: "controller/internal/brokers/liveness/condition.go",
-		Old:  "return query.Crashed",
-		New:  "return query.Serving",
+		Old:  "return report.Crashed",
+		New:  "return report.Serving",
 	}, "ok-means-it-works"},
 	{harness.Defect{
 		Name: "start-any-replica", // an offline partition asks for one eligible replica, which may have crashed
@@ -260,7 +260,7 @@ var defects = []struct {
 	}, "surviving-records-are-found"},
 	{harness.Defect{
 		Name: "forget-starting-brokers", // a new active controller takes a fenced broker for down before it could hear it
-		File: "controller/query/predicates.go",
+		File: "controller/report/predicates.go",
 		Old:  " || a.MayBeStarting",
 		New:  "",
 	}, "starting-brokers-are-awaited"},

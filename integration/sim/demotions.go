@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -142,7 +142,7 @@ func (c *changeCheck) checkSidelining() {
 // checkDemotions follows the demoted broker through a committed operation. No operator demotes one in this scenario.
 func (w *world) checkDemotions(img *image.Image, api string) {
 	d := &w.sick.demotions
-	isDemoted := query.Demoted(img)
+	isDemoted := report.Demoted(img)
 	if d.broker != nil && !isDemoted[d.broker.id] {
 		w.checkEndOfDemotion(d.broker)
 		d.ended[d.broker.id]++

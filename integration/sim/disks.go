@@ -116,8 +116,8 @@ func (b *broker) moveFiles() {
 	b.storage.flush()
 }
 
-// report is the occasion on which a broker has reported the directory of a replica.
-type report struct {
+// dirReport is the occasion on which a broker has reported the directory of a replica.
+type dirReport struct {
 	epoch int64
 	// named is the other directory that the broker's metadata named.
 	named records.UUID
@@ -134,15 +134,15 @@ func (b *broker) assignLoop() {
 	req := kmsg.NewAssignReplicasToDirsRequest()
 	req.BrokerID = b.id
 	req.BrokerEpoch = b.epoch
-	reports := map[*replica]report{}
+	reports := map[*replica]dirReport{}
 	anyOffline := false
 	for _, dir := range b.dirs.registered {
 		var misplaced []partitionKey
 		for _, r := range b.storage.replicas {
 			named, known := r.state.Directory(b.id)
-			if known && r.dir == dir && named != dir && r.acknowledged != (report{b.epoch, named}) {
+			if known && r.dir == dir && named != dir && r.acknowledged != (dirReport{b.epoch, named}) {
 				misplaced = append(misplaced, r.key)
-				reports[r] = report{b.epoch, named}
+				reports[r] = dirReport{b.epoch, named}
 				anyOffline = anyOffline || !r.state.HasLeader()
 			}
 		}

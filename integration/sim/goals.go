@@ -14,7 +14,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -32,8 +32,8 @@ type operator struct {
 	asked   int32                 // the leader epoch of the latest committed change of the goals
 	foreign map[partitionKey]bool // the partition's reassignment is an administrator's
 	// After the faults.
-	waiting bool         // for a response
-	final   []query.Goal // that have to be reached; nil until they are stored
+	waiting bool          // for a response
+	final   []report.Goal // that have to be reached; nil until they are stored
 }
 
 var operatorCaller = access.Caller{Principal: "User:operator", ClientID: "operator", Host: "127.0.0.1"}
@@ -53,31 +53,31 @@ func (op *operator) loop() {
 	})
 }
 
-func (op *operator) randomChange(img *image.Image) query.GoalChange {
-	w, stored := op.w, query.Goals(img)
-	change := query.GoalChange{AcceptStalls: w.chance(0.8), Rate: int64(w.rand.IntN(3)) << 20}
+func (op *operator) randomChange(img *image.Image) report.GoalChange {
+	w, stored := op.w, report.Goals(img)
+	change := report.GoalChange{AcceptStalls: w.chance(0.8), Rate: int64(w.rand.IntN(3)) << 20}
 	switch p := w.rand.Float64(); {
 	case p < 0.25 && len(stored) > 0:
-		change.Undo = []query.Goal{stored[w.rand.IntN(len(stored))]}
+		change.Undo = []report.Goal{stored[w.rand.IntN(len(stored))]}
 	case p < 0.45 && len(stored) > 0:
 		change.Pause = new(w.chance(0.2))
 	default:
-		change.Add = []query.Goal{op.randomGoal()}
+		change.Add = []report.Goal{op.randomGoal()}
 	}
 	return change
 }
 
-func (op *operator) randomGoal() query.Goal {
+func (op *operator) randomGoal() report.Goal {
 	w := op.w
 	switch w.rand.IntN(4) {
 	case 0:
-		return query.Goal{Kind: query.GoalDrain, Broker: &w.randomBroker().id}
+		return report.Goal{Kind: report.GoalDrain, Broker: &w.randomBroker().id}
 	case 1:
-		return query.Goal{Kind: query.GoalDemote, Broker: &w.randomBroker().id}
+		return report.Goal{Kind: report.GoalDemote, Broker: &w.randomBroker().id}
 	case 2:
-		return query.Goal{Kind: query.GoalReplicas, Topic: w.admins[0].randomTopic(), Replicas: 1 + w.rand.IntN(4)}
+		return report.Goal{Kind: report.GoalReplicas, Topic: w.admins[0].randomTopic(), Replicas: 1 + w.rand.IntN(4)}
 	}
-	return query.Goal{Kind: query.GoalRebalance}
+	return report.Goal{Kind: report.GoalRebalance}
 }
 
 // registerVoters does what their processes would.
@@ -89,7 +89,7 @@ func (op *operator) registerVoters(n *node) {
 		req := &kmsg.ControllerRegistrationRequest{
 			ControllerID: voter.id,
 			Listeners:    []kmsg.ControllerRegistrationRequestListener{{Name: "CONTROLLER", Host: "node", Port: 9093}},
-			Features:     []kmsg.ControllerRegistrationRequestFeature{{Name: query.GoalsFeature, MaxSupportedVersion: query.LatestGoalsLevel()}},
+			Features:     []kmsg.ControllerRegistrationRequestFeature{{Name: report.GoalsFeature, MaxSupportedVersion: report.LatestGoalsLevel()}},
 		}
 		if err := n.ctl.Submit(operatorCaller, req, func(kmsg.Response) {}); err != nil {
 			panic(err)
@@ -98,12 +98,12 @@ func (op *operator) registerVoters(n *node) {
 }
 
 // send stores a change.
-func (op *operator) send(n *node, change query.GoalChange, done func(*plan.Refusal)) {
+func (op *operator) send(n *node, change report.GoalChange, done func(*plan.Refusal)) {
 	w := op.w
 	op.registerVoters(n)
 	change.Store = true
 	n.tasks.inTurn(func() {
-		n.ctl.SubmitGoals(context.Background(), operatorCaller, change, func(_ query.Preview, refusal *plan.Refusal) {
+		n.ctl.SubmitGoals(context.Background(), operatorCaller, change, func(_ report.Preview, refusal *plan.Refusal) {
 			w.tracef("operator: add %s, undo %s: %v", goalsText(change.Add), goalsText(change.Undo), refusal)
 			if refusal == nil {
 				w.stats["goals set"] += len(change.Add)
@@ -115,7 +115,7 @@ func (op *operator) send(n *node, change query.GoalChange, done func(*plan.Refus
 	})
 }
 
-func goalsText(all []query.Goal) string {
+func goalsText(all []report.Goal) string {
 	var texts []string
 	for _, g := range all {
 		if g.Broker != nil {
@@ -127,8 +127,8 @@ func goalsText(all []query.Goal) string {
 }
 
 func drained(img *image.Image) (brokers []int32) {
-	for _, g := range query.Goals(img) {
-		if g.Kind == query.GoalDrain {
+	for _, g := range report.Goals(img) {
+		if g.Kind == report.GoalDrain {
 			brokers = append(brokers, *g.Broker)
 		}
 	}
@@ -155,8 +155,8 @@ func (op *operator) checkRecord(now *image.Image, r records.Record, by author) {
 		op.w.checkPolicyRecord(now, r)
 	}
 	if p, ok := r.(*records.Partition); ok {
-		for _, g := range query.Goals(now) {
-			if g.Kind == query.GoalDrain && g.Policy == "" && slices.Contains(p.Replicas, *g.Broker) {
+		for _, g := range report.Goals(now) {
+			if g.Kind == report.GoalDrain && g.Policy == "" && slices.Contains(p.Replicas, *g.Broker) {
 				violate("drained-brokers-get-nothing", "%s puts a new partition on %v, expected none on %d", by.API, p.Replicas, *g.Broker)
 			}
 		}
@@ -194,7 +194,7 @@ func (c *changeCheck) checkBalancer(now *image.Image) {
 		c.fail("moves-keep-partitions-safe", "a successor for each replica that goes")
 	case before.Reassigning() && op.foreign[key] && c.record.Replicas != nil:
 		c.fail("others-reassignments-stay", "no change of the replicas")
-	case len(added)+len(dropped) > 0 && (len(query.Goals(now)) == 0 || now.ContinuationAfter(op.asked) != nil):
+	case len(added)+len(dropped) > 0 && (len(report.Goals(now)) == 0 || now.ContinuationAfter(op.asked) != nil):
 		c.fail("nothing-moves-unasked", "a goal that an operator has confirmed in this history")
 	case len(added) > 0 && (!limited || !slices.Contains(strings.Split(list, ","), fmt.Sprint(key.id, ":", added[0]))):
 		c.fail("moves-are-throttled", "a rate, and the new replica in the list "+list)
@@ -236,7 +236,7 @@ func (w *world) missingGoal() string {
 		return "the operator has not stored the last goals"
 	}
 	progress := n.ctl.GoalProgress()
-	if progress.State != query.GoalsReached {
+	if progress.State != report.GoalsReached {
 		return fmt.Sprintf("the goals %s are not reached: %+v", goalsText(op.final), *progress)
 	}
 	op.checkReached(n.ctl.Image())
@@ -248,11 +248,11 @@ func (w *world) missingGoal() string {
 // partition, undoes a goal that lacks brokers, or confirms the rest together with one more goal.
 func (op *operator) setFinalGoals(n *node) {
 	w, img := op.w, n.ctl.Image()
-	stored, most := query.Goals(img), 3
+	stored, most := report.Goals(img), 3
 	if len(stored) == 0 || w.chance(0.3) {
 		stored = append(stored, op.randomGoal())
 	}
-	change := query.GoalChange{AcceptStalls: true, Pause: new(false)}
+	change := report.GoalChange{AcceptStalls: true, Pause: new(false)}
 	for t := range img.Topics() {
 		for _, p := range t.Partitions() {
 			most = max(most, len(p.Replicas))
@@ -276,17 +276,17 @@ func (op *operator) setFinalGoals(n *node) {
 	}
 	for i, g := range stored {
 		_, exists := img.TopicByName(g.Topic)
-		if g.Kind == query.GoalDrain {
+		if g.Kind == report.GoalDrain {
 			drains++
 		}
 		switch {
-		case g.Kind == query.GoalDrain && len(w.brokers)-drains < most,
-			g.Kind == query.GoalReplicas && (!exists || g.Replicas < w.highestMinISR(img, g.Topic, brokers)):
-			if i < len(query.Goals(img)) {
+		case g.Kind == report.GoalDrain && len(w.brokers)-drains < most,
+			g.Kind == report.GoalReplicas && (!exists || g.Replicas < w.highestMinISR(img, g.Topic, brokers)):
+			if i < len(report.Goals(img)) {
 				change.Undo = append(change.Undo, g)
 			}
-		case g.Kind == query.GoalReplicas: // the later of two factors counts
-			change.Add = append(slices.DeleteFunc(change.Add, func(o query.Goal) bool { return o.Topic == g.Topic }), g)
+		case g.Kind == report.GoalReplicas: // the later of two factors counts
+			change.Add = append(slices.DeleteFunc(change.Add, func(o report.Goal) bool { return o.Topic == g.Topic }), g)
 		default:
 			change.Add = append(change.Add, g)
 		}
@@ -294,7 +294,7 @@ func (op *operator) setFinalGoals(n *node) {
 	op.waiting = true
 	op.send(n, change, func(refusal *plan.Refusal) {
 		if op.waiting = false; refusal == nil {
-			op.final = append([]query.Goal{}, change.Add...)
+			op.final = append([]report.Goal{}, change.Add...)
 		}
 	})
 }
@@ -323,8 +323,8 @@ func (op *operator) checkReached(img *image.Image) {
 			held[broker]++
 		}
 		for _, g := range op.final {
-			if g.Kind == query.GoalDrain && p.HasReplica(*g.Broker) || g.Topic == t.Name && len(p.Replicas) != g.Replicas {
-				violate("reached-means-reached", "%s-%d is %+v, expected %s", t.Name, id, *p, goalsText([]query.Goal{g}))
+			if g.Kind == report.GoalDrain && p.HasReplica(*g.Broker) || g.Topic == t.Name && len(p.Replicas) != g.Replicas {
+				violate("reached-means-reached", "%s-%d is %+v, expected %s", t.Name, id, *p, goalsText([]report.Goal{g}))
 			}
 		}
 		if list, ok := img.Config(image.ConfigTopic, t.Name, throttledReplicas); ok {
@@ -335,7 +335,7 @@ func (op *operator) checkReached(img *image.Image) {
 	if rate, ok := img.Config(image.ConfigBroker, "", throttledRate); ok {
 		violate("no-throttle-remains", "the brokers have the rate %s, expected none", rate)
 	}
-	if !slices.Contains(op.final, query.Goal{Kind: query.GoalRebalance}) {
+	if !slices.Contains(op.final, report.Goal{Kind: report.GoalRebalance}) {
 		return
 	}
 	var counts []int

@@ -6,7 +6,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -66,7 +66,7 @@ func (w *world) noteBrokerChange(r records.Record, by author) {
 func (c *changeCheck) notePast(now *image.Image) {
 	w := c.o.w
 	past := w.pastOf(c.key())
-	restarted := func(id int32) bool { return w.broker(id).restarted || query.IsCrashedLastMember(now, id) }
+	restarted := func(id int32) bool { return w.broker(id).restarted || report.IsCrashedLastMember(now, id) }
 	if events.RiskOf(&c.before, c.record, restarted) != "" {
 		w.count("unclean events")
 		past.warned = c.before.LeaderEpoch + 1

@@ -14,7 +14,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // In the scenario Moves, the balancer works on a goal while two or three faults hit. A producer with acks=1 goes on
@@ -56,10 +56,10 @@ func (w *world) runMoves() {
 	}
 
 	victim := w.brokers[w.plot.IntN(len(w.brokers))]
-	goal := query.Goal{Kind: query.GoalDrain, Broker: &victim.id}
+	goal := report.Goal{Kind: report.GoalDrain, Broker: &victim.id}
 	switch w.plot.IntN(5) {
 	case 0:
-		goal.Kind = query.GoalDemote
+		goal.Kind = report.GoalDemote
 	case 1, 2:
 		w.tell("broker %d dies for good", victim.id)
 		victim.kill(forever)
@@ -107,11 +107,11 @@ func (w *world) addOldRecords(n int) {
 }
 
 // setGoal stores a goal. With three brokers, it first lowers each factor to two.
-func (w *world) setGoal(goal query.Goal) {
-	change := query.GoalChange{Add: []query.Goal{goal}, Rate: moveRate, AcceptStalls: true}
+func (w *world) setGoal(goal report.Goal) {
+	change := report.GoalChange{Add: []report.Goal{goal}, Rate: moveRate, AcceptStalls: true}
 	for t := range w.oracle.head.Topics() {
-		if p, _ := t.Partition(0); len(p.Replicas) == len(w.brokers) && goal.Kind == query.GoalDrain {
-			change.Add = append(change.Add, query.Goal{Kind: query.GoalReplicas, Topic: t.Name, Replicas: 2})
+		if p, _ := t.Partition(0); len(p.Replicas) == len(w.brokers) && goal.Kind == report.GoalDrain {
+			change.Add = append(change.Add, report.Goal{Kind: report.GoalReplicas, Topic: t.Name, Replicas: 2})
 		}
 	}
 	w.storeGoals(change)
@@ -119,7 +119,7 @@ func (w *world) setGoal(goal query.Goal) {
 }
 
 // storeGoals repeats a change of the goals until the active controller has accepted it.
-func (w *world) storeGoals(change query.GoalChange) {
+func (w *world) storeGoals(change report.GoalChange) {
 	state := "no node is active"
 	w.await("the goal is stored", func() string {
 		if n := w.leader(); n != nil && n.ctl.Active() && state != "" && state != "no answer" {
@@ -193,12 +193,12 @@ func (w *world) missingMoves() string {
 		return "no node is active"
 	}
 	p := n.ctl.GoalProgress()
-	if p.State == query.GoalsReached {
+	if p.State == report.GoalsReached {
 		w.count("goals reached")
 		return ""
 	}
 	// The only good copy may have been on the broker that is gone.
-	if p.State == query.GoalsBlocked && n.ctl.Image().NumLeaderless() > 0 && w.now > w.hiddenUntil+3*time.Minute {
+	if p.State == report.GoalsBlocked && n.ctl.Image().NumLeaderless() > 0 && w.now > w.hiddenUntil+3*time.Minute {
 		return ""
 	}
 	return fmt.Sprintf("the progress is %+v", *p)

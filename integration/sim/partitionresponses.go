@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // partitionCondition is a claim about a partition in a committed state.
@@ -192,7 +192,7 @@ func (o *oracle) checkDirectory(
 	case 0:
 		o.checkDone(k, "the replica is in the directory, or that is stored apart", func(s state) bool {
 			p, ok := partition(s)
-			if ok && !p.HasLeader() && lacksDirectory(s.Image, &p, broker) && query.BrokersWithNewReplicas(s.Image)[broker] {
+			if ok && !p.HasLeader() && lacksDirectory(s.Image, &p, broker) && report.BrokersWithNewReplicas(s.Image)[broker] {
 				o.w.count("deferred assignments acknowledged")
 				return true
 			}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/sim/policycheck"
 	"yakt/records"
 )
@@ -99,7 +99,7 @@ func (w *world) runPolicies() {
 	// The balancer never raises the rate itself, so no policy can get on until the operator follows that remedy.
 	if w.isAskedToRaiseTheRate() {
 		w.tell("the operator raises the rate")
-		w.storeGoals(query.GoalChange{Rate: 4 * moveRate})
+		w.storeGoals(report.GoalChange{Rate: 4 * moveRate})
 		missing = w.within(30*time.Minute, w.missingRest)
 	}
 	if missing != "" {
@@ -257,7 +257,7 @@ func (w *world) retentionOf(topic records.UUID) int {
 // isAskedToRaiseTheRate reports whether a running move names that remedy.
 func (w *world) isAskedToRaiseTheRate() bool {
 	n := w.leader()
-	namesRemedy := func(m query.RunningMove) bool { return strings.Contains(m.Problem, "yakt goals --rate") }
+	namesRemedy := func(m report.RunningMove) bool { return strings.Contains(m.Problem, "yakt goals --rate") }
 	return n != nil && n.ctl.Active() && slices.ContainsFunc(n.ctl.GoalProgress().Running, namesRemedy)
 }
 
@@ -280,7 +280,7 @@ func (w *world) missingRest() string {
 		isWell := b.serves() && free*100 >= total*13
 		return isWell || replicas == 0 // No move can help a broker without replicas.
 	})
-	throttling := query.Throttling(img)
+	throttling := report.Throttling(img)
 	if len(needy) == 0 && !throttling {
 		return ""
 	}
@@ -304,8 +304,8 @@ func (w *world) missingRest() string {
 
 // statesReason reports whether an operator can read why replicas stay on a broker: its policy is held, the goals are blocked, or
 // a move off it names a problem.
-func statesReason(intents []query.Intent, progress *query.Progress, broker int32) bool {
-	isHeld := slices.ContainsFunc(intents, func(i query.Intent) bool { return i.Broker == broker && i.Held })
-	hasProblem := slices.ContainsFunc(progress.Running, func(m query.RunningMove) bool { return m.From == broker && m.Problem != "" })
-	return isHeld || hasProblem || progress.State == query.GoalsBlocked
+func statesReason(intents []report.Intent, progress *report.Progress, broker int32) bool {
+	isHeld := slices.ContainsFunc(intents, func(i report.Intent) bool { return i.Broker == broker && i.Held })
+	hasProblem := slices.ContainsFunc(progress.Running, func(m report.RunningMove) bool { return m.From == broker && m.Problem != "" })
+	return isHeld || hasProblem || progress.State == report.GoalsBlocked
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/sim/policycheck"
 	"yakt/records"
 )
@@ -21,7 +21,7 @@ type policyFacts struct {
 	// changedAt is when each partition has last changed.
 	changedAt map[partitionKey]time.Duration
 	// goals has the stored goals, as of the latest call of describeCluster.
-	goals []query.Goal
+	goals []report.Goal
 	// asked has the partitions that the present goals of the operator concern, or have concerned.
 	asked map[partitionKey]bool
 }
@@ -62,7 +62,7 @@ func (w *world) checkPolicyRecord(now *image.Image, r records.Record) {
 	if !ok {
 		return
 	}
-	g, _ := query.GoalOf(now, config)
+	g, _ := report.GoalOf(now, config)
 	if g == nil || g.Policy == "" {
 		return
 	}
@@ -73,7 +73,7 @@ func (w *world) checkPolicyRecord(now *image.Image, r records.Record) {
 
 	w.tell("%s sets a goal for broker %d", g.Policy, *g.Broker)
 	w.count("goals of " + g.Policy)
-	if g.Kind == query.GoalDrain {
+	if g.Kind == report.GoalDrain {
 		failOn(w.policies.checker.CheckRepair(*g.Broker))
 	}
 }
@@ -127,8 +127,8 @@ func (w *world) describeCluster(img *image.Image) *policycheck.Cluster {
 		c.Term = n.term
 	}
 
-	p.facts.goals = query.Goals(img)
-	if !slices.ContainsFunc(p.facts.goals, func(g query.Goal) bool { return g.Policy == "" }) {
+	p.facts.goals = report.Goals(img)
+	if !slices.ContainsFunc(p.facts.goals, func(g report.Goal) bool { return g.Policy == "" }) {
 		clear(p.facts.asked)
 	}
 
@@ -186,7 +186,7 @@ func (w *world) factsOfBroker(img *image.Image, b *broker, disk *policycheck.Dis
 		CannotFetchFrom: b.cannotFetchFrom,
 	}
 	for _, g := range f.goals {
-		if g.Kind == query.GoalDrain && *g.Broker == b.id {
+		if g.Kind == report.GoalDrain && *g.Broker == b.id {
 			facts.Drained = g.Policy == ""
 			facts.UnderRepair = g.Policy != ""
 		}
@@ -198,8 +198,8 @@ func (w *world) factsOfPartition(img *image.Image, t *image.Topic, id int32, p *
 	f := &w.policies.facts
 	key := partitionKey{t.ID, id}
 	for _, g := range f.goals {
-		drainsIt := g.Kind == query.GoalDrain && g.Policy == "" && p.HasReplica(*g.Broker)
-		if drainsIt || g.Kind == query.GoalRebalance || g.Topic == t.Name {
+		drainsIt := g.Kind == report.GoalDrain && g.Policy == "" && p.HasReplica(*g.Broker)
+		if drainsIt || g.Kind == report.GoalRebalance || g.Topic == t.Name {
 			f.asked[key] = true
 		}
 	}

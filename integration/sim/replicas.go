@@ -37,7 +37,7 @@ type replica struct {
 	start   int // retention has deleted those before
 	cleaned int // compaction has kept each tenth of those before
 
-	acknowledged report // the latest report of its directory that got no error
+	acknowledged dirReport // the latest report of its directory that got no error
 
 	// Of the process.
 	state  image.Partition // the latest that the broker knows; without replicas at first

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // electionInterval is the default of leader.imbalance.check.interval.seconds.
@@ -143,14 +143,14 @@ func missingUnless(done bool, missing string) string {
 // reachGoalDespite demotes a slow broker, or drains it or another one.
 func (w *world) reachGoalDespite(slow *broker) {
 	if slices.ContainsFunc(w.brokers, func(b *broker) bool { return b.load.trail > 0 || b.isTooSlow() }) {
-		w.setGoal(query.Goal{Kind: query.GoalDemote, Broker: &slow.id})
+		w.setGoal(report.Goal{Kind: report.GoalDemote, Broker: &slow.id})
 		w.runFor(3 * time.Minute) // It may wait, but must lose no records.
 		return
 	}
 
-	goal, limit := query.Goal{Kind: query.GoalDemote, Broker: &slow.id}, slow.handoverTime()
+	goal, limit := report.Goal{Kind: report.GoalDemote, Broker: &slow.id}, slow.handoverTime()
 	if w.plot.IntN(2) == 0 {
-		goal, limit = query.Goal{Kind: query.GoalDrain, Broker: &w.drawBroker().id}, 10*limit
+		goal, limit = report.Goal{Kind: report.GoalDrain, Broker: &w.drawBroker().id}, 10*limit
 	}
 	w.setGoal(goal)
 	missing := w.within(limit, w.missingMoves)
@@ -158,7 +158,7 @@ func (w *world) reachGoalDespite(slow *broker) {
 	// The sizes of a very slow broker come too late. The moves then wait for the operator, and their remedy must work.
 	if strings.Contains(missing, "yakt goals --resume") {
 		w.tell("the operator resumes the goals")
-		w.storeGoals(query.GoalChange{Pause: new(false), Rate: moveRate, AcceptStalls: true})
+		w.storeGoals(report.GoalChange{Pause: new(false), Rate: moveRate, AcceptStalls: true})
 		missing = w.within(limit, w.missingMoves)
 	}
 	if missing != "" {

@@ -9,7 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/sim/policycheck"
 )
 
@@ -227,13 +227,13 @@ func (w *world) sendAsApplication(req kmsg.Request) {
 
 // setOperatorsGoal lets an operator ask for a goal once, and walk away. The goal may be refused, or stay blocked.
 func (w *world) setOperatorsGoal() {
-	choices := []query.Goal{
-		{Kind: query.GoalRebalance},
-		{Kind: query.GoalRebalance},
-		{Kind: query.GoalDrain, Broker: &w.drawBroker().id},
-		{Kind: query.GoalReplicas, Topic: topicName(2, len(w.brokers), 2), Replicas: 3},
+	choices := []report.Goal{
+		{Kind: report.GoalRebalance},
+		{Kind: report.GoalRebalance},
+		{Kind: report.GoalDrain, Broker: &w.drawBroker().id},
+		{Kind: report.GoalReplicas, Topic: topicName(2, len(w.brokers), 2), Replicas: 3},
 	}
-	change := query.GoalChange{Add: []query.Goal{choices[w.plot.IntN(len(choices))]}, AcceptStalls: true}
+	change := report.GoalChange{Add: []report.Goal{choices[w.plot.IntN(len(choices))]}, AcceptStalls: true}
 	if n := w.leader(); n != nil && n.ctl.Active() {
 		w.operator.send(n, change, func(refusal *plan.Refusal) {
 			w.tell("the operator asks for %s: %v", goalsText(change.Add), refusal)

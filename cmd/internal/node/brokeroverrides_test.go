@@ -4,12 +4,12 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
 func TestBrokersFileCountsUntilTheDefaultRises(t *testing.T) {
-	brokers := map[int32]query.BrokerMinISR{101: {Static: 2}}
+	brokers := map[int32]report.BrokerMinISR{101: {Static: 2}}
 	for stored, want := range map[string]string{"1": "2", "2": "", "3": ""} {
 		edit := new(image.Image).Edit()
 		edit.Replay(&records.Config{ResourceType: image.ConfigBroker, Name: "min.insync.replicas", Value: &stored}, 0)

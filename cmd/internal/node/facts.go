@@ -25,7 +25,7 @@ import (
 )
 
 // factsTag is the tagged field of DescribeQuorum that asks a node for its facts. The response has them in the same
-// field, as JSON. The number follows query.StopRisksTag.
+// field, as JSON. The number follows report.StopRisksTag.
 const factsTag = 0x59414c
 
 // describeQuorum lets the controller answer DescribeQuorum, and adds what the request asks for in YAKt's own

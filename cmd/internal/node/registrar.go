@@ -21,7 +21,7 @@ import (
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/raftlog"
 	"yakt/raftlog/link"
 	"yakt/records"
@@ -77,7 +77,7 @@ func registrationOf(settings *config.Settings) (*kmsg.ControllerRegistrationRequ
 	yaktFeatures := []records.FeatureRange{
 		{Name: handback.Feature, Max: 1},
 		{Name: controller.DummyHostFeature, Max: 1},
-		{Name: query.GoalsFeature, Max: query.LatestGoalsLevel()},
+		{Name: report.GoalsFeature, Max: report.LatestGoalsLevel()},
 	}
 	for _, feature := range append(records.SupportedFeatures(), yaktFeatures...) {
 		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{

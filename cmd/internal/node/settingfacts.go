@@ -11,7 +11,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi"
 )
 
@@ -37,7 +37,7 @@ func (n *Node) addSettings(facts *httpapi.NodeFacts) {
 
 // brokerOverrides returns the brokers whose properties file has a higher min.insync.replicas than the stored default. A lower
 // value is no finding, because a file without the key gives 1.
-func brokerOverrides(img *image.Image, brokers map[int32]query.BrokerMinISR) map[int32]httpapi.OverrideFacts {
+func brokerOverrides(img *image.Image, brokers map[int32]report.BrokerMinISR) map[int32]httpapi.OverrideFacts {
 	text, _ := img.Config(image.ConfigBroker, "", configs.MinISR)
 	stored, err := strconv.Atoi(configs.Trim(text))
 	if err != nil {
@@ -86,10 +86,10 @@ func (n *Node) visibleFacts(from access.Caller) httpapi.NodeFacts {
 
 		// The findings stay without their values, so that the verdict does not depend on the caller.
 		if len(facts.BrokersWithoutAuthorizer) > 0 {
-			facts.BrokersWithoutAuthorizer = []int32{query.UnnamedBroker}
+			facts.BrokersWithoutAuthorizer = []int32{report.UnnamedBroker}
 		}
 		for id, minISR := range facts.BrokerMinISRs {
-			facts.BrokerMinISRs[id] = query.BrokerMinISR{TooLow: minISR.TooLow, Unreadable: minISR.Unreadable}
+			facts.BrokerMinISRs[id] = report.BrokerMinISR{TooLow: minISR.TooLow, Unreadable: minISR.Unreadable}
 		}
 	}
 	facts.UnplacedTopics = slices.DeleteFunc(facts.UnplacedTopics, func(refusal httpapi.RefusedTopicFacts) bool {

@@ -27,7 +27,7 @@ import (
 	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/observe/survey"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/collections"
 )
 
@@ -151,7 +151,7 @@ func (s *shadow) watchFetches(ctx context.Context) {
 
 // withoutRestarted removes the brokers that may have restarted from some conditions, which makes their state unknown.
 // With needsFreshProof, it does not rely on their earlier answers.
-func (s *shadow) withoutRestarted(ctx context.Context, conditions map[int32]query.Condition, needsFreshProof bool) map[int32]query.Condition {
+func (s *shadow) withoutRestarted(ctx context.Context, conditions map[int32]report.Condition, needsFreshProof bool) map[int32]report.Condition {
 	session := s.lastLeader().brokerSession()
 	var suspects []*image.Broker
 	for b := range s.Image().Brokers() {

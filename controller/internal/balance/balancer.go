@@ -35,7 +35,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/collections"
 )
 
@@ -83,7 +83,7 @@ type Balancer struct {
 	scan      *workplan.Scan
 	scannedAt time.Time
 	// blocked names the partitions that the plan could not help at that time.
-	blocked query.NamedPartitions
+	blocked report.NamedPartitions
 	// workLeft has the moves and bytes that remained at that time.
 	workLeft goals.Work
 
@@ -115,7 +115,7 @@ type Balancer struct {
 	// report is the result of the latest round, for other goroutines. It is nil before the first one.
 	report atomic.Pointer[roundReport]
 	// intents is what the policies were about to do at the latest Watch, for other goroutines. It is nil before the first.
-	intents atomic.Pointer[[]query.Intent]
+	intents atomic.Pointer[[]report.Intent]
 	// policyMemory is a copy of what the policies had seen at that time, from which each trial starts. Nobody changes it.
 	policyMemory atomic.Pointer[policies.Engine]
 }
@@ -258,7 +258,7 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 }
 
 // nameObstacles adds the partitions that a repair cannot move to a list.
-func nameObstacles(c *Cluster, s goals.State, list *query.NamedPartitions, automatic policies.Work) {
+func nameObstacles(c *Cluster, s goals.State, list *report.NamedPartitions, automatic policies.Work) {
 	for _, obstacle := range automatic.Obstacles {
 		t, p := c.Partition(obstacle.PartitionKey)
 		if move, _ := workplan.BegunMove(s, obstacle.PartitionKey, p); move.Automatic && c.MayHaveSecondCopy(t, p, move) {

@@ -12,7 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -61,7 +61,7 @@ func TestGoalSurvivesAFailoverAfterAnyRound(t *testing.T) {
 		w := newWorld(t, brokers(4)...)
 		w.topic("orders", 20*mib, striped(12, 3, 3)...)
 		w.store(add(rebalance))
-		for round := 1; w.progress().State != query.GoalsReached && round < 2000; round++ {
+		for round := 1; w.progress().State != report.GoalsReached && round < 2000; round++ {
 			if w.step(); round%every == 0 {
 				w.failOver(nil)
 			}
@@ -165,13 +165,13 @@ func TestDeadBrokerIsReplacedFirstAndNeverAsked(t *testing.T) {
 	w.topic("orders", 20*mib, striped(10, 2, 5)...)
 	w.kill(5)
 	w.store(add(drain(1)))
-	w.untilState(query.GoalsBlocked)
+	w.untilState(report.GoalsBlocked)
 	if p := w.progress(); !strings.Contains(p.Reason, "broker 5") || w.moves() > 0 {
 		t.Fatalf("%d moves while partitions lack a replica: %+v", w.moves(), p)
 	}
 	w.store(add(drain(5)))
 	w.until("a replica of the live broker moves", func() bool {
-		return slices.ContainsFunc(w.progress().Running, func(m query.RunningMove) bool { return m.From == 1 })
+		return slices.ContainsFunc(w.progress().Running, func(m report.RunningMove) bool { return m.From == 1 })
 	})
 	w.img.EachPartition(func(_ *image.Topic, id int32, p *image.Partition) bool {
 		if len(p.ISR) < 2 {
@@ -187,7 +187,7 @@ func TestDeadBrokerIsReplacedFirstAndNeverAsked(t *testing.T) {
 func TestDrainRepairsAReplicaThatIsOfflineOnALiveBroker(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", mib, []int32{1, 2})
-	w.conditions[2] = query.Lagging
+	w.conditions[2] = report.Lagging
 	w.store(add(drain(2)))
 	w.finish()
 	w.wantReplicas(1, 0, 1)
@@ -211,7 +211,7 @@ func TestThrottlesOfOthersStay(t *testing.T) {
 	if w.pass(2 * time.Second); w.rate() != "10485760" || w.list("long") != "7:7,0:3" {
 		t.Fatalf("the last move has the rate %s and the list %s", w.rate(), w.list("long"))
 	}
-	w.untilState(query.GoalsReached)
+	w.untilState(report.GoalsReached)
 	got := []string{w.rate(), w.list("short"), w.list("long"), w.list("star")}
 	if !slices.Equal(got, []string{"777", "0:3,5:1", "7:7", "*"}) {
 		t.Errorf("the rate and the lists are %q", got)
@@ -230,7 +230,7 @@ func TestLostThrottleReturnsAndAnotherRateStays(t *testing.T) {
 		t.Fatalf("the move has the rate %q and the list %q", w.rate(), w.list("orders"))
 	}
 	w.setConfig(image.ConfigBroker, "", goals.RateConfig, new("99000000"))
-	if w.untilState(query.GoalsReached); w.rate() != "99000000" {
+	if w.untilState(report.GoalsReached); w.rate() != "99000000" {
 		t.Errorf("the rate is %q", w.rate())
 	}
 }
@@ -244,7 +244,7 @@ func TestRateThatIsTooLowIsReportedWithOneThatWorks(t *testing.T) {
 	if w.rate() != "10485760" {
 		t.Errorf("the balancer has raised the rate to %s", w.rate())
 	}
-	w.store(query.GoalChange{Rate: w.progress().RateNeeded})
+	w.store(report.GoalChange{Rate: w.progress().RateNeeded})
 	w.finish()
 }
 
@@ -257,7 +257,7 @@ func TestMovesThatStarveEachOtherRunAlone(t *testing.T) {
 		if p := w.progress(); p.RateNeeded > 0 {
 			t.Fatalf("the rate is enough for one move: %+v", p)
 		}
-		return w.progress().State == query.GoalsReached
+		return w.progress().State == report.GoalsReached
 	})
 }
 
@@ -295,7 +295,7 @@ func TestNoReplicaIsDroppedForOneThatHasFallenSilent(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", mib, striped(3, 3, 3)...)
 	w.store(add(factor("orders", 2)))
-	w.conditions[2], w.conditions[3] = query.Silent, query.Silent // and still in each ISR
+	w.conditions[2], w.conditions[3] = report.Silent, report.Silent // and still in each ISR
 	w.pass(10 * time.Second)
 	w.wantReplicas(3, 3, 3)
 }
@@ -311,7 +311,7 @@ func TestDisksAreNeverFilled(t *testing.T) {
 	w.store(add(drain(2)))
 	w.untilMoving(1)
 	w.otherFiles[3] = 990 * mib // the second disk fills up
-	w.untilState(query.GoalsBlocked)
+	w.untilState(report.GoalsBlocked)
 	if w.moves() > 0 || w.reassigning() > 0 || w.rate() != "" {
 		t.Errorf("%d moves have ended and %d run, at the rate %q", w.moves(), w.reassigning(), w.rate())
 	}
@@ -323,8 +323,8 @@ func TestFirstDiskOfSeveralIsNotFilled(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", 100*mib, slices.Repeat([][]int32{{1, 2}}, 10)...)
 	w.disks[3] = []int64{1000 * mib, 1000 * mib} // the broker puts everything on the first
-	w.store(query.GoalChange{Add: []query.Goal{drain(2)}, Rate: 200 * mib})
-	if w.untilState(query.GoalsBlocked); w.moves() > 8 || w.moves() < 6 {
+	w.store(report.GoalChange{Add: []report.Goal{drain(2)}, Rate: 200 * mib})
+	if w.untilState(report.GoalsBlocked); w.moves() > 8 || w.moves() < 6 {
 		t.Errorf("%d replicas of 100 MiB are on a disk of 1000", w.moves())
 	}
 }
@@ -346,7 +346,7 @@ func TestGoalWithSizesWaitsForThemUntilTheOperatorAgrees(t *testing.T) {
 	if w.wantBlocked("orders", "PLAINTEXT"); w.reassigning() > 0 {
 		t.Error("a replica moves to an unchecked disk")
 	}
-	preview := w.store(query.GoalChange{Pause: new(false)})
+	preview := w.store(report.GoalChange{Pause: new(false)})
 	if preview.Sized || !strings.Contains(strings.Join(preview.Notes, ""), "does not check disk space") {
 		t.Errorf("the preview is %+v", preview)
 	}
@@ -370,7 +370,7 @@ func TestMovesAreSpreadOverTheBrokers(t *testing.T) {
 			}
 		}
 		most = max(most, w.reassigning())
-		return w.progress().State == query.GoalsReached
+		return w.progress().State == report.GoalsReached
 	})
 	if most < 6 {
 		t.Errorf("at most %d moves ran at a time", most)
@@ -388,7 +388,7 @@ func TestReassignmentsOfOthersAreLeftAlone(t *testing.T) {
 	w.reassign("orders", taken, 2, 5)
 	theirs := []image.Partition{w.partition("orders", 0), w.partition("orders", taken)}
 	w.wantBlocked("orders", "Another reassignment")
-	w.untilState(query.GoalsBlocked)
+	w.untilState(report.GoalsBlocked)
 	for i, id := range []int32{0, taken} {
 		if p := w.partition("orders", id); !slices.Equal(p.Replicas, theirs[i].Replicas) || !p.Reassigning() {
 			t.Errorf("partition %d went from %+v to %+v", id, theirs[i], p)
@@ -409,10 +409,10 @@ func TestImpossibleGoalsAreRefused(t *testing.T) {
 	w.wantRefusal(add(drain(9)), kerr.BrokerIDNotRegistered, "9")
 	w.wantRefusal(add(factor("orders", 4)), kerr.InvalidReplicationFactor, "4", "3")
 	w.wantRefusal(add(factor("order", 2)), kerr.UnknownTopicOrPartition, `"order"`)
-	w.wantRefusal(add(query.Goal{Kind: query.GoalDrain}), kerr.InvalidRequest, "drain", "fields")
-	w.wantRefusal(add(query.Goal{Kind: "fill"}), kerr.InvalidRequest, `"fill"`)
+	w.wantRefusal(add(report.Goal{Kind: report.GoalDrain}), kerr.InvalidRequest, "drain", "fields")
+	w.wantRefusal(add(report.Goal{Kind: "fill"}), kerr.InvalidRequest, `"fill"`)
 	w.wantRefusal(undo(rebalance), kerr.InvalidRequest, "`yakt goals`")
-	w.wantRefusal(query.GoalChange{Add: []query.Goal{rebalance}, Rate: -1}, kerr.InvalidRequest, "-1 bytes/s")
+	w.wantRefusal(report.GoalChange{Add: []report.Goal{rebalance}, Rate: -1}, kerr.InvalidRequest, "-1 bytes/s")
 
 	// Enough brokers would remain, so their number is not the reason.
 	w = newWorld(t, brokers(4)...)
@@ -429,7 +429,7 @@ func TestOnlyCopyOnADeadBrokerIsNamedAndKept(t *testing.T) {
 	if blocked := w.store(add(drain(3))).Blocked; blocked.Count != 1 || blocked.First[0].Topic != "single" {
 		t.Errorf("the preview names %+v", blocked)
 	}
-	w.untilState(query.GoalsBlocked)
+	w.untilState(report.GoalsBlocked)
 	w.wantReplicas(1, 1, 1)
 	w.revive(3)
 	w.finish()
@@ -440,7 +440,7 @@ func TestPartitionThatWouldTakeNoWritesNeedsConsent(t *testing.T) {
 	w.settings.MinISR = 2
 	w.topic("single", mib, []int32{3}, []int32{4})
 	w.wantRefusal(add(drain(3)), kerr.PolicyViolation, "single-0")
-	w.store(query.GoalChange{Add: []query.Goal{drain(3)}, AcceptStalls: true})
+	w.store(report.GoalChange{Add: []report.Goal{drain(3)}, AcceptStalls: true})
 	w.finish()
 	w.wantRefusal(add(drain(4)), kerr.PolicyViolation, "--accept-stalls")
 
@@ -475,7 +475,7 @@ func TestRebalanceWaitsForABrokerThatRestarts(t *testing.T) {
 	w.topic("orders", 20*mib, striped(15, 2, 3)...)
 	w.store(add(rebalance))
 	w.kill(5)
-	if w.untilState(query.GoalsBlocked); !strings.Contains(w.progress().Reason, "broker 5") {
+	if w.untilState(report.GoalsBlocked); !strings.Contains(w.progress().Reason, "broker 5") {
 		t.Errorf("the progress is %+v", w.progress())
 	}
 	w.revive(5)
@@ -511,11 +511,11 @@ func TestGoalsWaitAfterARestore(t *testing.T) {
 	w.untilMoving(2)
 	w.failOver(&records.Continuation{LastEpoch: w.img.Epoch(), Epoch: w.img.Epoch() + 1})
 	w.pass(5 * time.Minute)
-	if p := w.progress(); p.State != query.GoalsPaused || w.moves() != 2 || w.rate() != "" || query.Throttling(w.img) {
+	if p := w.progress(); p.State != report.GoalsPaused || w.moves() != 2 || w.rate() != "" || report.Throttling(w.img) {
 		t.Fatalf("%d moves, the rate %q, and %+v", w.moves(), w.rate(), p)
 	}
 	w.wantRefusal(add(rebalance), kerr.PolicyViolation, "yakt goals --resume")
-	w.store(query.GoalChange{Pause: new(false)})
+	w.store(report.GoalChange{Pause: new(false)})
 	w.finish()
 }
 
@@ -527,12 +527,12 @@ func TestPauseKeepsTheProgressAndTheGoalOfEachBroker(t *testing.T) {
 	check := func(movesLeft int) {
 		t.Helper()
 		p, loads := w.progress(), w.balancer.Loads(w.cluster(), w.collector)
-		if w.settle(); p.State != query.GoalsPaused || p.Moves != 6 || p.MovesLeft != movesLeft || !p.Sized ||
+		if w.settle(); p.State != report.GoalsPaused || p.Moves != 6 || p.MovesLeft != movesLeft || !p.Sized ||
 			p.BytesLeft < 200*mib || p.BytesLeft > 400*mib || loads[2].Goal.Bytes != 600*mib {
 			t.Errorf("the progress is %+v, and broker 3 has %+v", p, loads[2])
 		}
 	}
-	w.store(query.GoalChange{Pause: new(true)})
+	w.store(report.GoalChange{Pause: new(true)})
 	check(4)
 	w.pass(5 * time.Minute)
 	check(2)

@@ -15,7 +15,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // preferredElection is the ElectionType of a request that returns partitions to their preferred leaders.
@@ -26,7 +26,7 @@ type Choices struct {
 	// Leaders has for each partition the leader that the writer may elect, or the reason not to.
 	Leaders map[image.PartitionKey]goals.Choice
 	// Findings has what the operator is told about some of them.
-	Findings map[image.Place]query.Finding
+	Findings map[image.Place]report.Finding
 }
 
 // Choose asks the brokers about the partitions of a request. look returns the present cluster. broker is the operator's
@@ -34,7 +34,7 @@ type Choices struct {
 func (b *Balancer) Choose(
 	ctx context.Context, look func() Cluster, collector *brokerinfo.Collector, req *kmsg.ElectLeadersRequest, broker *int32,
 ) Choices {
-	result := Choices{Leaders: map[image.PartitionKey]goals.Choice{}, Findings: map[image.Place]query.Finding{}}
+	result := Choices{Leaders: map[image.PartitionKey]goals.Choice{}, Findings: map[image.Place]report.Finding{}}
 	if req.ElectionType == preferredElection {
 		b.choosePreferred(ctx, look, collector, req, result)
 	} else {
@@ -67,24 +67,24 @@ func (b *Balancer) choosePreferred(
 
 	for _, h := range handovers {
 		result.Leaders[h.partition.at] = goals.Choice{Change: h.change, Objection: h.finding.blockedReason}
-		if finding := h.finding.forOperator(); finding != (query.Finding{}) {
+		if finding := h.finding.forOperator(); finding != (report.Finding{}) {
 			result.Findings[h.partition.place()] = finding
 		}
 	}
 }
 
 // forOperator returns when to try a refused election again, or on what weaker evidence it is held.
-func (f handoverFinding) forOperator() query.Finding {
+func (f handoverFinding) forOperator() report.Finding {
 	switch {
 	case f.mayPassLater:
-		return query.Finding{Wait: recheckInterval, Slow: true}
+		return report.Finding{Wait: recheckInterval, Slow: true}
 	case f.blockedReason != "":
-		return query.Finding{Wait: max(f.timeToSettle, recheckInterval)}
+		return report.Finding{Wait: max(f.timeToSettle, recheckInterval)}
 	case f.fallbackCause != "":
-		return query.Finding{Text: fmt.Sprintf("The election relies on a steady ISR, and may lose records with acks=1, because %s.",
+		return report.Finding{Text: fmt.Sprintf("The election relies on a steady ISR, and may lose records with acks=1, because %s.",
 			f.fallbackCause)}
 	}
-	return query.Finding{}
+	return report.Finding{}
 }
 
 // checkPreferred checks the handover to the preferred leader for each partition of a request that has a leader.

@@ -12,7 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 )
 
@@ -33,7 +33,7 @@ func TestUndoOfADemotionReturnsLeadersWhileAnotherBegins(t *testing.T) {
 	w.topic("orders", mib, striped(9, 3, 3)...)
 	w.store(add(demote(2)))
 	w.finish()
-	w.store(query.GoalChange{Undo: []query.Goal{demote(2)}, Add: []query.Goal{demote(1)}})
+	w.store(report.GoalChange{Undo: []report.Goal{demote(2)}, Add: []report.Goal{demote(1)}})
 	if w.finish(); w.img.NumLed(2) < 3 || w.img.NumLed(1) > 0 {
 		t.Errorf("the brokers lead %v", w.leaders(3))
 	}
@@ -128,14 +128,14 @@ func TestMovesWithoutALeaderAreBlockedAndHoldUpNoOthers(t *testing.T) {
 	w.kill(1)
 	w.topic("later", 100*mib, []int32{2})
 	w.until("the other partition has moved", func() bool { return w.moves() == 1 })
-	w.untilState(query.GoalsBlocked)
+	w.untilState(report.GoalsBlocked)
 	w.pass(3 * time.Minute)
 	w.revive(1)
 	w.until("the goal is reached", func() bool {
 		if p := w.progress(); p.RateNeeded > 0 || w.moves() == 1 && w.reassigning() < 2 {
 			t.Fatalf("the moves count as too slow: %+v", p)
 		}
-		return w.progress().State == query.GoalsReached
+		return w.progress().State == report.GoalsReached
 	})
 }
 
@@ -146,7 +146,7 @@ func TestTargetWithARateOfItsOwnIsNamed(t *testing.T) {
 	w.setConfig(image.ConfigBroker, "3", goals.RateConfig, new("1000000")) // kafka-reassign-partitions leaves these
 	w.store(add(drain(2)))
 	w.wantBlocked("busy", "broker-specific "+goals.RateConfig)
-	if p := w.progress(); p.RateNeeded > 0 || p.State != query.GoalsBlocked {
+	if p := w.progress(); p.RateNeeded > 0 || p.State != report.GoalsBlocked {
 		t.Errorf("no rate would help, and the progress is %+v", p)
 	}
 	w.setConfig(image.ConfigBroker, "3", goals.RateConfig, nil)
@@ -181,7 +181,7 @@ func TestFactorThatSomebodyChangesDuringADrainStays(t *testing.T) {
 		w.untilMoving(2)
 		w.reassign("orders", 2, replicas...)
 		if w.copy(); len(replicas) == 3 {
-			w.untilState(query.GoalsBlocked) // two brokers cannot hold three replicas
+			w.untilState(report.GoalsBlocked) // two brokers cannot hold three replicas
 		} else {
 			w.finish()
 		}
@@ -222,7 +222,7 @@ func TestFullListOfThrottledReplicasIsNamed(t *testing.T) {
 	w.setConfig(image.ConfigTopic, "orders", goals.ListConfig, new(strings.Repeat("9:9,", 8191)+"9:9"))
 	w.store(add(drain(2)))
 	w.wantBlocked("orders", goals.ListConfig)
-	if w.untilState(query.GoalsBlocked); w.rate() != "" {
+	if w.untilState(report.GoalsBlocked); w.rate() != "" {
 		t.Errorf("the rate is %s", w.rate())
 	}
 	w.setConfig(image.ConfigTopic, "orders", goals.ListConfig, nil)
@@ -262,7 +262,7 @@ func TestTopicsThatMoveLaterNeedThePermissionToo(t *testing.T) {
 	w := newWorld(t, brokers(2)...)
 	w.topic("single", mib, []int32{2})
 	w.kill(2)
-	needed := func(change query.GoalChange) []string {
+	needed := func(change report.GoalChange) []string {
 		p, _ := w.balancer.Propose(w.cluster(), w.collector, change, w.may)
 		w.settle()
 		return p.Throttled
@@ -271,10 +271,10 @@ func TestTopicsThatMoveLaterNeedThePermissionToo(t *testing.T) {
 		t.Errorf("the drain needs the permission for %v", topics)
 	}
 	w.store(add(drain(2)))
-	if topics := needed(query.GoalChange{DiskLimit: 98}); len(topics) != 1 {
+	if topics := needed(report.GoalChange{DiskLimit: 98}); len(topics) != 1 {
 		t.Errorf("a higher limit needs the permission for %v", topics)
 	}
-	if topics := needed(query.GoalChange{Pause: new(true)}); len(topics) > 0 {
+	if topics := needed(report.GoalChange{Pause: new(true)}); len(topics) > 0 {
 		t.Errorf("a pause needs the permission for %v", topics)
 	}
 }
@@ -288,7 +288,7 @@ func TestLargeClusterGivesTheWriterSmallSteps(t *testing.T) {
 		if moves := len(goals.Read(w.img).Moves); moves > maxMoves {
 			t.Fatalf("%d moves are stored", moves)
 		}
-		return w.progress().State == query.GoalsReached
+		return w.progress().State == report.GoalsReached
 	})
 	if w.moves() != 600 {
 		t.Errorf("%d moves", w.moves())
@@ -311,13 +311,13 @@ func TestMoveWithoutALeaderKeepsItsRoom(t *testing.T) {
 }
 
 func TestRebalanceChangesOnlyItsScope(t *testing.T) {
-	for _, scope := range []query.Goal{{Except: "pin*"}, {Topics: "orders"}, {Topics: "*", Except: "pinne?"}} {
+	for _, scope := range []report.Goal{{Except: "pin*"}, {Topics: "orders"}, {Topics: "*", Except: "pinne?"}} {
 		w := newWorld(t, brokers(4)...)
 		w.topic("pinned", mib, slices.Repeat([][]int32{{1, 2}}, 6)...)
 		w.topic("orders", mib, striped(12, 3, 3)...)
 		w.kill(1)
 		w.revive(1) // it no longer leads its partitions
-		scope.Kind = query.GoalRebalance
+		scope.Kind = report.GoalRebalance
 		w.store(add(scope))
 		if w.failOver(nil); w.progress().Goals[0] != scope {
 			t.Errorf("%v is stored", w.progress().Goals)
@@ -325,7 +325,7 @@ func TestRebalanceChangesOnlyItsScope(t *testing.T) {
 		w.finish()
 		w.wantReplicas(15, 15, 9, 9)
 		w.wantPartition("pinned", 2, 1, 2)
-		w.wantRefusal(add(query.Goal{Kind: query.GoalRebalance, Except: "orders,pined"}), kerr.UnknownTopicOrPartition, `"pined"`)
+		w.wantRefusal(add(report.Goal{Kind: report.GoalRebalance, Except: "orders,pined"}), kerr.UnknownTopicOrPartition, `"pined"`)
 		w.outdated = []int32{7}
 		w.wantRefusal(add(scope), kerr.PolicyViolation, "yakt quorum remove 7")
 	}

@@ -10,14 +10,14 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // forecast judges the reassignment of the first partitions of the topic t.
-func (w *world) forecast(targets ...[]int32) query.Forecast {
-	var orders []query.PartitionOrder
+func (w *world) forecast(targets ...[]int32) report.Forecast {
+	var orders []report.PartitionOrder
 	for id, target := range targets {
-		orders = append(orders, query.PartitionOrder{Topic: "t", Partition: int32(id), Replicas: target})
+		orders = append(orders, report.PartitionOrder{Topic: "t", Partition: int32(id), Replicas: target})
 	}
 	c := w.cluster()
 	return c.Forecast(orders, func() *brokerinfo.Sizes { return w.collector.SizesSoFar(w.Context(), c.SizesQuery(tick, true)) })

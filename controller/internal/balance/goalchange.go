@@ -12,7 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/collections"
 	"yakt/records/text/printed"
 )
@@ -25,7 +25,7 @@ const (
 )
 
 // applyChange changes a state as an operator asks: first the undos, then the new goals, and then the settings.
-func applyChange(c *Cluster, s *goals.State, change query.GoalChange) *plan.Refusal {
+func applyChange(c *Cluster, s *goals.State, change report.GoalChange) *plan.Refusal {
 	for _, g := range change.Undo {
 		if refusal := undoGoal(c.Image, s, g); refusal != nil {
 			return refusal
@@ -61,7 +61,7 @@ func applyChange(c *Cluster, s *goals.State, change query.GoalChange) *plan.Refu
 }
 
 // applySettings sets the rate, the disk limit and the consent to stalls, which apply to all goals.
-func applySettings(s *goals.State, change query.GoalChange) *plan.Refusal {
+func applySettings(s *goals.State, change report.GoalChange) *plan.Refusal {
 	if change.Rate != 0 && (change.Rate < printed.MinRate || change.Rate > printed.MaxRate) {
 		return refuse(kerr.InvalidRequest, "A rate of %d bytes/s is out of range; use 1 KiB to 1 TiB.", change.Rate)
 	}
@@ -91,7 +91,7 @@ func applySettings(s *goals.State, change query.GoalChange) *plan.Refusal {
 
 // checkHasEffect refuses to store settings without a goal, since they are only stored with one. A pause and a resumption
 // always succeed, so that a script for a rolling restart need not know whether anything can move.
-func checkHasEffect(s *goals.State, change query.GoalChange) *plan.Refusal {
+func checkHasEffect(s *goals.State, change report.GoalChange) *plan.Refusal {
 	if s.HasGoal() || len(change.Undo) > 0 || !change.Store {
 		return nil
 	}
@@ -111,18 +111,18 @@ func checkHasEffect(s *goals.State, change query.GoalChange) *plan.Refusal {
 }
 
 // checkFields refuses a goal of an unknown kind, and one that lacks a field of its kind or has one of another.
-func checkFields(g query.Goal) *plan.Refusal {
+func checkFields(g report.Goal) *plan.Refusal {
 	hasBroker := g.Broker != nil
 	hasTopicFields := g.Topic != "" || g.Replicas != 0
 	hasScope := scopeOf(g) != goals.Scope{}
 
 	var valid bool
 	switch g.Kind {
-	case query.GoalDrain, query.GoalDemote:
+	case report.GoalDrain, report.GoalDemote:
 		valid = hasBroker && !hasTopicFields && !hasScope
-	case query.GoalReplicas:
+	case report.GoalReplicas:
 		valid = g.Topic != "" && !hasBroker && !hasScope
-	case query.GoalRebalance:
+	case report.GoalRebalance:
 		valid = !hasBroker && !hasTopicFields
 	default:
 		return refuse(kerr.InvalidRequest, "There is no goal %.40q; use drain, demote, rebalance or replicas.", g.Kind)
@@ -136,20 +136,20 @@ func checkFields(g query.Goal) *plan.Refusal {
 	return nil
 }
 
-func scopeOf(g query.Goal) goals.Scope { return goals.Scope{Topics: g.Topics, Except: g.Except} }
+func scopeOf(g report.Goal) goals.Scope { return goals.Scope{Topics: g.Topics, Except: g.Except} }
 
 // addGoal adds one goal to a state.
-func addGoal(c *Cluster, s *goals.State, g query.Goal) *plan.Refusal {
+func addGoal(c *Cluster, s *goals.State, g report.Goal) *plan.Refusal {
 	if refusal := checkFields(g); refusal != nil {
 		return refusal
 	}
 
 	switch g.Kind {
-	case query.GoalDrain:
+	case report.GoalDrain:
 		return addDrain(c.Image, s, *g.Broker)
-	case query.GoalDemote:
+	case report.GoalDemote:
 		return addDemotion(c.Image, s, *g.Broker)
-	case query.GoalRebalance:
+	case report.GoalRebalance:
 		s.Rebalance = true
 		s.Scope = scopeOf(g)
 		return checkScope(c, s.Scope)
@@ -232,17 +232,17 @@ func checkScope(c *Cluster, scope goals.Scope) *plan.Refusal {
 }
 
 // undoGoal removes one goal from a state.
-func undoGoal(img *image.Image, s *goals.State, g query.Goal) *plan.Refusal {
+func undoGoal(img *image.Image, s *goals.State, g report.Goal) *plan.Refusal {
 	if refusal := checkFields(g); refusal != nil {
 		return refusal
 	}
 
 	switch g.Kind {
-	case query.GoalDrain:
+	case report.GoalDrain:
 		return undoDrain(s, *g.Broker)
-	case query.GoalDemote:
+	case report.GoalDemote:
 		return undoDemotion(s, *g.Broker)
-	case query.GoalRebalance:
+	case report.GoalRebalance:
 		return undoRebalance(s, scopeOf(g))
 	default:
 		return undoFactor(img, s, g.Topic)

@@ -15,7 +15,7 @@ import (
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -118,7 +118,7 @@ func TestAcceptedStallLosesNoRecord(t *testing.T) {
 	for _, failOver := range []bool{false, true} {
 		eachAccess(t, 2, func(w *world) {
 			w.topic("orders", 100*mib, []int32{1})
-			w.store(query.GoalChange{Add: []query.Goal{drain(1)}, Rate: 10 * mib, AcceptStalls: true})
+			w.store(report.GoalChange{Add: []report.Goal{drain(1)}, Rate: 10 * mib, AcceptStalls: true})
 			w.untilMoving(1)
 			w.produce("orders", 1000*mib) // the new replica leaves the ISR again before it has all that
 			if w.until("it has joined the ISR", func() bool { return w.moves() > 0 }); failOver {
@@ -161,7 +161,7 @@ func TestDrainedFollowerStaysUntilItsReplacementHasAllRecords(t *testing.T) {
 	eachAccess(t, 3, func(w *world) {
 		w.settings.MinISR = 3
 		w.topic("orders", 50*mib, []int32{1, 2})
-		w.store(query.GoalChange{Add: []query.Goal{drain(2)}, Rate: 10 * mib, AcceptStalls: true})
+		w.store(report.GoalChange{Add: []report.Goal{drain(2)}, Rate: 10 * mib, AcceptStalls: true})
 		w.untilMoving(1)
 		w.produce("orders", 300*mib)
 		w.wantFullCopiesAtDrop("orders")
@@ -193,12 +193,12 @@ func TestLowerFactorWaitsUntilTheRemainingReplicasHaveAllRecords(t *testing.T) {
 func TestDemotionAndItsUndoWaitForAFollowerThatLags(t *testing.T) {
 	w := newWorld(t, brokers(2)...)
 	w.topic("orders", mib, []int32{1, 2})
-	for _, change := range []query.GoalChange{add(demote(1)), undo(demote(1))} {
+	for _, change := range []report.GoalChange{add(demote(1)), undo(demote(1))} {
 		heir := 3 - w.partition("orders", 0).Leader
 		w.slow[heir] = 10 * mib
 		w.lag("orders", heir, 100*mib)
 		w.store(change)
-		if w.pass(5 * time.Second); w.progress().State != query.GoalsMoving || w.partition("orders", 0).Leader == heir {
+		if w.pass(5 * time.Second); w.progress().State != report.GoalsMoving || w.partition("orders", 0).Leader == heir {
 			t.Errorf("the progress is %+v", w.progress())
 		}
 		w.finish()
@@ -273,8 +273,8 @@ func TestMovesWaitForVotersThatWouldMisreadThem(t *testing.T) {
 	w.topic("orders", mib, []int32{1, 2})
 	w.outdated = []int32{7}
 	notes := strings.Join(w.store(add(drain(1))).Notes, " ")
-	if w.untilState(query.GoalsBlocked); !strings.Contains(notes, "controller 7") ||
-		!strings.Contains(w.progress().Reason, "controller 7") || query.Throttling(w.img) {
+	if w.untilState(report.GoalsBlocked); !strings.Contains(notes, "controller 7") ||
+		!strings.Contains(w.progress().Reason, "controller 7") || report.Throttling(w.img) {
 		t.Errorf("the notes are %q, and the progress is %+v", notes, w.progress())
 	}
 	w.outdated = nil
@@ -297,7 +297,7 @@ func TestNewPartitionsGetTheFactorWhileTheFirstMoves(t *testing.T) {
 	w := newWorld(t, brokers(4)...)
 	w.topic("orders", 20*mib, []int32{1, 2, 3})
 	w.store(add(drain(1)))
-	for count := int32(2); w.progress().State != query.GoalsReached; count++ {
+	for count := int32(2); w.progress().State != report.GoalsReached; count++ {
 		req := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "orders", Count: count}}}
 		w.do(func(v *plan.View) plan.Result { return plan.CreatePartitions(v, req) })
 		if p := w.partition("orders", count-1); len(p.Replicas) != 3 {
@@ -395,10 +395,10 @@ func TestWithheldRequestHoldsAHandoverAlthoughTheISRIsSteady(t *testing.T) {
 
 func TestDemotionDoesNotWaitForALeaderThatHasStoppedWorking(t *testing.T) {
 	for name, fault := range map[string]func(*world){
-		"hung": func(w *world) { w.conditions[1] = query.Hung },
+		"hung": func(w *world) { w.conditions[1] = report.Hung },
 		"hung, with a demoted follower": func(w *world) {
 			w.store(add(demote(2)))
-			w.conditions[1] = query.Hung
+			w.conditions[1] = report.Hung
 		},
 		"failed disk": func(w *world) {
 			topic, _ := w.img.TopicByName("orders")
@@ -425,7 +425,7 @@ func TestDemotionDoesNotWaitForALeaderThatHasStoppedWorking(t *testing.T) {
 func TestPreviewWarnsOfTheDemotionOfAStalledBroker(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", mib, []int32{1, 2, 3})
-	w.conditions[1] = query.Hung
+	w.conditions[1] = report.Hung
 
 	for broker, want := range map[int32]bool{1: true, 2: false} {
 		preview, refusal := w.ask(add(demote(broker)))
@@ -437,7 +437,7 @@ func TestPreviewWarnsOfTheDemotionOfAStalledBroker(t *testing.T) {
 }
 
 func TestPreviewSaysThatADemotionWaitsForItsBroker(t *testing.T) {
-	for condition, want := range map[query.Condition]bool{query.Serving: false, query.QueriesSuspended: true, query.Unresponsive: true} {
+	for condition, want := range map[report.Condition]bool{report.Serving: false, report.QueriesSuspended: true, report.Unresponsive: true} {
 		w := newWorld(t, brokers(2)...)
 		w.topic("orders", mib, []int32{1, 2})
 		w.conditions[1] = condition

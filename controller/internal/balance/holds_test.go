@@ -6,7 +6,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/minisr"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -30,7 +30,7 @@ func (w *world) finishWithoutStall(topic string) {
 				w.Fatalf("partition %d rejects writes under a minimum of %d: %+v", id, needed, p)
 			}
 		}
-		return sawCopy && w.progress().State == query.GoalsReached
+		return sawCopy && w.progress().State == report.GoalsReached
 	})
 	w.finish()
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // A goal of 0 bytes would read as if the plan deleted all data.
@@ -13,7 +13,7 @@ func TestPlanWithoutSizesShowsNoLossOfData(t *testing.T) {
 	w.topic("orders", 100*mib, []int32{1, 2})
 	w.mute = []int32{1, 2, 3}
 	w.store(add(drain(2)))
-	w.store(query.GoalChange{Pause: new(true)})
+	w.store(report.GoalChange{Pause: new(true)})
 	w.pass(time.Minute)
 
 	w.mute = nil

@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // In these tests the brokers' files have another min.insync.replicas than the controller's.
@@ -53,7 +53,7 @@ func TestStallByTheBrokersFilesLosesNoRecordWithoutOffsets(t *testing.T) {
 			w.answerMinISR(func(context.Context, *image.Broker) (int, error) { return 0, errors.New("denied") })
 		}
 		w.topic("orders", 100*mib, []int32{1})
-		w.store(query.GoalChange{Add: []query.Goal{drain(1)}, Rate: 10 * mib, AcceptStalls: true})
+		w.store(report.GoalChange{Add: []report.Goal{drain(1)}, Rate: 10 * mib, AcceptStalls: true})
 		w.untilMoving(1)
 		w.produce("orders", 300*mib)
 		w.finish()

@@ -8,7 +8,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/internal/stored/ownstate"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 )
 
@@ -21,7 +21,7 @@ func rebalancedAndRelieved(t *testing.T) *world {
 	w.disks[2] = []int64{10000 * mib}
 	w.topic("large", 300*mib, []int32{1}, []int32{1}, []int32{3})
 	w.topic("small", 100*mib, slices.Repeat([][]int32{{1}}, 40)...)
-	w.store(query.GoalChange{Add: []query.Goal{{Kind: query.GoalRebalance, Topics: "large"}}, Rate: mib, DiskLimit: 95})
+	w.store(report.GoalChange{Add: []report.Goal{{Kind: report.GoalRebalance, Topics: "large"}}, Rate: mib, DiskLimit: 95})
 	w.until("the rebalance moves", func() bool { return w.replicasOn(2) == 1 })
 
 	w.disks[1], w.otherFiles[2] = []int64{4700 * mib}, 9000*mib
@@ -84,7 +84,7 @@ func (w *world) finishWithoutCancellation() {
 
 func TestDrainTakesOverTheMovesOfARepair(t *testing.T) {
 	w, _ := repairing(t)
-	w.store(query.GoalChange{Add: []query.Goal{drain(1)}, DiskLimit: 95})
+	w.store(report.GoalChange{Add: []report.Goal{drain(1)}, DiskLimit: 95})
 	w.otherFiles[3] = 830 * mib
 	w.finishWithoutCancellation()
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // withLaggingPreferredLeader returns a world in which broker 1 should lead orders-0 and orders-3, but stays far behind in their ISRs.
@@ -21,9 +21,9 @@ func withLaggingPreferredLeader(t *testing.T) *returnWorld {
 func (w *returnWorld) wantOverdueAfter(d time.Duration, want bool) {
 	w.Helper()
 	w.wait(d)
-	report := w.returner.Report()
-	if got := slices.ContainsFunc(report, func(r query.LeaderReturn) bool { return r.Overdue }); got != want {
-		w.Fatalf("the report is %+v, expected an overdue broker: %v", report, want)
+	returns := w.returner.Report()
+	if got := slices.ContainsFunc(returns, func(r report.LeaderReturn) bool { return r.Overdue }); got != want {
+		w.Fatalf("the report is %+v, expected an overdue broker: %v", returns, want)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 	"yakt/records/text/printed"
@@ -64,7 +64,7 @@ func TestMoveThatOnlyKeepsUpIsReportedAlthoughRetentionHidesItsPace(t *testing.T
 		t.Fatalf("expected a slow move, for which the rate is not blamed: %+v", p)
 	}
 
-	w.store(query.GoalChange{Rate: 20 * mib})
+	w.store(report.GoalChange{Rate: 20 * mib})
 	w.until("it has moved", func() bool { return w.moves() == 1 })
 }
 
@@ -76,7 +76,7 @@ func TestTargetThatGainsNothingIsNotBlamedOnTheRate(t *testing.T) {
 		w.slow[2], w.shy = -1, shy
 		w.store(add(drain(1)))
 		w.wantBlocked("orders", "broker 2 is not catching up with leader 1")
-		if w.pass(5 * time.Minute); w.progress().RateNeeded > 0 || w.progress().State != query.GoalsBlocked {
+		if w.pass(5 * time.Minute); w.progress().RateNeeded > 0 || w.progress().State != report.GoalsBlocked {
 			t.Errorf("the progress is %+v", w.progress())
 		}
 	}
@@ -105,7 +105,7 @@ func TestThrottleOfTheLeaderIsNamed(t *testing.T) {
 		}
 		w.pass(3 * time.Minute)
 		if p := w.progress(); !strings.Contains(p.Running[0].Problem, leaderRate+"=51200 of broker 1") ||
-			!strings.Contains(p.Running[0].Problem, "catching up at only 50") || p.RateNeeded > 0 || (p.State == query.GoalsBlocked) != (inflow > 0) {
+			!strings.Contains(p.Running[0].Problem, "catching up at only 50") || p.RateNeeded > 0 || (p.State == report.GoalsBlocked) != (inflow > 0) {
 			t.Errorf("the progress is %+v", p)
 		}
 		w.setConfig(image.ConfigTopic, "orders", leaderList, nil)

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -101,7 +101,7 @@ func TestUncleanElectionPassesOverANewReplicaThatHasLeftTheISR(t *testing.T) {
 		w := newWorld(t, brokers(2)...)
 		w.settings.MinISR, w.settings.UncleanElection = 2, true
 		w.topic("orders", 100*mib, []int32{1})
-		w.store(query.GoalChange{Add: []query.Goal{drain(1)}, Rate: 10 * mib, AcceptStalls: true})
+		w.store(report.GoalChange{Add: []report.Goal{drain(1)}, Rate: 10 * mib, AcceptStalls: true})
 		w.untilMoving(1)
 		if w.produce("orders", 2000*mib); joined {
 			w.until("it has joined the ISR", func() bool { return w.moves() > 0 })
@@ -146,7 +146,7 @@ func TestDrainOfTheMissingReplicaKeepsTheMinimum(t *testing.T) {
 		if len(w.partition("orders", 0).ISR) < 2 {
 			below += tick
 		}
-		return w.progress().State == query.GoalsReached
+		return w.progress().State == report.GoalsReached
 	})
 	if below > 0 {
 		t.Errorf("the ISR was below min.insync.replicas for %v", below)

@@ -11,7 +11,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -37,7 +37,7 @@ func (w *world) restore() {
 	w.failOver(&records.Continuation{LastEpoch: w.img.Epoch(), Epoch: w.img.Epoch() + 1})
 }
 
-func (w *world) watched() *query.Watch { return w.balancer.Watched(w.img, w.outdated) }
+func (w *world) watched() *report.Watch { return w.balancer.Watched(w.img, w.outdated) }
 
 // wantRest fails if any replica begins to move within some time, or if no policy then waits for a reason.
 func (w *world) wantRest(d time.Duration, reason string) {
@@ -48,7 +48,7 @@ func (w *world) wantRest(d time.Duration, reason string) {
 			w.Fatalf("a replica moves: %+v", w.progress())
 		}
 	}
-	says := func(i query.Intent) bool { return strings.Contains(i.Reason, reason) }
+	says := func(i report.Intent) bool { return strings.Contains(i.Reason, reason) }
 	if intents := w.watched().Intents; reason != "" && !slices.ContainsFunc(intents, says) && !strings.Contains(w.progress().Reason, reason) {
 		w.Fatalf("the policies say %+v and %q, expected %q", intents, w.progress().Reason, reason)
 	}
@@ -133,11 +133,11 @@ func TestOnlyTimeThatWasSeenCounts(t *testing.T) {
 
 func TestRepairHoldsBackAndSaysWhy(t *testing.T) {
 	tier.Gate(t)
-	pause := func(on bool) func(*world) { return func(w *world) { w.store(query.GoalChange{Pause: &on}) } }
+	pause := func(on bool) func(*world) { return func(w *world) { w.store(report.GoalChange{Pause: &on}) } }
 	for reason, c := range map[string]struct{ cause, remedy func(*world) }{
 		"broker 4 has replicas and is unavailable": {func(w *world) { w.kill(4) }, func(w *world) { w.revive(4) }},
 		"broker 5 has replicas and is unavailable": {
-			func(w *world) { w.conditions[5] = query.Silent }, func(w *world) { delete(w.conditions, 5) },
+			func(w *world) { w.conditions[5] = report.Silent }, func(w *world) { delete(w.conditions, 5) },
 		},
 		"yakt drain 5": {
 			func(w *world) { w.kill(5); w.write(&records.UnregisterBroker{BrokerID: 5, BrokerEpoch: 1}) },
@@ -176,7 +176,7 @@ func TestRunningRepairStartsNoMoveWhileASecondBrokerIsDown(t *testing.T) {
 	w.kill(1)
 	w.untilMoving(2)
 	w.topic("lonely", mib, []int32{6})
-	w.conditions[6] = query.Silent
+	w.conditions[6] = report.Silent
 	w.pass(2 * time.Minute)
 	if moves := w.moves(); moves > 2 || !strings.Contains(w.progress().Reason, "broker 6") {
 		t.Fatalf("%d replicas have moved: %+v", moves, w.progress())
@@ -223,7 +223,7 @@ func crowded(t *testing.T) *world {
 
 func (w *world) fill(broker int32) int {
 	disks := w.watched().Disks
-	return disks[slices.IndexFunc(disks, func(d query.Disk) bool { return d.Broker == broker })].Percent
+	return disks[slices.IndexFunc(disks, func(d report.Disk) bool { return d.Broker == broker })].Percent
 }
 
 func (w *world) relieve() {
@@ -286,7 +286,7 @@ func TestReliefHoldsBackAndSaysWhy(t *testing.T) {
 		"yakt policy hold off":                     {func(w *world) { w.set("hold=1h") }, func(w *world) { w.set("hold=0") }},
 		"need the brokers' disk usage":             {func(w *world) { w.mute = []int32{4} }, func(w *world) { w.mute = nil }},
 		"a restore": {
-			func(w *world) { w.restore() }, func(w *world) { w.store(query.GoalChange{Pause: new(false)}) },
+			func(w *world) { w.restore() }, func(w *world) { w.store(report.GoalChange{Pause: new(false)}) },
 		},
 	} {
 		t.Run(reason, func(t *testing.T) {

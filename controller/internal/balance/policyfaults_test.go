@@ -11,7 +11,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -80,7 +80,7 @@ func TestReliefWaitsForTheSpaceOfARebalance(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.disks[1], w.disks[2], w.disks[3] = []int64{1000 * mib}, []int64{1000 * mib}, []int64{1000 * mib}
 	w.topic("small", 30*mib, slices.Repeat([][]int32{{1}}, 30)...)
-	w.store(query.GoalChange{Add: []query.Goal{rebalance}})
+	w.store(report.GoalChange{Add: []report.Goal{rebalance}})
 	w.set("relieve.above=85%")
 	w.until("the rebalance ends", func() bool { return !goals.Read(w.img).Rebalance })
 	moves := w.moves()
@@ -134,7 +134,7 @@ func TestRepairIgnoresAHigherDiskLimitOfADrain(t *testing.T) {
 	w := newWorld(t, brokers(4)...)
 	w.disks[3] = []int64{1000 * mib}
 	w.topic("orders", 95*mib, slices.Repeat([][]int32{{1, 2}}, 10)...)
-	w.store(query.GoalChange{Add: []query.Goal{drain(4)}, DiskLimit: 98})
+	w.store(report.GoalChange{Add: []report.Goal{drain(4)}, DiskLimit: 98})
 	w.finish()
 	w.set("repair.after=1m", "relieve.above=85%")
 	w.pass(time.Hour)
@@ -280,7 +280,7 @@ func TestRepairStopsWhenASecondBrokerIsUnregistered(t *testing.T) {
 func TestAnnouncedMoveDoesNotStartOnceItsTargetIsDrained(t *testing.T) {
 	w := crowded(t)
 	w.until("a move is announced", func() bool { return len(goals.Read(w.img).Moves) > 0 })
-	w.store(query.GoalChange{Add: []query.Goal{drain(4)}, Partial: true})
+	w.store(report.GoalChange{Add: []report.Goal{drain(4)}, Partial: true})
 
 	before := w.replicasOn(4)
 	w.until("the disk is relieved", func() bool {

@@ -13,7 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 	"yakt/records/collections"
@@ -44,7 +44,7 @@ func (w *world) fallBehind(topic string, broker int32) {
 }
 
 // start lets a new process of a dead broker register and send heartbeats.
-func (w *world) start(broker int32) { w.conditions[broker] = query.Starting }
+func (w *world) start(broker int32) { w.conditions[broker] = report.Starting }
 
 func (w *world) replicasOn(broker int32) int {
 	n, _ := w.img.NumReplicas(broker)
@@ -65,7 +65,7 @@ func (w *world) within(d time.Duration, what string, done func() bool) {
 
 // warns reports whether a policy holds back with some words.
 func (w *world) warns(words string) bool {
-	return slices.ContainsFunc(w.watched().Intents, func(i query.Intent) bool { return i.Held && strings.Contains(i.Reason, words) })
+	return slices.ContainsFunc(w.watched().Intents, func(i report.Intent) bool { return i.Held && strings.Contains(i.Reason, words) })
 }
 
 func TestTopicsThatComeAndGoDoNotKeepAReliefFromBeginning(t *testing.T) {
@@ -122,12 +122,12 @@ func TestBlockedGoalsOfAnOperatorStopNoRelief(t *testing.T) {
 	w.set("hold=1h")
 	w.topic("stuck", 100*mib, slices.Repeat([][]int32{{2}}, 2)...)
 	w.slow[3], w.slow[4] = -1, -1
-	w.store(query.GoalChange{Add: []query.Goal{{Kind: query.GoalRebalance, Topics: "stuck"}}, DiskLimit: 90})
-	w.untilState(query.GoalsBlocked)
+	w.store(report.GoalChange{Add: []report.Goal{{Kind: report.GoalRebalance, Topics: "stuck"}}, DiskLimit: 90})
+	w.untilState(report.GoalsBlocked)
 
 	w.set("hold=off")
 	w.within(30*time.Second, "a relief starts a move", func() bool {
-		return slices.ContainsFunc(w.progress().Running, func(m query.RunningMove) bool { return m.From == 1 })
+		return slices.ContainsFunc(w.progress().Running, func(m report.RunningMove) bool { return m.From == 1 })
 	})
 }
 
@@ -302,8 +302,8 @@ func TestRebalanceSendsNothingToARepairedBrokerInACrashLoop(t *testing.T) {
 	w.topic("skewed", mib, slices.Repeat([][]int32{{2, 3}}, 12)...)
 	w.topic("lagging", mib, []int32{2, 3})
 	w.fallBehind("lagging", 3)
-	w.store(add(query.Goal{Kind: query.GoalRebalance, Except: "lagging"}))
-	w.untilState(query.GoalsBlocked)
+	w.store(add(report.Goal{Kind: report.GoalRebalance, Except: "lagging"}))
+	w.untilState(report.GoalsBlocked)
 
 	for range 5 {
 		w.revive(1)
@@ -362,7 +362,7 @@ func TestStartPausesARepairAndServingResetsIt(t *testing.T) {
 	w.step()
 	w.start(1)
 	w.pass(3 * time.Minute)
-	if w.moves() != 2 || w.replicasOn(1) != 4 || w.progress().State == query.GoalsBlocked {
+	if w.moves() != 2 || w.replicasOn(1) != 4 || w.progress().State == report.GoalsBlocked {
 		t.Errorf("the running copies should have ended, and no others, but %d have: %+v", w.moves(), *w.progress())
 	}
 }
@@ -400,8 +400,8 @@ func TestPartialDrainMovesWhatCanMove(t *testing.T) {
 	w.topic("orders", mib, striped(6, 2, 3)...)
 	w.topic("canary", mib, []int32{1, 2, 3})
 	w.wantRefusal(add(drain(1)), kerr.PolicyViolation, "--partial")
-	w.store(query.GoalChange{Add: []query.Goal{drain(1)}, Partial: true})
-	w.untilState(query.GoalsBlocked)
+	w.store(report.GoalChange{Add: []report.Goal{drain(1)}, Partial: true})
+	w.untilState(report.GoalsBlocked)
 	w.wantBlocked("canary", "Too few brokers")
 	w.wantReplicas(1, 7, 7)
 }
@@ -456,7 +456,7 @@ func TestRepairLeavesTheLeadersOfLivingBrokers(t *testing.T) {
 }
 
 func TestLimitsEndWithTheirGoal(t *testing.T) {
-	for _, goal := range []query.Goal{rebalance, drain(3), factor("orders", 3)} {
+	for _, goal := range []report.Goal{rebalance, drain(3), factor("orders", 3)} {
 		t.Run(fmt.Sprint(goal), func(t *testing.T) {
 			w := newWorld(t, brokers(5)...)
 			w.topic("orders", mib, striped(8, 2, 4)...)
@@ -465,7 +465,7 @@ func TestLimitsEndWithTheirGoal(t *testing.T) {
 			w.untilEmpty(4) // This drain stays stored.
 			w.topic("skewed", mib, slices.Repeat([][]int32{{2}}, 4)...)
 
-			w.store(query.GoalChange{Add: []query.Goal{goal}, Rate: 100 * mib, DiskLimit: 50, AcceptStalls: true})
+			w.store(report.GoalChange{Add: []report.Goal{goal}, Rate: 100 * mib, DiskLimit: 50, AcceptStalls: true})
 			w.until("it moves at its own rate", func() bool { return w.rate() == fmt.Sprint(100*mib) })
 			w.finish()
 			if s := goals.Read(w.img); s.HasLimits() {
@@ -521,8 +521,8 @@ func TestBlockedRebalanceLeavesTheLeadersAtRest(t *testing.T) {
 	}
 	w.topic("lagging", mib, []int32{1, 2})
 	w.fallBehind("lagging", 2)
-	w.store(add(query.Goal{Kind: query.GoalRebalance, Except: "lagging"}))
-	w.untilState(query.GoalsBlocked)
+	w.store(add(report.Goal{Kind: report.GoalRebalance, Except: "lagging"}))
+	w.untilState(report.GoalsBlocked)
 
 	// Retention saws at the logs, so each plan would copy other replicas.
 	before := w.img.EndOffset()
@@ -535,7 +535,7 @@ func TestBlockedRebalanceLeavesTheLeadersAtRest(t *testing.T) {
 	}
 
 	delete(w.slow, 2)
-	w.untilState(query.GoalsReached)
+	w.untilState(report.GoalsReached)
 	if leaders := w.leaders(5); slices.Max(leaders)-slices.Min(leaders) > 1 {
 		t.Errorf("the brokers lead %v partitions, expected even counts", leaders)
 	}

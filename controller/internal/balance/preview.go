@@ -14,7 +14,7 @@ import (
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/text/printed"
 )
 
@@ -45,12 +45,12 @@ type previewer struct {
 }
 
 // preview describes the plan. With listMoves it also has the final replicas of each partition that changes.
-func (v *previewer) preview(listMoves bool) query.Preview {
-	preview := query.Preview{
+func (v *previewer) preview(listMoves bool) report.Preview {
+	preview := report.Preview{
 		Sized:    v.scan.Sizes.Complete(),
 		Rate:     v.state.BytesPerSecond(),
 		Blocked:  v.cluster.BlockedPartitions(v.scan, v.plan),
-		Stalling: query.NamedPartitions{First: []query.NamedPartition{}},
+		Stalling: report.NamedPartitions{First: []report.NamedPartition{}},
 		Offset:   v.cluster.Image.EndOffset(),
 	}
 	preview.Brokers, preview.LeaderChanges = v.cluster.Loads(v.state, v.scan.Sizes, v.plan.AllTasks())
@@ -81,7 +81,7 @@ func (v *previewer) preview(listMoves bool) query.Preview {
 
 // addCopies counts the replicas to copy. With sizes, it also adds up their bytes and estimates the time, which is that
 // of the busiest broker.
-func (v *previewer) addCopies(preview *query.Preview) {
+func (v *previewer) addCopies(preview *report.Preview) {
 	sizes := v.scan.Sizes
 	secondsSending := map[int32]float64{}
 	secondsReceiving := map[int32]float64{}
@@ -107,7 +107,7 @@ func (v *previewer) addCopies(preview *query.Preview) {
 
 // addTasks counts the replicas that are dropped without a replacement, and names the partitions that would stall. With
 // listMoves it lists the tasks. It returns the topics whose leaders are throttled while they send a new replica.
-func (v *previewer) addTasks(preview *query.Preview, listMoves bool) (slowedTopics []string) {
+func (v *previewer) addTasks(preview *report.Preview, listMoves bool) (slowedTopics []string) {
 	slowed := map[string]bool{}
 	for _, task := range v.plan.AllTasks() {
 		t, p := v.cluster.Partition(task.PartitionKey)
@@ -115,7 +115,7 @@ func (v *previewer) addTasks(preview *query.Preview, listMoves bool) (slowedTopi
 
 		// Kafka's tool starts all moves at once, so a later one could fill a disk.
 		if listMoves && !task.Later {
-			row := query.PartitionOrder{Topic: t.Name, Partition: task.ID, Replicas: task.To}
+			row := report.PartitionOrder{Topic: t.Name, Partition: task.ID, Replicas: task.To}
 			preview.Assignments = append(preview.Assignments, row)
 		}
 		if len(task.Added()) == 0 {
@@ -165,7 +165,7 @@ func (v *previewer) notesOnStalledBrokers() (notes []string) {
 }
 
 // notesOnEvidence warns of sizes and log ends that the brokers do not tell.
-func (v *previewer) notesOnEvidence(preview *query.Preview) (notes []string) {
+func (v *previewer) notesOnEvidence(preview *report.Preview) (notes []string) {
 	if !preview.Sized && v.scan.NeedsPlan(v.state) {
 		notes = append(notes,
 			fmt.Sprintf("The plan uses replica counts and does not check disk space, because %s.", v.scan.Sizes.WhyIncomplete()))
@@ -201,7 +201,7 @@ func (v *previewer) anyDiskIsAtItsLimit() bool {
 }
 
 // notesOnWaits says why the work will not start at once.
-func (v *previewer) notesOnWaits(preview *query.Preview) (notes []string) {
+func (v *previewer) notesOnWaits(preview *report.Preview) (notes []string) {
 	if len(v.cluster.Outdated) > 0 && preview.Moves > 0 {
 		notes = append(notes, v.cluster.OutdatedVoterNote())
 	}
@@ -236,7 +236,7 @@ func (v *previewer) whyNoCatchUp() (reason string, endless bool) {
 }
 
 // notesOnResult says in which ways the cluster will not end up as the operator may expect.
-func (v *previewer) notesOnResult(preview *query.Preview) (notes []string) {
+func (v *previewer) notesOnResult(preview *report.Preview) (notes []string) {
 	notes = append(notes, v.plan.RackWarnings...)
 	if preview.Uneven != "" {
 		notes = append(notes, preview.Uneven)
@@ -300,14 +300,14 @@ func (v *previewer) noteOnCrampedDisks() string {
 }
 
 // whyBytesStayUneven says why a rebalance leaves the bytes of the brokers far apart, or returns "" if it does not.
-func (v *previewer) whyBytesStayUneven(loads []query.BrokerLoad) string {
-	isDrained := func(load query.BrokerLoad) bool { return v.state.Drain[load.Broker] }
+func (v *previewer) whyBytesStayUneven(loads []report.BrokerLoad) string {
+	isDrained := func(load report.BrokerLoad) bool { return v.state.Drain[load.Broker] }
 	loads = slices.DeleteFunc(slices.Clone(loads), isDrained)
 	if len(loads) == 0 {
 		return ""
 	}
 
-	byBytes := func(a, b query.BrokerLoad) int { return cmp.Compare(a.Goal.Bytes, b.Goal.Bytes) }
+	byBytes := func(a, b report.BrokerLoad) int { return cmp.Compare(a.Goal.Bytes, b.Goal.Bytes) }
 	emptiest := slices.MinFunc(loads, byBytes)
 	fullest := slices.MaxFunc(loads, byBytes)
 	gap := fullest.Goal.Bytes - emptiest.Goal.Bytes
@@ -321,7 +321,7 @@ func (v *previewer) whyBytesStayUneven(loads []query.BrokerLoad) string {
 }
 
 // causeOfGap returns the most likely reason why a rebalance brings two brokers no closer, as a part of a sentence.
-func (v *previewer) causeOfGap(fullest, emptiest query.BrokerLoad) string {
+func (v *previewer) causeOfGap(fullest, emptiest report.BrokerLoad) string {
 	const noSwap = "swapping replicas between brokers cannot narrow the gap much and still keep the replica counts even"
 	emptiestBroker, _ := v.cluster.Image.Broker(emptiest.Broker)
 	switch {

@@ -13,7 +13,7 @@ import (
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // loadsAgeFactor says how many times as old as for a scan the sizes may be that Loads shows.
@@ -23,7 +23,7 @@ const loadsAgeFactor = 10
 type roundReport struct {
 	// state is the stored state on which the round has decided.
 	state    goals.State
-	progress query.Progress
+	progress report.Progress
 	// plannedTasks has the tasks of the plan, including those that are done.
 	plannedTasks []workplan.Task
 	// movedAt is when this round or an earlier one last saw a move.
@@ -31,7 +31,7 @@ type roundReport struct {
 }
 
 // finalProgress returns the progress at the end of a round.
-func (r *round) finalProgress() query.Progress {
+func (r *round) finalProgress() report.Progress {
 	b := r.balancer
 	progress := r.progress
 	progress.MovesLeft = b.workLeft.Moves
@@ -54,7 +54,7 @@ func (r *round) finalProgress() query.Progress {
 
 // goalState sums up a round in one state. hasObstacle says that the progress names a blocked partition or has a reason.
 // The first case that applies decides.
-func (r *round) goalState(hasObstacle bool) query.GoalState {
+func (r *round) goalState(hasObstacle bool) report.GoalState {
 	moves := r.moveCounts
 	tasks := r.taskCounts
 	storedMoves := max(len(r.state.Moves), len(r.step.After.Moves))
@@ -64,34 +64,34 @@ func (r *round) goalState(hasObstacle bool) query.GoalState {
 
 	switch {
 	case len(r.step.Changes) > 0 || moves[proceeding] > 0:
-		return query.GoalsMoving
+		return report.GoalsMoving
 	case allMovesAreBlocked && len(r.handovers) == 0:
 		// Tasks that wait for a slot count as proceeding, but they wait for these moves.
-		return query.GoalsBlocked
+		return report.GoalsBlocked
 	case tasks[proceeding] > 0 || cleansUp:
-		return query.GoalsMoving
+		return report.GoalsMoving
 	case len(r.handovers) > 0:
 		// None of them counts as proceeding any more, so all have waited for too long.
-		return query.GoalsBlocked
+		return report.GoalsBlocked
 	case r.balancer.workedSincePlan || awaitsBrokers || !r.step.After.SameGoals(r.state):
 		// Only a later round can tell what is left.
-		return query.GoalsPlanning
+		return report.GoalsPlanning
 	case hasObstacle:
-		return query.GoalsBlocked
+		return report.GoalsBlocked
 	case r.scan.NeedsPlan(r.state) || len(r.scan.WrongLeader)+len(r.state.Moves) > 0:
-		return query.GoalsPlanning
+		return report.GoalsPlanning
 	default:
-		return query.GoalsReached
+		return report.GoalsReached
 	}
 }
 
 // Progress says how far the goals of an image are.
-func (b *Balancer) Progress(img *image.Image) *query.Progress {
+func (b *Balancer) Progress(img *image.Image) *report.Progress {
 	s := goals.Read(img)
 	progress := progressOf(s, b.report.Load())
 
 	if s.Paused(img) {
-		progress.State = query.GoalsPaused
+		progress.State = report.GoalsPaused
 		progress.Reason = "An operator has paused the goals; continue with `yakt goals --resume`."
 		if s.Continued(img) {
 			progress.Reason = "The goals are paused, because they were set before a restore, a recovery or a migration. " +
@@ -99,7 +99,7 @@ func (b *Balancer) Progress(img *image.Image) *query.Progress {
 		}
 	}
 
-	progress.Goals = query.Goals(img)
+	progress.Goals = report.Goals(img)
 	progress.Rate = s.BytesPerSecond()
 
 	// More may be left than the preview had, but the totals are never below what is left.
@@ -107,40 +107,40 @@ func (b *Balancer) Progress(img *image.Image) *query.Progress {
 	progress.Bytes = max(s.Planned.Bytes, progress.BytesLeft)
 
 	// The caller gets lists of its own, which are never nil.
-	progress.Running = append([]query.RunningMove{}, progress.Running...)
-	progress.Blocked.First = append([]query.NamedPartition{}, progress.Blocked.First...)
+	progress.Running = append([]report.RunningMove{}, progress.Running...)
+	progress.Blocked.First = append([]report.NamedPartition{}, progress.Blocked.First...)
 	return &progress
 }
 
 // progressOf returns as much of the latest report as applies to a state. The report may be nil.
-func progressOf(s goals.State, report *roundReport) query.Progress {
-	progress := query.Progress{State: query.GoalsPlanning, MovesLeft: s.Planned.Moves, BytesLeft: s.Planned.Bytes}
+func progressOf(s goals.State, last *roundReport) report.Progress {
+	progress := report.Progress{State: report.GoalsPlanning, MovesLeft: s.Planned.Moves, BytesLeft: s.Planned.Bytes}
 	nothingIsStored := !s.HasGoal() && !s.Throttling() && len(s.Return) == 0
 
 	switch {
 	case nothingIsStored:
-		progress.State = query.GoalsReached
-	case report == nil:
+		progress.State = report.GoalsReached
+	case last == nil:
 		// No round has ended in this term.
-	case report.state.SameGoals(s):
-		progress = report.progress
-	case report.state.Planned == s.Planned:
+	case last.state.SameGoals(s):
+		progress = last.progress
+	case last.state.Planned == s.Planned:
 		// A pause or another rate leaves the work as it is.
-		progress.MovesLeft = report.progress.MovesLeft
-		progress.BytesLeft = report.progress.BytesLeft
-		progress.Sized = report.progress.Sized
-		progress.Running = report.progress.Running
+		progress.MovesLeft = last.progress.MovesLeft
+		progress.BytesLeft = last.progress.BytesLeft
+		progress.Sized = last.progress.Sized
+		progress.Running = last.progress.Running
 	}
 
 	// This must outlast goals that end by themselves, or the command that waits for them would miss it.
-	if report != nil && (nothingIsStored || report.state.Planned.Offset == s.Planned.Offset) {
-		progress.BySteadyISR = report.progress.BySteadyISR
+	if last != nil && (nothingIsStored || last.state.Planned.Offset == s.Planned.Offset) {
+		progress.BySteadyISR = last.progress.BySteadyISR
 	}
 	return progress
 }
 
 // Loads returns what each broker holds now, and once the goals are reached. It does not wait for the brokers' sizes.
-func (b *Balancer) Loads(c Cluster, collector *brokerinfo.Collector) []query.BrokerLoad {
+func (b *Balancer) Loads(c Cluster, collector *brokerinfo.Collector) []report.BrokerLoad {
 	s := goals.Read(c.Image)
 	maxAge := loadsAgeFactor * workplan.SizesInterval(c.Image)
 	sizes := collector.Sizes(c.SizesQuery(maxAge, false))

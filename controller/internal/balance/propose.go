@@ -23,7 +23,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // maxProbedLogs limits the logs for which a preview tries ListOffsets.
@@ -33,7 +33,7 @@ const maxProbedLogs = 1000
 type Proposal struct {
 	// Before is the state that was checked. The writer stores After only if it still finds those goals.
 	Before, After goals.State
-	Preview       query.Preview
+	Preview       report.Preview
 	// Throttled has the topics whose configs the work changes. The operator needs the permission for that.
 	Throttled []string
 }
@@ -45,7 +45,7 @@ func refuse(e *kerr.Error, format string, a ...any) *plan.Refusal {
 // Propose checks an operator's change, and plans the work of all goals after it. Only a change that
 // adds a goal can be impossible, so an operator can always pause and undo.
 func (b *Balancer) Propose(
-	c Cluster, collector *brokerinfo.Collector, change query.GoalChange, may Permissions,
+	c Cluster, collector *brokerinfo.Collector, change report.GoalChange, may Permissions,
 ) (Proposal, *plan.Refusal) {
 	before := goals.Read(c.Image)
 	s := goals.Read(c.Image)
@@ -85,8 +85,8 @@ func (b *Balancer) Propose(
 	nameObstacles(&c, s, &preview.Blocked, automatic)
 	preview.Notes = append(preview.Notes, notesOnFactors(&c, change.Add)...)
 	if before.Rebalance && s.Rebalance && before.Scope != s.Scope {
-		replaced := query.Goal{Kind: query.GoalRebalance, Topics: before.Scope.Topics, Except: before.Scope.Except}
-		replaced = query.Progress{Goals: []query.Goal{replaced}}.Visible(may.describe).Goals[0]
+		replaced := report.Goal{Kind: report.GoalRebalance, Topics: before.Scope.Topics, Except: before.Scope.Except}
+		replaced = report.Progress{Goals: []report.Goal{replaced}}.Visible(may.describe).Goals[0]
 		preview.Notes = append(preview.Notes, fmt.Sprintf("This rebalance replaces the unfinished `%s`, including its choice of topics.",
 			replaced))
 	}
@@ -118,20 +118,20 @@ func (b *Balancer) Propose(
 
 // checkPossible refuses new goals that the brokers cannot reach. A partition without a live copy does
 // not count, because it must not keep the others from being repaired. Nor does any partition of a partial drain.
-func checkPossible(c *Cluster, s goals.State, change query.GoalChange, work workplan.Plan, may Permissions) *plan.Refusal {
+func checkPossible(c *Cluster, s goals.State, change report.GoalChange, work workplan.Plan, may Permissions) *plan.Refusal {
 	added := change.Add
-	addsRebalance := slices.ContainsFunc(added, func(g query.Goal) bool { return g.Kind == query.GoalRebalance })
-	rackless := query.WithoutRack(c.Image, s.Drain)
+	addsRebalance := slices.ContainsFunc(added, func(g report.Goal) bool { return g.Kind == report.GoalRebalance })
+	rackless := report.WithoutRack(c.Image, s.Drain)
 	if addsRebalance && rackless != nil {
 		return refuse(kerr.PolicyViolation, "%s", workplan.RacklessNote(rackless))
 	}
 
-	var impossible query.NamedPartitions
+	var impossible report.NamedPartitions
 	var factors []int // These are the replication factors that the impossible partitions are to have.
 	for _, b := range work.Blocked {
 		t, p := c.Partition(b.PartitionKey)
-		concernsPartition := func(g query.Goal) bool {
-			drainsReplica := g.Kind == query.GoalDrain && !change.Partial && p.HasReplica(*g.Broker)
+		concernsPartition := func(g report.Goal) bool {
+			drainsReplica := g.Kind == report.GoalDrain && !change.Partial && p.HasReplica(*g.Broker)
 			return drainsReplica || g.Topic == t.Name
 		}
 		if b.Reason != planner.NoSource && slices.ContainsFunc(added, concernsPartition) {
@@ -144,7 +144,7 @@ func checkPossible(c *Cluster, s goals.State, change query.GoalChange, work work
 	}
 
 	refusal := refuse(kerr.PolicyViolation, "Cannot %s: %s", describeGoals(added), whyImpossible(c, s, impossible, factors, may))
-	drains := slices.ContainsFunc(added, func(g query.Goal) bool { return g.Kind == query.GoalDrain })
+	drains := slices.ContainsFunc(added, func(g report.Goal) bool { return g.Kind == report.GoalDrain })
 	if drains && !change.Partial && len(work.Tasks) > 0 {
 		refusal.Message += " To move the partitions that can move, add --partial."
 	}
@@ -152,13 +152,13 @@ func checkPossible(c *Cluster, s goals.State, change query.GoalChange, work work
 }
 
 // describeGoals names the goals that checkPossible can refuse, as words that follow "cannot".
-func describeGoals(added []query.Goal) string {
+func describeGoals(added []report.Goal) string {
 	var drained, clauses []string
 	for _, g := range added {
 		switch g.Kind {
-		case query.GoalDrain:
+		case report.GoalDrain:
 			drained = append(drained, fmt.Sprint(*g.Broker))
-		case query.GoalReplicas:
+		case report.GoalReplicas:
 			clauses = append(clauses, fmt.Sprintf("give topic %s a replication factor of %d", g.Topic, g.Replicas))
 		}
 	}
@@ -172,7 +172,7 @@ func describeGoals(added []query.Goal) string {
 }
 
 // whyImpossible says why some partitions cannot reach the goals. factors has the replication factor that each is to get.
-func whyImpossible(c *Cluster, s goals.State, impossible query.NamedPartitions, factors []int, may Permissions) string {
+func whyImpossible(c *Cluster, s goals.State, impossible report.NamedPartitions, factors []int, may Permissions) string {
 	remaining := 0
 	for b := range c.Image.Brokers() {
 		if !s.Drain[b.ID] {
@@ -201,9 +201,9 @@ func whyImpossible(c *Cluster, s goals.State, impossible query.NamedPartitions, 
 }
 
 // checkFactors refuses a new replication factor that is below the topic's min.insync.replicas, whichever broker leads.
-func checkFactors(c *Cluster, added []query.Goal) *plan.Refusal {
+func checkFactors(c *Cluster, added []report.Goal) *plan.Refusal {
 	for _, g := range added {
-		if g.Kind != query.GoalReplicas {
+		if g.Kind != report.GoalReplicas {
 			continue
 		}
 
@@ -222,9 +222,9 @@ func checkFactors(c *Cluster, added []query.Goal) *plan.Refusal {
 }
 
 // notesOnFactors warns of each new replication factor that is lower than the cluster's rules expect.
-func notesOnFactors(c *Cluster, added []query.Goal) (notes []string) {
+func notesOnFactors(c *Cluster, added []report.Goal) (notes []string) {
 	for _, g := range added {
-		if g.Kind != query.GoalReplicas {
+		if g.Kind != report.GoalReplicas {
 			continue
 		}
 		if lowest := goals.MinFactor.In(c.Image); int64(g.Replicas) < lowest {
@@ -274,7 +274,7 @@ func noteOnMinISR(c *Cluster, t *image.Topic, factor int) string {
 }
 
 // checkStalls refuses to store a new goal that would stop the writes to some partitions, unless the operator accepts that.
-func checkStalls(s goals.State, change query.GoalChange, stalling query.NamedPartitions, may Permissions) *plan.Refusal {
+func checkStalls(s goals.State, change report.GoalChange, stalling report.NamedPartitions, may Permissions) *plan.Refusal {
 	storesNewGoal := change.Store && len(change.Add) > 0
 	if !storesNewGoal || s.AcceptStalls || len(stalling.First) == 0 {
 		return nil

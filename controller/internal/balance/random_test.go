@@ -14,7 +14,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 	"yakt/records/collections"
@@ -95,8 +95,8 @@ func (s *story) createTopic() {
 
 func (s *story) act() {
 	broker, topic := s.broker(), fmt.Sprint("t", s.IntN(3))
-	var change query.GoalChange
-	switch stored := query.Goals(s.img); s.IntN(15) {
+	var change report.GoalChange
+	switch stored := report.Goals(s.img); s.IntN(15) {
 	case 0, 1:
 		change = add(drain(broker))
 	case 2:
@@ -155,7 +155,7 @@ func (s *story) reviveAll() {
 // checkedStep fails if a disk is beyond its limit, or if goals are said to be reached and are not.
 func (s *story) checkedStep() {
 	s.step()
-	state, reached, held := goals.Read(s.img), s.progress().State == query.GoalsReached, map[int32]int64{}
+	state, reached, held := goals.Read(s.img), s.progress().State == report.GoalsReached, map[int32]int64{}
 	s.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		for _, broker := range p.Replicas {
 			// A replica will grow to its partition's size, unless it has no leader. A new controller cannot even know that size.
@@ -181,7 +181,7 @@ func (s *story) checkedStep() {
 // recover ends the faults. The goals must then be reached or be impossible, and nothing more is written.
 func (s *story) recover() {
 	s.reviveAll()
-	s.ask(query.GoalChange{Pause: new(false), Store: true})
+	s.ask(report.GoalChange{Pause: new(false), Store: true})
 	wanted, quiet := goals.Read(s.img), 0
 	s.until("the goals end, and the balancer rests", func() bool {
 		before := s.img
@@ -192,7 +192,7 @@ func (s *story) recover() {
 		quiet++
 		return quiet > 5
 	})
-	if s.progress().State != query.GoalsReached {
+	if s.progress().State != report.GoalsReached {
 		return
 	}
 	s.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
@@ -207,10 +207,10 @@ func (s *story) recover() {
 // goalsHaveEnded reports whether the goals are reached, or whether all that is left of them is impossible.
 func (s *story) goalsHaveEnded() bool {
 	p := s.progress()
-	isPossible := func(b query.NamedPartition) bool {
+	isPossible := func(b report.NamedPartition) bool {
 		return !strings.Contains(b.Reason, "Too few brokers") && !strings.Contains(b.Reason, "fewer racks") &&
 			!strings.Contains(b.Reason, "has room")
 	}
-	isBlocked := p.State == query.GoalsBlocked && p.Reason == "" && !query.Throttling(s.img)
-	return p.State == query.GoalsReached || isBlocked && !slices.ContainsFunc(p.Blocked.First, isPossible)
+	isBlocked := p.State == report.GoalsBlocked && p.Reason == "" && !report.Throttling(s.img)
+	return p.State == report.GoalsReached || isBlocked && !slices.ContainsFunc(p.Blocked.First, isPossible)
 }

@@ -17,7 +17,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 	"yakt/records/collections"
 	"yakt/records/text/printed"
@@ -63,7 +63,7 @@ type LeaderReturner struct {
 	rejoined map[int32]int64
 
 	// report is the result of the latest round, for other goroutines. It is nil before the first one.
-	report atomic.Pointer[[]query.LeaderReturn]
+	report atomic.Pointer[[]report.LeaderReturn]
 }
 
 // returnPhase says whether a broker's return is under way, and what has begun it.
@@ -146,7 +146,7 @@ func (r *LeaderReturner) takeRejoined(broker int32, img *image.Image) bool {
 }
 
 // Report returns the brokers that lacked leaders in the latest round, by id.
-func (r *LeaderReturner) Report() []query.LeaderReturn {
+func (r *LeaderReturner) Report() []report.LeaderReturn {
 	if report := r.report.Load(); report != nil {
 		return *report
 	}
@@ -169,7 +169,7 @@ func (r *LeaderReturner) Round(c Cluster, collector *brokerinfo.Collector) func(
 	}
 
 	var ready []*returningBroker
-	var report []query.LeaderReturn
+	var returns []report.LeaderReturn
 	stopping := stoppingBroker(&c)
 	for _, id := range slices.Sorted(maps.Keys(r.brokers)) {
 		b := r.brokers[id]
@@ -184,11 +184,11 @@ func (r *LeaderReturner) Round(c Cluster, collector *brokerinfo.Collector) func(
 			ready = append(ready, b)
 		}
 		_, preferred := c.Image.NumReplicas(id)
-		report = append(report, query.LeaderReturn{
+		returns = append(returns, report.LeaderReturn{
 			Broker: id, Away: b.away, Preferred: preferred, Wait: cmp.Or(wait, b.obstacle), Overdue: b.isOverdue(&c),
 		})
 	}
-	r.report.Store(&report)
+	r.report.Store(&returns)
 	return r.nextBatch(&c, collector, ready)
 }
 
@@ -321,7 +321,7 @@ func replicasBehind(c *Cluster) map[int32]int {
 // stoppingBroker returns an unfenced broker that is shutting down, or None. Its leaders are then moving, which interrupts enough clients.
 func stoppingBroker(c *Cluster) int32 {
 	for b := range c.Image.Brokers() {
-		if account := c.Accounts[b.ID]; !b.Fenced && (account.Condition == query.Stopping || account.ShutdownDelaySeconds > 0) {
+		if account := c.Accounts[b.ID]; !b.Fenced && (account.Condition == report.Stopping || account.ShutdownDelaySeconds > 0) {
 			return b.ID
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -25,7 +25,7 @@ const timerInterval = 5 * time.Minute
 type returnWorld struct {
 	*world
 	// accounts replaces those of some brokers.
-	accounts map[int32]query.Account
+	accounts map[int32]report.Account
 	// lag returns how far the followers of a partition are behind. Each leader gets a record a millisecond.
 	lag      func(partition int32) time.Duration
 	requests atomic.Int64
@@ -34,7 +34,7 @@ type returnWorld struct {
 }
 
 func newReturnWorld(t testing.TB, numBrokers int) *returnWorld {
-	w := &returnWorld{world: newWorld(t, brokers(numBrokers)...), accounts: map[int32]query.Account{}}
+	w := &returnWorld{world: newWorld(t, brokers(numBrokers)...), accounts: map[int32]report.Account{}}
 	w.lag = func(int32) time.Duration { return 100 * time.Millisecond }
 	w.settings.LeaderImbalanceInterval, w.settings.EarlyLeaderReturn = timerInterval, true
 	w.beginTerm()
@@ -277,13 +277,13 @@ func TestSetIntervalAloneStartsReturns(t *testing.T) {
 	}
 }
 
-var unsteadyAccounts = map[string]query.Account{
-	"stopping":          {Condition: query.Stopping},
-	"delayed shutdown":  {Condition: query.Serving, ShutdownDelaySeconds: 60},
-	"paused":            {Condition: query.Serving, Paused: query.LongPause},
-	"hung":              {Condition: query.Hung, Fault: query.Hung},
-	"stopping and hung": {Condition: query.Stopping, Fault: query.Hung},
-	"unheard":           {Condition: query.Unheard},
+var unsteadyAccounts = map[string]report.Account{
+	"stopping":          {Condition: report.Stopping},
+	"delayed shutdown":  {Condition: report.Serving, ShutdownDelaySeconds: 60},
+	"paused":            {Condition: report.Serving, Paused: report.LongPause},
+	"hung":              {Condition: report.Hung, Fault: report.Hung},
+	"stopping and hung": {Condition: report.Stopping, Fault: report.Hung},
+	"unheard":           {Condition: report.Unheard},
 }
 
 func TestUnsteadyBrokerGetsNoLeadersAndSettlesAgain(t *testing.T) {

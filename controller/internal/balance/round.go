@@ -13,7 +13,7 @@ import (
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/collections"
 )
 
@@ -78,7 +78,7 @@ type round struct {
 	// removes the throttles of the others.
 	step goals.Step
 	// progress collects the running moves and the reasons that operators see.
-	progress query.Progress
+	progress report.Progress
 	// changed has the partitions that have a change or a handover in this round. Each may have only one.
 	changed map[image.PartitionKey]bool
 	// handovers has the changes that join the step only if there is evidence that they lose no records.
@@ -139,7 +139,7 @@ func newRound(b *Balancer, c *Cluster, s goals.State) *round {
 	after.Relieved = maps.Clone(s.Relieved)
 	after.Moves = map[image.PartitionKey]goals.Move{}
 
-	blockedByPlan := query.NamedPartitions{Count: b.blocked.Count, First: slices.Clone(b.blocked.First)}
+	blockedByPlan := report.NamedPartitions{Count: b.blocked.Count, First: slices.Clone(b.blocked.First)}
 	return &round{
 		balancer:       b,
 		cluster:        c,
@@ -148,7 +148,7 @@ func newRound(b *Balancer, c *Cluster, s goals.State) *round {
 		scan:           b.scan,
 		sizes:          b.scan.Sizes,
 		step:           goals.Step{Before: s, After: after},
-		progress:       query.Progress{Blocked: blockedByPlan},
+		progress:       report.Progress{Blocked: blockedByPlan},
 		changed:        map[image.PartitionKey]bool{},
 		announced:      map[image.PartitionKey]goals.Move{},
 		failedTargets:  b.policies.Setbacks.FailedTargets(),
@@ -194,7 +194,7 @@ func (r *round) count(counts *statusCounts, p partition, o outcome) {
 
 // showRunning adds a move to those that the progress lists. problem says why it is slow or waits, and may be empty.
 func (r *round) showRunning(p partition, m goals.Move, problem string) {
-	r.progress.Running = append(r.progress.Running, query.RunningMove{
+	r.progress.Running = append(r.progress.Running, report.RunningMove{
 		Topic:     p.topic.Name,
 		Partition: p.at.ID,
 		From:      m.Remove,

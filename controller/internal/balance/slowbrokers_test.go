@@ -16,7 +16,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -282,7 +282,7 @@ func TestSickBrokerHoldsOnlyTheEarlyReturnOfItsOwnPartitions(t *testing.T) {
 	w.topic("orders", 0, []int32{1, 2}, []int32{1, 2, 3})
 	w.wait(time.Second)
 	w.restart(1)
-	w.accounts[3] = query.Account{Condition: query.QueryPending}
+	w.accounts[3] = report.Account{Condition: report.QueryPending}
 	w.wantAwayAfter(time.Minute, 1)
 	w.wantPartition("orders", 1, 1, 2)
 }
@@ -429,7 +429,7 @@ func TestLateAnswerCountsOnlyUntilSomethingSpeaksAgainstIt(t *testing.T) {
 			w.set(1, habits{delay: 5 * time.Second})
 			w.set(2, habits{lag: 20 * time.Second})
 		}},
-		"the successor hangs": {20 * time.Second, func(w *slowWorld) { w.conditions[2] = query.Hung }},
+		"the successor hangs": {20 * time.Second, func(w *slowWorld) { w.conditions[2] = report.Hung }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withSlowLeader(t, habits{delay: test.delay}, func(w *slowWorld) {
@@ -479,12 +479,12 @@ func TestAnswerAboutAnEarlierStateOfThePartitionProvesNothing(t *testing.T) {
 func TestOperatorsElectionGoesOnAcrossAttemptsAndSaysOnWhatItRests(t *testing.T) {
 	for name, test := range map[string]struct {
 		// conditions are those of the preferred leader, and of the present one.
-		conditions [2]query.Condition
+		conditions [2]report.Condition
 		leader     int32
 	}{
-		"slow":           {[2]query.Condition{query.Serving, query.Serving}, 1},
-		"hung leader":    {[2]query.Condition{query.Serving, query.Hung}, 2},
-		"hung successor": {[2]query.Condition{query.Hung, query.Serving}, 2},
+		"slow":           {[2]report.Condition{report.Serving, report.Serving}, 1},
+		"hung leader":    {[2]report.Condition{report.Serving, report.Hung}, 2},
+		"hung successor": {[2]report.Condition{report.Hung, report.Serving}, 2},
 	} {
 		inSlowWorld(t, 2, func(w *slowWorld) {
 			w.topic("orders", 0, []int32{1, 2})

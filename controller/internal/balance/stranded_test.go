@@ -14,7 +14,7 @@ import (
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 	"yakt/records/collections"
 )
@@ -235,7 +235,7 @@ func TestOnlyAnOperatorEndsAFailedMoveOfTheirOwn(t *testing.T) {
 			w.settings.MinISR = 2
 			w.shy = []int32{1} // The move then waits after its replica has joined.
 			w.topic("orders", 100*mib, replicas)
-			w.store(query.GoalChange{Add: []query.Goal{drain(1)}, Rate: 10 * mib, AcceptStalls: true})
+			w.store(report.GoalChange{Add: []report.Goal{drain(1)}, Rate: 10 * mib, AcceptStalls: true})
 			w.untilMoving(1)
 			if len(replicas) > 1 {
 				w.kill(2)

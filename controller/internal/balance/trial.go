@@ -16,7 +16,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -30,8 +30,8 @@ const (
 // Try returns what the policies would do now, under some assumptions. It changes nothing. The caller has checked the
 // operator's permissions.
 func (b *Balancer) Try(
-	c Cluster, settings plan.Settings, collector *brokerinfo.Collector, assumed query.TrialAssumptions,
-) (query.PolicyTrial, *plan.Refusal) {
+	c Cluster, settings plan.Settings, collector *brokerinfo.Collector, assumed report.TrialAssumptions,
+) (report.PolicyTrial, *plan.Refusal) {
 	// The brokers are asked about the real cluster, because the balancer uses the same answers.
 	sizes := collector.Sizes(c.SizesQuery(workplan.PreviewSizesAge, true))
 	disks := sizes.Disks()
@@ -40,13 +40,13 @@ func (b *Balancer) Try(
 	copied := scratch{Cluster: c, settings: &settings}
 	notes, refusal := copied.turnPoliciesOn(assumed.Set)
 	if refusal != nil {
-		return query.PolicyTrial{}, refusal
+		return report.PolicyTrial{}, refusal
 	}
 	for _, id := range assumed.Dead {
 		if refusal := copied.kill(id); refusal != nil {
-			return query.PolicyTrial{}, refusal
+			return report.PolicyTrial{}, refusal
 		}
-		disks = slices.DeleteFunc(disks, func(d query.Disk) bool { return d.Broker == id })
+		disks = slices.DeleteFunc(disks, func(d report.Disk) bool { return d.Broker == id })
 	}
 	if lost := countLeaderless(copied.Image) - countLeaderless(c.Image); lost > 0 {
 		notes = append(notes,
@@ -62,7 +62,7 @@ func (b *Balancer) Try(
 	copied.write(decision.Goals.Records(copied.Image))
 
 	trial := describeTrial(&copied.Cluster, sizes, &engine.Setbacks)
-	trial.Waits = append([]query.Intent{}, decision.Intents...)
+	trial.Waits = append([]report.Intent{}, decision.Intents...)
 	trial.Notes = notes
 	trial.Offset = c.Image.EndOffset()
 	return trial, nil
@@ -151,22 +151,22 @@ func (s *scratch) kill(broker int32) *plan.Refusal {
 		return refuseUnknownBroker(broker)
 	}
 	s.Accounts = maps.Clone(s.Accounts)
-	s.Accounts[broker] = query.Account{Condition: query.Fenced}
+	s.Accounts[broker] = report.Account{Condition: report.Fenced}
 	return s.run(func(v *plan.View) plan.Result { return plan.FenceBroker(v, broker) })
 }
 
 // describeTrial plans the goals that the policies have in a cluster, and describes the moves that no hold keeps from
 // starting.
-func describeTrial(c *Cluster, sizes *brokerinfo.Sizes, setbacks *policies.Setbacks) query.PolicyTrial {
+func describeTrial(c *Cluster, sizes *brokerinfo.Sizes, setbacks *policies.Setbacks) report.PolicyTrial {
 	s := goals.Read(c.Image)
 	scan := c.Scan(s, sizes)
 	work := policies.Plan(c, s, scan, setbacks)
 
-	trial := query.PolicyTrial{
-		Goals:   slices.DeleteFunc(query.Goals(c.Image), func(g query.Goal) bool { return g.Policy == "" }),
+	trial := report.PolicyTrial{
+		Goals:   slices.DeleteFunc(report.Goals(c.Image), func(g report.Goal) bool { return g.Policy == "" }),
 		Rate:    s.BytesPerSecond(),
-		First:   []query.PlannedMove{},
-		Blocked: query.NamedPartitions{First: []query.NamedPartition{}},
+		First:   []report.PlannedMove{},
+		Blocked: report.NamedPartitions{First: []report.NamedPartition{}},
 	}
 	nameObstacles(c, s, &trial.Blocked, work)
 
@@ -178,7 +178,7 @@ func describeTrial(c *Cluster, sizes *brokerinfo.Sizes, setbacks *policies.Setba
 
 	for _, task := range tasks {
 		t, _ := c.Partition(task.PartitionKey)
-		move := query.PlannedMove{
+		move := report.PlannedMove{
 			Topic: t.Name, Partition: task.ID, From: task.Removed()[0], To: task.Added()[0], Bytes: sizes.CopySize(task.PartitionKey),
 		}
 		trial.Moves++

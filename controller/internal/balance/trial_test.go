@@ -12,11 +12,11 @@ import (
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
-func (w *world) try(assumed query.TrialAssumptions) query.PolicyTrial {
+func (w *world) try(assumed report.TrialAssumptions) report.PolicyTrial {
 	w.Helper()
 	trial, refusal := w.balancer.Try(w.cluster(), w.settings, w.collector, assumed)
 	w.settle()
@@ -34,7 +34,7 @@ func (w *world) exempt(change plan.PolicyChange) {
 }
 
 // wantMoved checks that exactly the moves of a trial have happened.
-func (w *world) wantMoved(trial query.PolicyTrial) {
+func (w *world) wantMoved(trial report.PolicyTrial) {
 	w.Helper()
 	if trial.Moves == 0 || w.moves() != trial.Moves {
 		w.Errorf("%d replicas have moved, and the trial was %+v", w.moves(), trial)
@@ -49,10 +49,10 @@ func (w *world) wantMoved(trial query.PolicyTrial) {
 func TestTrialOfAReliefIsWhatHappens(t *testing.T) {
 	w := crowded(t)
 	w.set("relieve.above=off")
-	if trial := w.try(query.TrialAssumptions{Set: map[string]string{"relieve.above": "95%"}}); len(trial.Goals) > 0 {
+	if trial := w.try(report.TrialAssumptions{Set: map[string]string{"relieve.above": "95%"}}); len(trial.Goals) > 0 {
 		t.Errorf("a disk at 90 %% causes %+v", trial)
 	}
-	trial := w.try(query.TrialAssumptions{})
+	trial := w.try(report.TrialAssumptions{})
 	if !strings.Contains(fmt.Sprint(trial.Notes), "relieve.above is off") {
 		t.Errorf("the notes are %q", trial.Notes)
 	}
@@ -74,12 +74,12 @@ func TestTrialSaysWhenToRepeatItAfterADeletion(t *testing.T) {
 	empty, _ := w.img.TopicByName("empty")
 	w.write(&records.RemoveTopic{TopicID: empty.ID})
 	w.pass(5 * time.Second)
-	if trial := w.try(query.TrialAssumptions{}); !strings.Contains(fmt.Sprint(trial.Waits), "again in 75 seconds") {
+	if trial := w.try(report.TrialAssumptions{}); !strings.Contains(fmt.Sprint(trial.Waits), "again in 75 seconds") {
 		t.Errorf("just after the deletion, the trial is %+v", trial)
 	}
 
 	w.pass(75 * time.Second)
-	if trial := w.try(query.TrialAssumptions{}); trial.Moves == 0 {
+	if trial := w.try(report.TrialAssumptions{}); trial.Moves == 0 {
 		t.Errorf("75 seconds later, the trial is %+v", trial)
 	}
 }
@@ -88,14 +88,14 @@ func TestTrialOfADeathIsWhatHappens(t *testing.T) {
 	w := newWorld(t, "a", "b", "c", "a", "b", "c")
 	w.topic("orders", 100*mib, striped(12, 3, 6)...)
 	w.topic("single", mib, []int32{1})
-	trial := w.try(query.TrialAssumptions{Dead: []int32{1}})
+	trial := w.try(report.TrialAssumptions{Dead: []int32{1}})
 	if trial.Blocked.Count != 1 || trial.Blocked.First[0].Topic != "single" {
 		t.Errorf("the blocked partitions are %+v", trial.Blocked)
 	}
-	if outage := w.try(query.TrialAssumptions{Dead: []int32{1, 4}}); outage.Moves > 0 || len(outage.Waits) != 2 {
+	if outage := w.try(report.TrialAssumptions{Dead: []int32{1, 4}}); outage.Moves > 0 || len(outage.Waits) != 2 {
 		t.Errorf("the loss of a rack causes %+v", outage)
 	}
-	if _, refusal := w.balancer.Try(w.cluster(), w.settings, w.collector, query.TrialAssumptions{Dead: []int32{9}}); refusal == nil {
+	if _, refusal := w.balancer.Try(w.cluster(), w.settings, w.collector, report.TrialAssumptions{Dead: []int32{9}}); refusal == nil {
 		t.Error("an unknown broker can die")
 	}
 
@@ -112,12 +112,12 @@ func TestTrialSaysWhatADeathTakesOffline(t *testing.T) {
 	w.topic("single", mib, []int32{1})
 	w.exempt(plan.PolicyChange{Exempt: []string{"single"}})
 
-	trial := w.try(query.TrialAssumptions{Dead: []int32{1}})
+	trial := w.try(report.TrialAssumptions{Dead: []int32{1}})
 	if !strings.Contains(fmt.Sprint(trial.Notes), "offline (1 in total)") ||
 		!strings.Contains(fmt.Sprint(trial.Blocked), "nothing can be copied") {
 		t.Errorf("the death of the only replica causes %+v", trial)
 	}
-	if trial := w.try(query.TrialAssumptions{Dead: []int32{2}}); strings.Contains(fmt.Sprint(trial.Notes), "offline") {
+	if trial := w.try(report.TrialAssumptions{Dead: []int32{2}}); strings.Contains(fmt.Sprint(trial.Notes), "offline") {
 		t.Errorf("all partitions keep a leader, and the notes are %q", trial.Notes)
 	}
 }
@@ -166,9 +166,9 @@ func TestEarlierReleaseFindsThePoliciesPausedWhileTopicsAreExempt(t *testing.T) 
 
 	// An operator has resumed the policies under the earlier release. That must not outlast a pause.
 	w.write(&records.Config{ResourceType: image.ConfigBroker, ResourceName: ownstate.Resource, Name: key, Value: new(fmt.Sprint(w.img.Epoch()))})
-	w.store(query.GoalChange{Pause: new(true)})
+	w.store(report.GoalChange{Pause: new(true)})
 	want(false, true)
-	w.store(query.GoalChange{Pause: new(false)})
+	w.store(report.GoalChange{Pause: new(false)})
 	want(false, false)
 
 	w.exempt(plan.PolicyChange{Unexempt: []string{"orders"}})

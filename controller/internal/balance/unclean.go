@@ -23,7 +23,7 @@ import (
 	"yakt/controller/internal/brokers/scheduler"
 	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // uncleanAttempts is how often the brokers are asked while a log is unknown. A broker opens its listeners a moment
@@ -98,7 +98,7 @@ func chooseUnclean(
 	for _, p := range partitions {
 		choice, why := p.choose(named)
 		result.Leaders[p.at] = choice
-		result.Findings[p.place()] = query.Finding{Text: strings.TrimSpace(p.describe() + " " + why)}
+		result.Findings[p.place()] = report.Finding{Text: strings.TrimSpace(p.describe() + " " + why)}
 	}
 }
 
@@ -188,7 +188,7 @@ func newCandidate(
 	// only copy of acknowledged records.
 	account := c.Accounts[broker]
 	switch {
-	case query.IsRecoveringLogs(b, account.Condition), b.Fenced && account.Fetching:
+	case report.IsRecoveringLogs(b, account.Condition), b.Fenced && account.Fetching:
 		one.obstacle = brokerStarting
 	case b.Fenced && (end.Responded || brokerinfo.IsWithheld(end.Err)):
 		one.obstacle = brokerFenced

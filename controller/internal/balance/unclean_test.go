@@ -14,7 +14,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/deferred"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -84,7 +84,7 @@ func leaveOnlyNewDisk(w *world) {
 }
 
 // fenceAs fences broker 2, and gives it a condition.
-func fenceAs(condition query.Condition) func(*world) {
+func fenceAs(condition report.Condition) func(*world) {
 	return func(w *world) {
 		w.kill(2)
 		w.conditions[2] = condition
@@ -247,7 +247,7 @@ func TestUncleanElectionDiscardsNoLogUnseen(t *testing.T) {
 			logs: logs{staleLog, silentLog, emptyLog}, prepare: loseDirectory, want: -1, says: "broker 2 could not be inspected",
 		},
 		"a broker that is starting": {
-			logs: logs{staleLog, silentLog, emptyLog}, prepare: fenceAs(query.Starting), want: -1, says: "Broker 2 is starting",
+			logs: logs{staleLog, silentLog, emptyLog}, prepare: fenceAs(report.Starting), want: -1, says: "Broker 2 is starting",
 		},
 		"a broker whose only sign of life is its fetches": {
 			logs: logs{staleLog, silentLog, emptyLog}, prepare: onlyFetch, want: -1, says: "Broker 2 is starting",
@@ -256,7 +256,7 @@ func TestUncleanElectionDiscardsNoLogUnseen(t *testing.T) {
 			logs: logs{staleLog, silentLog, completeLog}, prepare: onlyFetch, named: 1, want: 1, says: "instead of --broker 3",
 		},
 		"the operator gives up a fenced broker with a better log": {
-			logs: logs{staleLog, completeLog, silentLog}, prepare: fenceAs(query.Fenced), named: 1, want: 1,
+			logs: logs{staleLog, completeLog, silentLog}, prepare: fenceAs(report.Fenced), named: 1, want: 1,
 			says: "broker 2 has a more complete log than broker 1, but it runs",
 		},
 		"the operator prefers an unknown log to a known one": {
@@ -266,17 +266,17 @@ func TestUncleanElectionDiscardsNoLogUnseen(t *testing.T) {
 			logs: logs{completeLog, completeLog, emptyLog}, named: 2, want: 2, says: "broker 1 would lead",
 		},
 		"a broker is starting, and nobody answers": {
-			logs: logs{silentLog, silentLog, silentLog}, prepare: fenceAs(query.Starting), want: -1, says: "Broker 2 is starting",
+			logs: logs{silentLog, silentLog, silentLog}, prepare: fenceAs(report.Starting), want: -1, says: "Broker 2 is starting",
 		},
 		"the operator names a starting broker": {
-			logs: logs{staleLog, silentLog, emptyLog}, prepare: fenceAs(query.Starting), named: 2, want: -1, says: "cannot lead now",
+			logs: logs{staleLog, silentLog, emptyLog}, prepare: fenceAs(report.Starting), named: 2, want: -1, says: "cannot lead now",
 		},
 		"a fenced broker with old metadata": {
 			logs:    logs{staleLog, {refusal: kerr.UnknownLeaderEpoch}, emptyLog},
-			prepare: fenceAs(query.Fenced), want: -1, says: "Broker 2 runs, but is fenced",
+			prepare: fenceAs(report.Fenced), want: -1, says: "Broker 2 runs, but is fenced",
 		},
 		"a fenced broker with the best log": {
-			logs: logs{staleLog, completeLog, emptyLog}, prepare: fenceAs(query.Fenced), want: -1, says: "Broker 2 has the most complete log",
+			logs: logs{staleLog, completeLog, emptyLog}, prepare: fenceAs(report.Fenced), want: -1, says: "Broker 2 has the most complete log",
 		},
 	})
 }
@@ -285,10 +285,10 @@ func TestUncleanElectionWaitsForNothingThatCannotHelp(t *testing.T) {
 	type logs = [3]scriptedLog
 	runUncleanCases(t, map[string]uncleanCase{
 		"a dead broker": {
-			logs: logs{emptyLog, silentLog, staleLog}, prepare: fenceAs(query.Fenced), want: 3,
+			logs: logs{emptyLog, silentLog, staleLog}, prepare: fenceAs(report.Fenced), want: 3,
 		},
 		"a fenced broker with an equal log": {
-			logs: logs{emptyLog, completeLog, completeLog}, prepare: fenceAs(query.Fenced), want: 3,
+			logs: logs{emptyLog, completeLog, completeLog}, prepare: fenceAs(report.Fenced), want: 3,
 		},
 		"a failed disk": {
 			logs: logs{emptyLog, {refusal: kerr.KafkaStorageError}, staleLog}, prepare: loseDirectory, want: 3,

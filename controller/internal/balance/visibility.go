@@ -15,7 +15,7 @@ import (
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // Permissions reports whether the operator has a permission.
@@ -25,7 +25,7 @@ type Permissions func(access.Operation, access.Resource) bool
 func (may Permissions) describe(topic string) bool { return may(access.Describe, access.Topic(topic)) }
 
 // partitionWords names a partition in a sentence, as in "partition orders-0".
-func (may Permissions) partitionWords(p query.NamedPartition) string {
+func (may Permissions) partitionWords(p report.NamedPartition) string {
 	if !may.describe(p.Topic) {
 		return "a partition that you may not describe"
 	}
@@ -46,7 +46,7 @@ func (may Permissions) listByConfig(topics []string) string {
 
 // checkPatterns refuses a rebalance with a name or pattern that matches no topic, because a misspelt exception would move
 // what is to stay. Hidden topics do not count, or else the operator could find their names by trying patterns.
-func (may Permissions) checkPatterns(img *image.Image, added []query.Goal) *plan.Refusal {
+func (may Permissions) checkPatterns(img *image.Image, added []report.Goal) *plan.Refusal {
 	for _, g := range added {
 		for _, pattern := range scopePatterns(scopeOf(g)) {
 			if !may.seesMatch(img, pattern) {
@@ -78,7 +78,7 @@ func (may Permissions) seesMatch(img *image.Image, pattern string) bool {
 }
 
 // checkListedMoves refuses a list of moves with a hidden topic. Without its rows, the list would pass for the whole plan.
-func (may Permissions) checkListedMoves(moves []query.PartitionOrder) *plan.Refusal {
+func (may Permissions) checkListedMoves(moves []report.PartitionOrder) *plan.Refusal {
 	for _, move := range moves {
 		if !may.describe(move.Topic) {
 			return refuse(kerr.TopicAuthorizationFailed,

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"yakt/controller/access"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // may has the operator's permissions.
@@ -15,10 +15,10 @@ func (w *world) may(_ access.Operation, on access.Resource) bool {
 }
 
 func TestRefusalsAndNotesNameNoHiddenTopic(t *testing.T) {
-	scoped := query.Goal{Kind: query.GoalRebalance, Topics: "secret"}
+	scoped := report.Goal{Kind: report.GoalRebalance, Topics: "secret"}
 	for name, test := range map[string]struct {
 		prepare func(*world)
-		change  query.GoalChange
+		change  report.GoalChange
 	}{
 		"an impossible drain": {
 			func(w *world) { w.topic("secret", mib, []int32{1, 2, 3}) },
@@ -29,18 +29,18 @@ func TestRefusalsAndNotesNameNoHiddenTopic(t *testing.T) {
 				w.setMinISRInFiles(2)
 				w.topic("secret", mib, []int32{3})
 			},
-			query.GoalChange{Add: []query.Goal{drain(3)}, Store: true},
+			report.GoalChange{Add: []report.Goal{drain(3)}, Store: true},
 		},
 		"a list of moves": {
 			func(w *world) { w.topic("secret", mib, []int32{1, 3}) },
-			query.GoalChange{Add: []query.Goal{drain(3)}, ListMoves: true},
+			report.GoalChange{Add: []report.Goal{drain(3)}, ListMoves: true},
 		},
 		"a replaced rebalance": {
 			func(w *world) {
 				w.topic("secret", mib, []int32{1}, []int32{1})
 				w.store(add(scoped))
 			},
-			query.GoalChange{Add: []query.Goal{rebalance}},
+			report.GoalChange{Add: []report.Goal{rebalance}},
 		},
 	} {
 		w := newWorld(t, brokers(3)...)
@@ -62,7 +62,7 @@ func TestPatternsFindNoHiddenTopic(t *testing.T) {
 	for _, pattern := range []string{"secret", "s*"} {
 		for _, hidden := range []string{"", "secret"} {
 			w.hiddenTopic = hidden
-			_, refusal := w.ask(query.GoalChange{Add: []query.Goal{{Kind: query.GoalRebalance, Except: pattern}}})
+			_, refusal := w.ask(report.GoalChange{Add: []report.Goal{{Kind: report.GoalRebalance, Except: pattern}}})
 			if (refusal != nil) != (hidden != "") {
 				t.Errorf("%s, with %q hidden: %v", pattern, hidden, refusal)
 			}

@@ -9,7 +9,7 @@ import (
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // WatchInterval is the time between two calls of Watch.
@@ -46,8 +46,8 @@ func (b *Balancer) Watch(c Cluster, collector *brokerinfo.Collector) *goals.Step
 }
 
 // Watched returns what Watch has seen of the disks, and what the policies are about to do. outdated is Cluster.Outdated.
-func (b *Balancer) Watched(img *image.Image, outdated []int32) *query.Watch {
-	watch := &query.Watch{Threshold: goals.ReadPolicies(img).Threshold()}
+func (b *Balancer) Watched(img *image.Image, outdated []int32) *report.Watch {
+	watch := &report.Watch{Threshold: goals.ReadPolicies(img).Threshold()}
 	watch.Disks, watch.Unchecked = b.disks.Report(watch.Threshold)
 	watch.FailedDirs = b.disks.FailedDirs()
 

@@ -19,7 +19,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -43,7 +43,7 @@ type world struct {
 	client    *client // of the collector
 	settings  plan.Settings
 
-	conditions map[int32]query.Condition    // of the brokers that do not serve
+	conditions map[int32]report.Condition   // of the brokers that do not serve
 	fetching   int32                        // a fenced broker that keeps fetching metadata, or 0
 	disks      map[int32][]int64            // capacities; new replicas go to the first
 	otherFiles map[int32]int64              // on the last disk
@@ -82,7 +82,7 @@ type world struct {
 func newWorld(t testing.TB, racks ...string) *world {
 	w := &world{
 		TB: t, img: new(image.Image), now: time.Unix(1_700_000_000, 0), settings: plan.Settings{MinISR: 1},
-		conditions: map[int32]query.Condition{}, disks: map[int32][]int64{}, otherFiles: map[int32]int64{},
+		conditions: map[int32]report.Condition{}, disks: map[int32][]int64{}, otherFiles: map[int32]int64{},
 		size: map[string]int64{}, inflow: map[string]int64{}, deleted: map[string]int64{},
 		copied: map[replica]*follower{}, marks: map[image.PartitionKey]mark{}, slow: map[int32]int64{}, extra: map[int32]int64{},
 		arrivals: map[image.PartitionKey]int{}, asked: map[int32]int{},
@@ -188,7 +188,7 @@ func (w *world) list(topic string) string {
 }
 
 func (w *world) kill(broker int32) {
-	w.conditions[broker] = query.Fenced
+	w.conditions[broker] = report.Fenced
 	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		if r := (replica{image.PartitionKey{Topic: t.ID, ID: id}, broker}); p.InISR(broker) && w.copied[r] == nil {
 			w.copied[r] = &follower{start: w.deleted[t.Name], end: w.size[t.Name]}
@@ -230,15 +230,15 @@ func (w *world) reassign(topic string, id int32, replicas ...int32) {
 }
 
 func (w *world) cluster() Cluster {
-	c := Cluster{Image: w.img, Now: w.now, Accounts: map[int32]query.Account{}, MinISR: int(w.settings.MinISR), Outdated: w.outdated}
+	c := Cluster{Image: w.img, Now: w.now, Accounts: map[int32]report.Account{}, MinISR: int(w.settings.MinISR), Outdated: w.outdated}
 	c.Configs = w.collector.Configs
 	c.AbsentVoters = w.absentVoters
 	for b := range w.img.Brokers() {
-		c.Accounts[b.ID] = query.Account{Condition: query.Serving}
+		c.Accounts[b.ID] = report.Account{Condition: report.Serving}
 		if condition := w.conditions[b.ID]; condition != "" {
-			c.Accounts[b.ID] = query.Account{Condition: condition, Fetching: w.fetching == b.ID}
+			c.Accounts[b.ID] = report.Account{Condition: condition, Fetching: w.fetching == b.ID}
 		} else if slices.Contains(w.failedDisk, b.ID) {
-			c.Accounts[b.ID] = query.Account{Condition: query.Serving, FailedDirs: 1}
+			c.Accounts[b.ID] = report.Account{Condition: report.Serving, FailedDirs: 1}
 		}
 	}
 	return c
@@ -247,7 +247,7 @@ func (w *world) cluster() Cluster {
 // settle waits for the answers to questions that nobody has waited for.
 func (w *world) settle() { w.beside.Wait() }
 
-func (w *world) ask(change query.GoalChange) (query.Preview, *plan.Refusal) {
+func (w *world) ask(change report.GoalChange) (report.Preview, *plan.Refusal) {
 	p, refusal := w.balancer.Propose(w.cluster(), w.collector, change, w.may)
 	w.settle()
 	if refusal == nil && change.Store {
@@ -256,7 +256,7 @@ func (w *world) ask(change query.GoalChange) (query.Preview, *plan.Refusal) {
 	return p.Preview, refusal
 }
 
-func (w *world) store(change query.GoalChange) query.Preview {
+func (w *world) store(change report.GoalChange) report.Preview {
 	w.Helper()
 	change.Store = true
 	preview, refusal := w.ask(change)
@@ -268,7 +268,7 @@ func (w *world) store(change query.GoalChange) query.Preview {
 
 // wantRefusal checks that a change is refused with an error code and stores nothing. The message must mention some
 // values, flags or configs.
-func (w *world) wantRefusal(change query.GoalChange, code *kerr.Error, mentions ...string) {
+func (w *world) wantRefusal(change report.GoalChange, code *kerr.Error, mentions ...string) {
 	w.Helper()
 	change.Store = true
 	before := w.img
@@ -283,16 +283,16 @@ func (w *world) wantRefusal(change query.GoalChange, code *kerr.Error, mentions 
 	}
 }
 
-func drain(broker int32) query.Goal  { return query.Goal{Kind: query.GoalDrain, Broker: &broker} }
-func demote(broker int32) query.Goal { return query.Goal{Kind: query.GoalDemote, Broker: &broker} }
-func factor(topic string, n int) query.Goal {
-	return query.Goal{Kind: query.GoalReplicas, Topic: topic, Replicas: n}
+func drain(broker int32) report.Goal  { return report.Goal{Kind: report.GoalDrain, Broker: &broker} }
+func demote(broker int32) report.Goal { return report.Goal{Kind: report.GoalDemote, Broker: &broker} }
+func factor(topic string, n int) report.Goal {
+	return report.Goal{Kind: report.GoalReplicas, Topic: topic, Replicas: n}
 }
 
-var rebalance = query.Goal{Kind: query.GoalRebalance}
+var rebalance = report.Goal{Kind: report.GoalRebalance}
 
-func add(all ...query.Goal) query.GoalChange  { return query.GoalChange{Add: all, Rate: 10 * mib} }
-func undo(all ...query.Goal) query.GoalChange { return query.GoalChange{Undo: all} }
+func add(all ...report.Goal) report.GoalChange  { return report.GoalChange{Add: all, Rate: 10 * mib} }
+func undo(all ...report.Goal) report.GoalChange { return report.GoalChange{Undo: all} }
 
 // step lets the balancer make a round, and the brokers copy.
 func (w *world) step() {
@@ -358,7 +358,7 @@ func (w *world) checkSafety(before *image.Image) {
 	})
 }
 
-func (w *world) progress() *query.Progress { return w.balancer.Progress(w.img) }
+func (w *world) progress() *report.Progress { return w.balancer.Progress(w.img) }
 
 func (w *world) until(what string, done func() bool) {
 	w.Helper()
@@ -371,7 +371,7 @@ func (w *world) until(what string, done func() bool) {
 	w.Fatalf("never happened: %s; %+v", what, *w.progress())
 }
 
-func (w *world) untilState(state query.GoalState) {
+func (w *world) untilState(state report.GoalState) {
 	w.Helper()
 	w.until(string(state), func() bool { return w.progress().State == state })
 }
@@ -390,7 +390,7 @@ func (w *world) pass(d time.Duration) {
 // finish waits until the goals are reached, and checks that no throttle remains.
 func (w *world) finish() {
 	w.Helper()
-	w.untilState(query.GoalsReached)
+	w.untilState(report.GoalsReached)
 	for t := range w.img.Topics() {
 		if list := w.list(t.Name); list != "" {
 			w.Errorf("%s still throttles %s", t.Name, list)
@@ -444,7 +444,7 @@ func (w *world) moves() (n int) {
 func (w *world) wantBlocked(topic, words string) {
 	w.Helper()
 	w.until(topic+" is blocked: "+words, func() bool {
-		return slices.ContainsFunc(w.progress().Blocked.First, func(p query.NamedPartition) bool {
+		return slices.ContainsFunc(w.progress().Blocked.First, func(p report.NamedPartition) bool {
 			return p.Topic == topic && strings.Contains(p.Reason, words)
 		})
 	})

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 
 // sighting is a series of Fetches of one broker from one position.
 type sighting struct {
-	broker      query.BrokerAhead
+	broker      report.BrokerAhead
 	first, last time.Time
 }
 
@@ -41,7 +41,7 @@ type sightings struct {
 }
 
 // note continues the sighting of a broker, or begins another one.
-func (all *sightings) note(broker query.BrokerAhead, now time.Time) {
+func (all *sightings) note(broker report.BrokerAhead, now time.Time) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 
@@ -67,23 +67,23 @@ func (all *sightings) forget(id int32) {
 }
 
 // lasting returns the brokers that are still seen, and have been for long enough. It forgets those that are gone.
-func (all *sightings) lasting(now time.Time) []query.BrokerAhead {
+func (all *sightings) lasting(now time.Time) []report.BrokerAhead {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	maps.DeleteFunc(all.byBroker, func(_ int32, seen sighting) bool { return now.Sub(seen.last) > aheadTTL })
 
-	var brokers []query.BrokerAhead
+	var brokers []report.BrokerAhead
 	for _, seen := range all.byBroker {
 		if seen.last.Sub(seen.first) >= minTimeAhead {
 			brokers = append(brokers, seen.broker)
 		}
 	}
-	slices.SortFunc(brokers, func(a, b query.BrokerAhead) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(brokers, func(a, b report.BrokerAhead) int { return cmp.Compare(a.ID, b.ID) })
 	return brokers
 }
 
 // BrokersAhead returns the brokers that keep fetching from a position which this node's log does not have.
-func (s *Server) BrokersAhead() []query.BrokerAhead { return s.ahead.lasting(s.clock()) }
+func (s *Server) BrokersAhead() []report.BrokerAhead { return s.ahead.lasting(s.clock()) }
 
 // noteIfAhead takes a Fetch that was not served, and notes its broker if that has records which this node lacks.
 func (s *Server) noteIfAhead(from access.Caller, req *kmsg.FetchRequest) {
@@ -92,7 +92,7 @@ func (s *Server) noteIfAhead(from access.Caller, req *kmsg.FetchRequest) {
 		return
 	}
 
-	broker := query.BrokerAhead{ID: ReplicaID(req), Host: from.Host, End: positionOf(asked)}
+	broker := report.BrokerAhead{ID: ReplicaID(req), Host: from.Host, End: positionOf(asked)}
 	broker.OtherCluster = s.namesOtherCluster(req)
 	cannotFollow := broker.OtherCluster || s.waiting.stillAt(broker.ID, broker.End) ||
 		s.treatmentOf(broker.ID, from, asked) == letWait

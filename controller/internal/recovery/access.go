@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -64,7 +64,7 @@ type access struct {
 }
 
 // observe takes the state of the broker and the results of all requests into account. Each round calls it.
-func (a *access) observe(img *image.Image, b *image.Broker, account query.Account, reach brokerinfo.Reachability, now time.Time) {
+func (a *access) observe(img *image.Image, b *image.Broker, account report.Account, reach brokerinfo.Reachability, now time.Time) {
 	if a.epoch != b.Epoch {
 		*a = access{
 			excusedAt: a.excusedAt, lastErr: a.lastErr, missingPermission: a.missingPermission,

@@ -11,7 +11,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokergate"
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -26,7 +26,7 @@ type watchedBroker struct {
 	*Recovery
 	edit      *image.Edit
 	now       time.Time
-	condition query.Condition
+	condition report.Condition
 	checks    int
 
 	gate *brokergate.Gate
@@ -35,14 +35,14 @@ type watchedBroker struct {
 }
 
 func newWatchedBroker() *watchedBroker {
-	w := &watchedBroker{edit: new(image.Image).Edit(), now: time.Unix(1000, 0), condition: query.Serving}
+	w := &watchedBroker{edit: new(image.Image).Edit(), now: time.Unix(1000, 0), condition: report.Serving}
 	listOffsets := func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 		return nil, w.outcome
 	}
 	w.gate = brokergate.New(brokergate.Config{Transport: brokergate.Transport{Offsets: listOffsets}, Clock: func() time.Time { return w.now }})
 	w.Recovery = New(Config{
 		Collector: &brokerinfo.Collector{Reachability: w.gate.Reachability},
-		Account:   func(*image.Broker, time.Time) query.Account { return query.Account{Condition: w.condition} },
+		Account:   func(*image.Broker, time.Time) report.Account { return report.Account{Condition: w.condition} },
 		CanAsk:    func(*image.Broker) error { return nil },
 	}, w.now)
 	w.replay(registration(1, 1), registration(2, 2), &records.Topic{Name: "calm", TopicID: records.UUID{9}},
@@ -125,13 +125,13 @@ func TestElectionsDoWithoutABrokerOnlyAfterACalmMinuteOfFailures(t *testing.T) {
 		"it may answer":                  {func(b w) { b.fail(900, errPending) }, true, false},
 		"it may answer afterwards":       {func(b w) { b.fail(61, errTimeout); b.fail(1, errTimeout); b.request(b.broker(), errPending) }, true, true},
 		"its failures are old":           {func(b w) { b.request(b.broker(), errTimeout); b.check(900, func() {}) }, true, false},
-		"it lags":                        {func(b w) { b.condition = query.Lagging; b.fail(900, errTimeout) }, true, true},
-		"it hangs":                       {func(b w) { b.condition = query.Hung; b.fail(900, errTimeout) }, true, true},
-		"it may be dead":                 {func(b w) { b.condition = query.Unheard; b.fail(900, errTimeout) }, true, false},
+		"it lags":                        {func(b w) { b.condition = report.Lagging; b.fail(900, errTimeout) }, true, true},
+		"it hangs":                       {func(b w) { b.condition = report.Hung; b.fail(900, errTimeout) }, true, true},
+		"it may be dead":                 {func(b w) { b.condition = report.Unheard; b.fail(900, errTimeout) }, true, false},
 		"it is in an outage":             {func(b w) { b.replay(offlineTopic(records.UUID{1})...); b.fail(900, errTimeout) }, true, true},
 		"its check has no end":           {func(b w) { b.check(900, func() {}) }, true, false},
 		"it starts": {func(b w) {
-			b.condition = query.Lagging
+			b.condition = report.Lagging
 			b.replay(&records.BrokerRegistrationChange{BrokerID: 1, BrokerEpoch: 1, Fenced: 1})
 			b.fail(900, errTimeout)
 		}, true, false},
@@ -196,9 +196,9 @@ func TestChecksBecomeRareOnceTheirResultIsKnown(t *testing.T) {
 
 func TestElectionWaitsOnlyForBrokersThatMayStillRun(t *testing.T) {
 	b := newWatchedBroker()
-	for condition, runs := range map[query.Condition]bool{
-		query.Serving: true, query.Starting: true, query.Lagging: true, query.Hung: true, query.Unheard: true, query.Disconnected: true,
-		query.Crashed: false, query.Silent: false, query.Stopping: false, query.Fenced: false,
+	for condition, runs := range map[report.Condition]bool{
+		report.Serving: true, report.Starting: true, report.Lagging: true, report.Hung: true, report.Unheard: true, report.Disconnected: true,
+		report.Crashed: false, report.Silent: false, report.Stopping: false, report.Fenced: false,
 	} {
 		b.condition = condition
 		if got := b.Status(b.broker(), b.now).Runs; got != runs {

@@ -7,7 +7,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/lastknown"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -30,18 +30,18 @@ func TestDepartureOutlastsTwoSessionsOnlyForAnOutage(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		partition records.Partition
-		leader    query.Condition
+		leader    report.Condition
 		stays     bool
 	}{
-		"all is well":                      {led, query.Serving, false},
-		"the leader may be dead":           {led, query.Silent, true},
-		"its partition has lost a leader":  {offline(3, 2, 3), query.Serving, true},
-		"it is the last member":            {offline(2, 2, 3), query.Serving, false},
-		"another's partition has lost one": {offline(3, 3, 4), query.Serving, false},
+		"all is well":                      {led, report.Serving, false},
+		"the leader may be dead":           {led, report.Silent, true},
+		"its partition has lost a leader":  {offline(3, 2, 3), report.Serving, true},
+		"it is the last member":            {offline(2, 2, 3), report.Serving, false},
+		"another's partition has lost one": {offline(3, 3, 4), report.Serving, false},
 	} {
 		v := afterDeparture(new(image.Image).Edit(), test.partition)
 		r := newWithSilentBrokers(v)
-		r.cfg.Account = func(*image.Broker, time.Time) query.Account { return query.Account{Condition: test.leader} }
+		r.cfg.Account = func(*image.Broker, time.Time) report.Account { return report.Account{Condition: test.leader} }
 		if runUntilPlan(r, v, 18) != nil {
 			t.Errorf("%s: the mark is cleared within two sessions", name)
 		}

@@ -27,7 +27,7 @@ import (
 	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/internal/stored/lastknown"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -42,7 +42,7 @@ type Config struct {
 
 	Collector *brokerinfo.Collector
 	// Account returns what the controller knows about a broker.
-	Account func(*image.Broker, time.Time) query.Account
+	Account func(*image.Broker, time.Time) report.Account
 	// CanAsk returns an error if the settings allow no request to a broker.
 	CanAsk func(*image.Broker) error
 	// MayRead returns false if a broker is known to deny the controller the logs of a topic. It may be nil.

@@ -16,7 +16,7 @@ import (
 	"yakt/controller/internal/stored/lastknown"
 	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -24,7 +24,7 @@ import (
 var withoutRequests = Config{
 	Timeout:   time.Minute,
 	Collector: new(brokerinfo.Collector),
-	Account:   func(*image.Broker, time.Time) query.Account { return query.Account{Condition: query.Serving} },
+	Account:   func(*image.Broker, time.Time) report.Account { return report.Account{Condition: report.Serving} },
 	CanAsk:    func(*image.Broker) error { return brokerinfo.ErrNotAsked },
 }
 
@@ -250,7 +250,7 @@ func TestBrokerThatKeepsDescribingLogsIsNotSilent(t *testing.T) {
 		for range seconds {
 			runUntilPlan(r, v, 1)
 		}
-		waitsForSlow := func(e query.Recovery) bool { return slices.Contains(e.Awaited, slow.ID) }
+		waitsForSlow := func(e report.Recovery) bool { return slices.Contains(e.Awaited, slow.ID) }
 		return !slices.ContainsFunc(r.Report(v.Image).Partitions, waitsForSlow)
 	}
 

@@ -7,7 +7,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/bestlog"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -45,14 +45,14 @@ func (all *undecidedElections) add(p bestlog.PendingElection, outcome bestlog.Ou
 
 // Report returns what the elections wait for, and which brokers of an image cannot be asked.
 // The caller must not change the lists of awaited brokers, nor the counts of the required ones.
-func (r *Recovery) Report(img *image.Image) *query.Recoveries {
+func (r *Recovery) Report(img *image.Image) *report.Recoveries {
 	r.mu.Lock()
 	undecided := r.undecided
 	unaskable := r.obstacles(img)
 	unconfirmed := r.unconfirmed(img)
 	r.mu.Unlock()
 
-	report := &query.Recoveries{Total: undecided.total, Required: undecided.required, Limited: r.cfg.Limit > 0, Unaskable: unaskable}
+	report := &report.Recoveries{Total: undecided.total, Required: undecided.required, Limited: r.cfg.Limit > 0, Unaskable: unaskable}
 	report.Unconfirmed = unconfirmed
 	report.Restored = undecided.restored.report
 	for _, u := range undecided.listed {
@@ -76,8 +76,8 @@ func (r *Recovery) unconfirmed(img *image.Image) (ids []int32) {
 }
 
 // describe says what an election waits for.
-func (u undecidedElection) describe() query.Recovery {
-	described := query.Recovery{
+func (u undecidedElection) describe() report.Recovery {
+	described := report.Recovery{
 		TopicID:    u.at.Topic,
 		Partition:  u.at.ID,
 		Awaited:    u.outcome.Awaited,

@@ -9,7 +9,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/collections"
 )
 
@@ -17,7 +17,7 @@ import (
 type restoredElections struct {
 	// evidence is for an operator who ends the waits.
 	evidence evidenceCopy
-	report   query.RestoreWaits
+	report   report.RestoreWaits
 }
 
 // add takes an election that has no winner yet. It ignores those of other partitions.

@@ -14,6 +14,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -63,7 +64,7 @@ func sortedByName(all map[string]AppliedConfig) []AppliedConfig {
 }
 
 // OfBroker returns the configs of a broker as it has described them. Without its answer, it returns the stored ones.
-func OfBroker(img *image.Image, broker int32, answers query.ConfigAnswers) []AppliedConfig {
+func OfBroker(img *image.Image, broker int32, answers report.ConfigAnswers) []AppliedConfig {
 	all := map[string]AppliedConfig{}
 	answer, answered := answers.Configs[broker]
 	if answered {
@@ -86,7 +87,7 @@ func OfBroker(img *image.Image, broker int32, answers query.ConfigAnswers) []App
 }
 
 // OfTopic returns the configs of a topic. brokers has those that hold its replicas, in ascending order.
-func OfTopic(img *image.Image, topic string, brokers []int32, answers query.ConfigAnswers) []AppliedConfig {
+func OfTopic(img *image.Image, topic string, brokers []int32, answers report.ConfigAnswers) []AppliedConfig {
 	all := storedConfigs(img, topic)
 	own := maps.Collect(img.Configs(image.ConfigTopic, topic))
 
@@ -115,7 +116,7 @@ func OfTopic(img *image.Image, topic string, brokers []int32, answers query.Conf
 }
 
 // hasKafka44 reports whether the configs of Kafka 4.4 apply. A broker of that release applies them at any metadata.version.
-func hasKafka44(img *image.Image, answers query.ConfigAnswers) bool {
+func hasKafka44(img *image.Image, answers report.ConfigAnswers) bool {
 	supportsKafka44 := func(f records.FeatureRange) bool {
 		return f.Name == records.FeatureMetadataVersion && records.MetadataVersion(f.Max).HasKafka44()
 	}
@@ -150,7 +151,7 @@ func anyBrokerOverrides(img *image.Image, def *configs.Def, brokers []int32) boo
 }
 
 // reportedValues returns the different defaults that some brokers have for a topic config, the most common one first.
-func reportedValues(def *configs.Def, brokers []int32, answers query.ConfigAnswers) (values []Value) {
+func reportedValues(def *configs.Def, brokers []int32, answers report.ConfigAnswers) (values []Value) {
 	for _, broker := range brokers {
 		text, source, known := defaultIn(answers.Configs[broker], def)
 		if !known {

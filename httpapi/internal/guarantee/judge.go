@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // UncleanKey is the config that allows unclean elections.
@@ -39,12 +39,12 @@ type Facts struct {
 	// Settings has the controllers that have reported theirs, by id.
 	Settings map[int32]Settings
 	// LogAccess has each running voter by id, with its checks by broker id. A voter that reports nothing has no checks.
-	LogAccess map[int32]map[int32]query.LogAccess
+	LogAccess map[int32]map[int32]report.LogAccess
 
 	// The following are parts of the active controller's report. A nil one is missing.
 
-	MinISRs     map[int32]query.BrokerMinISR
-	Recoveries  *query.Recoveries
+	MinISRs     map[int32]report.BrokerMinISR
+	Recoveries  *report.Recoveries
 	RecoveryOff bool
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	_ "yakt/integration/harness/testenv"
 	"yakt/records"
 )
@@ -24,14 +24,14 @@ func newWorld() *world {
 	w := &world{img: new(image.Image), Facts: Facts{
 		ActiveID:   1,
 		Settings:   map[int32]Settings{1: {}, 2: {}},
-		MinISRs:    map[int32]query.BrokerMinISR{},
-		Recoveries: new(query.Recoveries),
+		MinISRs:    map[int32]report.BrokerMinISR{},
+		Recoveries: new(report.Recoveries),
 	}}
 	w.replay(&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(records.LatestMetadataVersion)},
 		&records.FeatureLevel{Name: records.FeatureELRVersion, Level: 1}, &records.Topic{Name: "t", TopicID: topicID})
 	for id := int32(101); id <= 104; id++ {
 		w.replay(&records.RegisterBroker{BrokerID: id, IncarnationID: records.UUID{1}})
-		w.MinISRs[id] = query.BrokerMinISR{Applied: 2, Static: 1}
+		w.MinISRs[id] = report.BrokerMinISR{Applied: 2, Static: 1}
 	}
 	w.set("", configs.MinISR, "2")
 	w.add(records.Partition{Replicas: []int32{101, 102, 103}})
@@ -79,7 +79,7 @@ func (w *world) verdict(seesCluster bool) string {
 func TestEachConditionDecidesTheVerdict(t *testing.T) {
 	type ids = []int32
 	unclean := Settings{UncleanElection: true}
-	tooLow := query.BrokerMinISR{Applied: 1, TooLow: true}
+	tooLow := report.BrokerMinISR{Applied: 1, TooLow: true}
 	unaskable := func(w *world, id int32) { w.Recoveries.Unaskable = map[int32]string{id: "refused"} }
 
 	for name, test := range map[string]struct {
@@ -143,8 +143,8 @@ func TestEachConditionDecidesTheVerdict(t *testing.T) {
 
 		"not applied":            {func(w *world) { w.MinISRs[102] = tooLow }, "outside min-isr-applied"},
 		"not applied, own value": {func(w *world) { w.MinISRs[102] = tooLow; w.set("t", configs.MinISR, "2") }, "covered"},
-		"not yet applied":        {func(w *world) { w.MinISRs[102] = query.BrokerMinISR{Applied: 1} }, "unknown min-isr-applied"},
-		"unreadable": {func(w *world) { w.MinISRs[102] = query.BrokerMinISR{Applied: 2, Unreadable: "x"} },
+		"not yet applied":        {func(w *world) { w.MinISRs[102] = report.BrokerMinISR{Applied: 1} }, "unknown min-isr-applied"},
+		"unreadable": {func(w *world) { w.MinISRs[102] = report.BrokerMinISR{Applied: 2, Unreadable: "x"} },
 			"unknown min-isr-applied"},
 		"fenced and unread": {func(w *world) {
 			w.replay(&records.RegisterBroker{BrokerID: 102, IncarnationID: records.UUID{2}, Fenced: true})
@@ -164,7 +164,7 @@ func TestRestrictedCallerCannotTellTheClustersFaultsApart(t *testing.T) {
 		func(w *world) { w.RecoveryOff = true },
 		func(w *world) { w.Recoveries.Limited = true },
 		func(w *world) { w.Recoveries.Unaskable = map[int32]string{101: "refused"} },
-		func(w *world) { w.MinISRs[101] = query.BrokerMinISR{TooLow: true} },
+		func(w *world) { w.MinISRs[101] = report.BrokerMinISR{TooLow: true} },
 	} {
 		w := newWorld()
 		change(w)

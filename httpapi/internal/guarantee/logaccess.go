@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -18,10 +18,10 @@ const directLookups = 64
 
 // reader sums up the checks of all voters and brokers to which the same ACLs apply.
 type reader struct {
-	client query.BrokerClient
+	client report.BrokerClient
 	// verdicts has the worst result for each class of topics.
-	verdicts [query.RestrictedTopic + 1]Verdict
-	classOf  func(topic string) query.TopicClass
+	verdicts [report.RestrictedTopic + 1]Verdict
+	classOf  func(topic string) report.TopicClass
 }
 
 // topicAccess judges the permissions on single topics.
@@ -48,7 +48,7 @@ func (f Facts) judgeConnections(b *image.Broker) (v Verdict) {
 
 // eachPermissionCheck yields the successful checks of the brokers that have replicas. Brokers normally share their authorizer's
 // settings, so what one of them denies counts for a topic wherever its replicas are.
-func (f Facts) eachPermissionCheck(img *image.Image, yield func(query.LogAccess)) {
+func (f Facts) eachPermissionCheck(img *image.Image, yield func(report.LogAccess)) {
 	for _, byBroker := range f.LogAccess {
 		for id, access := range byBroker {
 			if replicas, _ := img.NumReplicas(id); replicas > 0 && access.Error == "" {
@@ -60,16 +60,16 @@ func (f Facts) eachPermissionCheck(img *image.Image, yield func(query.LogAccess)
 
 func newTopicAccess(img *image.Image, facts Facts) topicAccess {
 	a := topicAccess{img: img, denied: map[records.UUID]bool{}}
-	readers := map[query.BrokerClient]*reader{}
-	facts.eachPermissionCheck(img, func(access query.LogAccess) {
+	readers := map[report.BrokerClient]*reader{}
+	facts.eachPermissionCheck(img, func(access report.LogAccess) {
 		r := readers[access.Client]
 		if r == nil {
 			r = &reader{client: access.Client}
-			r.classOf = func(topic string) query.TopicClass { return r.client.ClassOf(img, topic) }
+			r.classOf = func(topic string) report.TopicClass { return r.client.ClassOf(img, topic) }
 			readers[access.Client] = r
 		}
 		for class, verdict := range r.verdicts {
-			r.verdicts[class] = verdict.plus(verdictOf(access.Permission(query.TopicClass(class))))
+			r.verdicts[class] = verdict.plus(verdictOf(access.Permission(report.TopicClass(class))))
 		}
 		for _, id := range access.DeniedTopics {
 			a.denied[id] = true
@@ -79,11 +79,11 @@ func newTopicAccess(img *image.Image, facts Facts) topicAccess {
 	return a
 }
 
-func verdictOf(permission query.Permission) Verdict {
+func verdictOf(permission report.Permission) Verdict {
 	switch permission {
-	case query.Allowed:
+	case report.Allowed:
 		return Verdict{}
-	case query.Denied:
+	case report.Denied:
 		return Verdict{Lacks: ReadPermission}
 	}
 	return Verdict{Doubts: ReadPermission}
@@ -108,10 +108,10 @@ func (a *topicAccess) judge(t *image.Topic) (v Verdict) {
 // prepareScan drops the readers that may read everything, merges those that no ACL tells apart, and lets the others look up
 // each ACL pattern only once.
 func (a *topicAccess) prepareScan() {
-	needed := map[query.BrokerClient]*reader{}
+	needed := map[report.BrokerClient]*reader{}
 	for _, r := range a.readers {
 		if !a.img.HasACLs() {
-			r.verdicts[query.RestrictedTopic] = Verdict{}
+			r.verdicts[report.RestrictedTopic] = Verdict{}
 		}
 		if r.verdicts == (reader{}).verdicts || r.client.IsGrantedAllTopics(a.img) {
 			continue
@@ -134,13 +134,13 @@ func (a *topicAccess) prepareScan() {
 }
 
 // DeniedClients returns the identities of controllers to which a broker denies a topic, in a fixed order.
-func (f Facts) DeniedClients(img *image.Image, t *image.Topic) (clients []query.BrokerClient) {
-	f.eachPermissionCheck(img, func(access query.LogAccess) {
+func (f Facts) DeniedClients(img *image.Image, t *image.Topic) (clients []report.BrokerClient) {
+	f.eachPermissionCheck(img, func(access report.LogAccess) {
 		if access.Denies(img, t) && !slices.Contains(clients, access.Client) {
 			clients = append(clients, access.Client)
 		}
 	})
-	slices.SortFunc(clients, func(a, b query.BrokerClient) int {
+	slices.SortFunc(clients, func(a, b report.BrokerClient) int {
 		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Host, b.Host))
 	})
 	return clients
@@ -150,10 +150,10 @@ func (f Facts) DeniedClients(img *image.Image, t *image.Topic) (clients []query.
 // from other users.
 func (f Facts) DeniesOpenTopics(img *image.Image) bool {
 	someDeny, someAllow := false, false
-	f.eachPermissionCheck(img, func(access query.LogAccess) {
-		isSuperUser := access.Restricted == query.Allowed // Its check does not show the default.
-		someDeny = someDeny || access.Open == query.Denied
-		someAllow = someAllow || (access.Open == query.Allowed && !isSuperUser)
+	f.eachPermissionCheck(img, func(access report.LogAccess) {
+		isSuperUser := access.Restricted == report.Allowed // Its check does not show the default.
+		someDeny = someDeny || access.Open == report.Denied
+		someAllow = someAllow || (access.Open == report.Allowed && !isSuperUser)
 	})
 	return someDeny && !someAllow
 }

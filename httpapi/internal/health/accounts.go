@@ -1,7 +1,7 @@
 package health
 
 // This file decides whether a node serves, which means that recent evidence shows it to do its work. Each check asks
-// here, so that status, why and can-stop never disagree. The result is a query.Condition: the node serves, it does
+// here, so that status, why and can-stop never disagree. The result is a report.Condition: the node serves, it does
 // not for some reason, or there is no evidence either way.
 //
 // The active controller reports what it has seen of each broker, such as heartbeats and fetches. This file adds what
@@ -11,36 +11,36 @@ import (
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // These conditions of a broker are only found by this package. The table brokerMeanings explains them.
 const (
-	sharedAddress query.Condition = "shared-address"
+	sharedAddress report.Condition = "shared-address"
 	// failedDisk is that of a broker that still serves, from its other log directories.
-	failedDisk query.Condition = "failed-disk"
+	failedDisk report.Condition = "failed-disk"
 )
 
 // These are the conditions of a controller. The table controllerMeanings explains them.
 const (
-	unreachable  query.Condition = "unreachable"
-	loginFails   query.Condition = "login-fails"
-	otherCluster query.Condition = "other-cluster"
-	joining      query.Condition = "joining"
-	behind       query.Condition = "behind"
-	noLeader     query.Condition = "no-leader"
-	diskFull     query.Condition = "disk-full"
-	expired      query.Condition = "certificate-expired"
-	setAside     query.Condition = "set-aside"
-	stuck        query.Condition = "stuck"
-	cutOff       query.Condition = "cut-off"
+	unreachable  report.Condition = "unreachable"
+	loginFails   report.Condition = "login-fails"
+	otherCluster report.Condition = "other-cluster"
+	joining      report.Condition = "joining"
+	behind       report.Condition = "behind"
+	noLeader     report.Condition = "no-leader"
+	diskFull     report.Condition = "disk-full"
+	expired      report.Condition = "certificate-expired"
+	setAside     report.Condition = "set-aside"
+	stuck        report.Condition = "stuck"
+	cutOff       report.Condition = "cut-off"
 
-	emptyDirectory query.Condition = "empty-directory"
-	otherDirectory query.Condition = "other-directory"
-	outdatedLog    query.Condition = "outdated"
+	emptyDirectory report.Condition = "empty-directory"
+	otherDirectory report.Condition = "other-directory"
+	outdatedLog    report.Condition = "outdated"
 
 	// unknownToShadow is the only condition of a controller without evidence either way.
-	unknownToShadow query.Condition = "unknown"
+	unknownToShadow report.Condition = "unknown"
 )
 
 // meaning explains a condition to an operator.
@@ -52,43 +52,43 @@ type meaning struct {
 }
 
 // brokerMeanings has each condition of a broker that this release knows.
-var brokerMeanings = map[query.Condition]meaning{
-	query.Serving:          {"is healthy", noAction},
-	failedDisk:             {"has a failed log directory", RepairDisk},
-	query.Unheard:          {"has not been confirmed healthy by the active controller yet", Wait},
-	query.Disconnected:     {"has closed its connections to the active controller", Reconnect},
-	query.QueryPending:     {"has not answered the active controller's query yet", Wait},
-	query.QueriesSuspended: {"has left two requests unanswered, and is no longer queried", ResumeQueries},
-	query.Unresponsive:     {"accepts connections, but does not answer on them", CheckConnections},
-	sharedAddress:          {"advertises the address of another node", FixAddress},
-	query.Fenced:           {"is fenced", Start},
-	query.Starting:         {"is starting", Wait},
-	query.Stopping:         {"is shutting down", Start},
-	query.Crashed:          {"has crashed", Start},
-	query.Silent:           {"has stopped sending heartbeats", Reconnect},
-	query.Lagging:          {"sends heartbeats, but is behind on metadata", Reconnect},
-	query.Hung:             {"sends heartbeats, but does not answer requests about its logs", CheckDisk},
-	query.KnowsLostRecords: {"has a metadata log that is ahead of the quorum's", ResetMetadata},
+var brokerMeanings = map[report.Condition]meaning{
+	report.Serving:          {"is healthy", noAction},
+	failedDisk:              {"has a failed log directory", RepairDisk},
+	report.Unheard:          {"has not been confirmed healthy by the active controller yet", Wait},
+	report.Disconnected:     {"has closed its connections to the active controller", Reconnect},
+	report.QueryPending:     {"has not answered the active controller's query yet", Wait},
+	report.QueriesSuspended: {"has left two requests unanswered, and is no longer queried", ResumeQueries},
+	report.Unresponsive:     {"accepts connections, but does not answer on them", CheckConnections},
+	sharedAddress:           {"advertises the address of another node", FixAddress},
+	report.Fenced:           {"is fenced", Start},
+	report.Starting:         {"is starting", Wait},
+	report.Stopping:         {"is shutting down", Start},
+	report.Crashed:          {"has crashed", Start},
+	report.Silent:           {"has stopped sending heartbeats", Reconnect},
+	report.Lagging:          {"sends heartbeats, but is behind on metadata", Reconnect},
+	report.Hung:             {"sends heartbeats, but does not answer requests about its logs", CheckDisk},
+	report.KnowsLostRecords: {"has a metadata log that is ahead of the quorum's", ResetMetadata},
 }
 
 // controllerMeanings has each condition of a controller.
-var controllerMeanings = map[query.Condition]meaning{
-	query.Serving:  {"is healthy", noAction},
-	unreachable:    {"does not answer", Start},
-	loginFails:     {"is running, but authentication between the controllers fails", MatchCredentials},
-	query.Starting: {"is starting or waiting for its quorum", AskReadiness},
-	otherCluster:   {"belongs to another cluster", Rejoin},
-	joining:        {"does not vote yet", Wait},
-	behind:         {"has not caught up", Wait},
-	noLeader:       {"has not found an active controller", Wait},
-	diskFull:       {"has a full disk", FreeDisk},
-	expired:        {"has an expired certificate", RenewCertificate},
-	setAside:       {"is quarantined and takes no part in the quorum", SetAside},
-	stuck:          {"is stuck and makes no progress", CheckDisk},
-	cutOff:         {"has no working connections to a majority of the voters", RepairCalls},
-	emptyDirectory: {"has an empty data directory", AskReadiness},
-	otherDirectory: {"is running on a different data directory", ReplaceDirectory},
-	outdatedLog:    {"has an old metadata log that predates the current voters", ListMembers},
+var controllerMeanings = map[report.Condition]meaning{
+	report.Serving:  {"is healthy", noAction},
+	unreachable:     {"does not answer", Start},
+	loginFails:      {"is running, but authentication between the controllers fails", MatchCredentials},
+	report.Starting: {"is starting or waiting for its quorum", AskReadiness},
+	otherCluster:    {"belongs to another cluster", Rejoin},
+	joining:         {"does not vote yet", Wait},
+	behind:          {"has not caught up", Wait},
+	noLeader:        {"has not found an active controller", Wait},
+	diskFull:        {"has a full disk", FreeDisk},
+	expired:         {"has an expired certificate", RenewCertificate},
+	setAside:        {"is quarantined and takes no part in the quorum", SetAside},
+	stuck:           {"is stuck and makes no progress", CheckDisk},
+	cutOff:          {"has no working connections to a majority of the voters", RepairCalls},
+	emptyDirectory:  {"has an empty data directory", AskReadiness},
+	otherDirectory:  {"is running on a different data directory", ReplaceDirectory},
+	outdatedLog:     {"has an old metadata log that predates the current voters", ListMembers},
 
 	unknownToShadow: {"is in an unknown state", noAction},
 }
@@ -97,7 +97,7 @@ var controllerMeanings = map[query.Condition]meaning{
 func (c *cluster) classifyBrokers() {
 	c.lostMetadata = c.findLostMetadata()
 	c.sharedAddresses = c.findSharedAddresses()
-	c.brokerConditions = map[int32]query.Condition{}
+	c.brokerConditions = map[int32]report.Condition{}
 	c.unusableBrokers = map[int32]bool{}
 
 	for b := range c.img.Brokers() {
@@ -128,7 +128,7 @@ func (c *cluster) classifyBrokers() {
 }
 
 // accountOf returns the active controller's account of a broker, with the condition that this package has decided on.
-func (c *cluster) accountOf(broker int32) query.Account {
+func (c *cluster) accountOf(broker int32) report.Account {
 	account := c.active.Brokers[broker]
 	account.Condition = c.brokerConditions[broker]
 	return account
@@ -136,34 +136,34 @@ func (c *cluster) accountOf(broker int32) query.Account {
 
 // decideBrokerCondition says whether a broker serves. The image decides whether the broker is fenced or shutting
 // down, because it is newer than the facts.
-func (c *cluster) decideBrokerCondition(b *image.Broker) query.Condition {
+func (c *cluster) decideBrokerCondition(b *image.Broker) report.Condition {
 	if b.Fenced {
 		// The remedy for a fenced broker is a start with the same data, which would leave this one waiting.
 		if c.knowsLostRecords(b.ID) {
-			return query.KnowsLostRecords
+			return report.KnowsLostRecords
 		}
 
 		// The active controller may know that the process runs, and why it is still fenced.
 		account := c.active.Brokers[b.ID]
 		if account.Fetching {
-			return query.Starting
+			return report.Starting
 		}
-		if query.IsRecoveringLogs(b, account.Condition) {
+		if report.IsRecoveringLogs(b, account.Condition) {
 			return account.Condition
 		}
-		return query.Fenced
+		return report.Fenced
 	}
 	if b.InControlledShutdown {
-		return query.Stopping
+		return report.Stopping
 	}
 
 	// Some evidence proves nothing: it is missing, comes from a later release, or is from before the broker was
 	// unfenced. The broker must not count as serving then, or can-stop would rely on it.
 	observed := c.observedCondition(b)
 	_, understood := brokerMeanings[observed]
-	outdated := observed == query.Fenced || observed == query.Starting
+	outdated := observed == report.Fenced || observed == report.Starting
 	if !understood || outdated {
-		return query.Unheard
+		return report.Unheard
 	}
 
 	// The broker's heartbeats do not show whether clients reach it, or the other node with its address.
@@ -174,14 +174,14 @@ func (c *cluster) decideBrokerCondition(b *image.Broker) query.Condition {
 }
 
 // observedCondition returns what the facts say about an unfenced broker, or "" if they say nothing.
-func (c *cluster) observedCondition(b *image.Broker) query.Condition {
+func (c *cluster) observedCondition(b *image.Broker) report.Condition {
 	// A broker that was registered by hand has no process, and the zero Facts have no evidence. In both cases
 	// the image is all that there is to go by.
 	if b.Manual() || !c.facts.wereCollected() {
-		return query.Serving
+		return report.Serving
 	}
 	if c.knowsLostRecords(b.ID) {
-		return query.KnowsLostRecords
+		return report.KnowsLostRecords
 	}
 
 	reported := c.active.Brokers[b.ID].Condition
@@ -247,7 +247,7 @@ func (c *cluster) isRegistered(broker int32) bool {
 // isStarting reports whether a broker is fenced, but shows signs of life.
 func (c *cluster) isStarting(broker int32) bool {
 	b := c.hosts.at(broker).registration
-	return b != nil && query.IsRecoveringLogs(b, c.brokerConditions[broker])
+	return b != nil && report.IsRecoveringLogs(b, c.brokerConditions[broker])
 }
 
 // notKnownToServe reports whether a broker does not serve, or there is no evidence that it does.
@@ -255,7 +255,7 @@ func (c *cluster) notKnownToServe(broker int32) bool { return !c.hosts.at(broker
 
 // isCrashedLeader reports whether a broker has crashed and still leads partitions, so that requests to them fail.
 func (c *cluster) isCrashedLeader(broker int32) bool {
-	return c.brokerConditions[broker] == query.Crashed && c.img.NumLed(broker) > 0
+	return c.brokerConditions[broker] == report.Crashed && c.img.NumLed(broker) > 0
 }
 
 // hasFailedDisk reports whether the replicas of a broker, or its heartbeats, show a failed log directory. The replicas
@@ -283,7 +283,7 @@ func (c *cluster) brokerAccount(broker int32) Account {
 
 // controllerCondition says whether a member can help to commit a change. Of several reasons against that, it returns
 // the first one below.
-func (c *cluster) controllerCondition(m Member) query.Condition {
+func (c *cluster) controllerCondition(m Member) report.Condition {
 	switch {
 	case m.isUnknown():
 		return unknownToShadow
@@ -304,7 +304,7 @@ func (c *cluster) controllerCondition(m Member) query.Condition {
 	case m.OtherCluster:
 		return otherCluster
 	case m.Starting:
-		return query.Starting
+		return report.Starting
 	case !m.Reachable:
 		return unreachable
 	case m.Node != nil && m.Node.DiskFull:
@@ -318,7 +318,7 @@ func (c *cluster) controllerCondition(m Member) query.Condition {
 	case !m.CaughtUp || c.isActivating(m) || m.deniesVoting():
 		return behind
 	}
-	return query.Serving
+	return report.Serving
 }
 
 // isActivating reports whether a member has won the election, but is not the active controller yet.
@@ -401,7 +401,7 @@ func (c *cluster) addBrokerStep(fix *remedy, action Action, broker int32) {
 
 	// A controlled shutdown cannot end before the other brokers have learned of it, so those that lack metadata
 	// are a part of the same remedy.
-	if len(c.laggingBrokers) > 0 && c.brokerConditions[broker] == query.Stopping {
+	if len(c.laggingBrokers) > 0 && c.brokerConditions[broker] == report.Stopping {
 		fix.add(Reconnect, kindBroker, c.laggingBrokers...)
 	}
 }

@@ -6,16 +6,16 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
 // TestAllAnswersShareTheirDoubts asks about the stop of broker 101, which has a partition with 102.
 func TestAllAnswersShareTheirDoubts(t *testing.T) {
-	released := func(w *world, fetches query.Condition) {
-		w.Members[0].Node.Brokers, w.Fetches = nil, map[int32]query.Condition{102: fetches}
+	released := func(w *world, fetches report.Condition) {
+		w.Members[0].Node.Brokers, w.Fetches = nil, map[int32]report.Condition{102: fetches}
 		for _, id := range []int32{101, 103, 104, 105} {
-			w.Fetches[id] = query.Serving
+			w.Fetches[id] = report.Serving
 		}
 	}
 	for name, test := range map[string]struct {
@@ -24,11 +24,11 @@ func TestAllAnswersShareTheirDoubts(t *testing.T) {
 		answer  Answer
 	}{
 		"no fault":         {func(*world) {}, Serves, Yes},
-		"no metadata":      {func(w *world) { w.seen(query.Lagging, 102) }, DoesNotServe, No},
-		"crash":            {func(w *world) { w.seen(query.Crashed, 102) }, DoesNotServe, No},
-		"never heard":      {func(w *world) { w.seen(query.Unheard, 102) }, MayServe, Unknown},
-		"no connection":    {func(w *world) { w.seen(query.Disconnected, 102) }, MayServe, Unknown},
-		"newer than facts": {func(w *world) { w.seen(query.Starting, 102) }, MayServe, Unknown},
+		"no metadata":      {func(w *world) { w.seen(report.Lagging, 102) }, DoesNotServe, No},
+		"crash":            {func(w *world) { w.seen(report.Crashed, 102) }, DoesNotServe, No},
+		"never heard":      {func(w *world) { w.seen(report.Unheard, 102) }, MayServe, Unknown},
+		"no connection":    {func(w *world) { w.seen(report.Disconnected, 102) }, MayServe, Unknown},
+		"newer than facts": {func(w *world) { w.seen(report.Starting, 102) }, MayServe, Unknown},
 		"shared address":   {func(w *world) { w.advertise(105, "localhost", 102) }, MayServe, Unknown},
 		"no majority":      {func(w *world) { w.down(2, 3) }, MayServe, No},
 		"no process": {func(w *world) {
@@ -36,11 +36,11 @@ func TestAllAnswersShareTheirDoubts(t *testing.T) {
 			delete(w.Members[0].Node.Brokers, 102)
 		}, Serves, Yes},
 
-		"earlier leader":              {func(w *world) { released(w, query.Serving) }, Serves, Unknown},
+		"earlier leader":              {func(w *world) { released(w, report.Serving) }, Serves, Unknown},
 		"earlier leader, no Fetch":    {func(w *world) { released(w, "") }, MayServe, Unknown},
-		"earlier leader, no metadata": {func(w *world) { released(w, query.Lagging) }, DoesNotServe, No},
+		"earlier leader, no metadata": {func(w *world) { released(w, report.Lagging) }, DoesNotServe, No},
 
-		"a shutdown would wait for another broker": {func(w *world) { w.seen(query.Lagging, 105) }, Serves, Unknown},
+		"a shutdown would wait for another broker": {func(w *world) { w.seen(report.Lagging, 105) }, Serves, Unknown},
 		"lost records": {func(w *world) { w.Members[0].Node.WaitingBrokers = []int32{105} }, Serves, Unknown},
 		"full leader":  {func(w *world) { w.Members[0].Node.DiskFull = true }, Serves, Unknown},
 		"nothing commits": {func(w *world) { w.Members[1].CaughtUp, w.Members[2].CaughtUp = false, false },
@@ -71,7 +71,7 @@ func TestCrashOfALeaderIsAFailure(t *testing.T) {
 		w := newWorld(true)
 		w.add([]int32{103, 104, 105}, []int32{103, 104}) // it comes first, and is no failure
 		w.add(allThree, allThree)
-		w.seen(query.Crashed, crashed)
+		w.seen(report.Crashed, crashed)
 		status, why := w.Status(w.img), w.Why(w.img, w.topic(), AllPartitions)
 		if status.Verdict != want || why.Verdict != want {
 			t.Errorf("broker %d has crashed: the verdicts are %s and %s, want %s", crashed, status.Verdict, why.Verdict, want)
@@ -131,7 +131,7 @@ func TestFencedBrokerWithLostRecordsIsNotToBeStarted(t *testing.T) {
 func TestUncertainPartitionWaitsForItsDoubtfulBroker(t *testing.T) {
 	w := newWorld(true)
 	w.add(allThree, allThree)
-	w.seen(query.Silent, 102)
+	w.seen(report.Silent, 102)
 
 	p := Explain(w.img, w.Facts, seesAll, w.topic(), 0).Partitions[0]
 	if p.State != Uncertain || len(p.WaitsFor) != 1 || p.WaitsFor[0] != 102 {

@@ -59,7 +59,7 @@ package health
 import (
 	"time"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // MaxListed limits each list of objects or partitions. A total stands beside it. Totals include the
@@ -97,12 +97,12 @@ type Report struct {
 	Summary   string   `json:"summary" doc:"The summary of the worst check, or a statement that the cluster is healthy. A caution follows if the return of a broker could destroy records."`
 	ClusterID string   `json:"clusterId"`
 	Source
-	Checks      []Check      `json:"checks" doc:"The raised checks, worst first."`
-	Controllers []Controller `json:"controllers" doc:"The members of the quorum."`
-	Brokers     []Broker     `json:"brokers" doc:"All registered brokers, sorted by id."`
-	Disks       []query.Disk `json:"disks" doc:"The log directories that the brokers report, sorted by broker."`
-	Counts      Counts       `json:"counts" doc:"Totals for the whole cluster, including topics that the caller may not describe."`
-	Partitions  []Partition  `json:"partitions" doc:"The unhealthy partitions, worst first."`
+	Checks      []Check       `json:"checks" doc:"The raised checks, worst first."`
+	Controllers []Controller  `json:"controllers" doc:"The members of the quorum."`
+	Brokers     []Broker      `json:"brokers" doc:"All registered brokers, sorted by id."`
+	Disks       []report.Disk `json:"disks" doc:"The log directories that the brokers report, sorted by broker."`
+	Counts      Counts        `json:"counts" doc:"Totals for the whole cluster, including topics that the caller may not describe."`
+	Partitions  []Partition   `json:"partitions" doc:"The unhealthy partitions, worst first."`
 
 	MetadataVersion string           `json:"metadataVersion" doc:"The name of the metadata.version level. Empty if the node has no metadata."`
 	Features        map[string]int16 `json:"features" doc:"The levels of the features that are on, by name."`
@@ -142,9 +142,9 @@ const (
 
 // Account is all that is known about whether a node serves.
 type Account struct {
-	State  Service         `json:"state" enum:"serves,does-not-serve,unknown" doc:"Whether the node is healthy (serves), unhealthy (does-not-serve) or unknown, based on recent evidence."`
-	Reason query.Condition `json:"reason" doc:"A stable code for the reason, such as fenced. The code of a healthy node is serving."`
-	Detail string          `json:"detail" doc:"The reason as text."`
+	State  Service          `json:"state" enum:"serves,does-not-serve,unknown" doc:"Whether the node is healthy (serves), unhealthy (does-not-serve) or unknown, based on recent evidence."`
+	Reason report.Condition `json:"reason" doc:"A stable code for the reason, such as fenced. The code of a healthy node is serving."`
+	Detail string           `json:"detail" doc:"The reason as text."`
 }
 
 // Broker is a registered broker.
@@ -273,5 +273,5 @@ type NodeStop struct {
 	// Why is the reason for the answer, as a part of a sentence.
 	Why string `json:"why"`
 	// Condition says whether the node serves at present, or why it does not.
-	Condition query.Condition `json:"condition"`
+	Condition report.Condition `json:"condition"`
 }

@@ -3,7 +3,9 @@ package health
 // This file checks that the controllers authorize if the brokers do, and the reverse. A broker forwards requests such as
 // DeleteTopics and CreateAcls unchecked (KIP-590), so its own authorizer does not protect them.
 
-import "yakt/controller/query"
+import (
+	"yakt/controller/report"
+)
 
 // checkAuthorizerMissing warns of the controllers without an authorizer, while a broker has one. A standby counts too, because
 // it may become active at any time.
@@ -40,7 +42,7 @@ func (c *cluster) checkBrokerAuthorizerMissing(checks *checkList) {
 	var found finding
 	subject := "At least one broker has"
 	fix := newRemedy(ProtectBrokers, noNode)
-	if c.sight.ClusterConfigs && c.active.BrokersWithoutAuthorizer[0] != query.UnnamedBroker {
+	if c.sight.ClusterConfigs && c.active.BrokersWithoutAuthorizer[0] != report.UnnamedBroker {
 		for _, id := range c.active.BrokersWithoutAuthorizer {
 			found.addNode(kindBroker, id, "it has no authorizer.class.name")
 		}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 func TestControllerNeedsAnAuthorizerOnlyIfABrokerHasOne(t *testing.T) {
@@ -29,9 +29,9 @@ func TestControllerNeedsAnAuthorizerOnlyIfABrokerHasOne(t *testing.T) {
 func TestBrokerWithoutAnAuthorizerIsANoteThatNamesItOnlyWithDescribeConfigs(t *testing.T) {
 	w := newWorld(true)
 	w.Members[0].Node.BrokersWithoutAuthorizer = []int32{101, 102}
-	report := w.Status(w.img)
-	if len(report.Checks) != 1 || report.Checks[0].Severity != Note || !strings.Contains(report.Checks[0].Summary, "101 and 102") {
-		t.Fatalf("want one note that names both brokers, got %+v", report.Checks)
+	status := w.Status(w.img)
+	if len(status.Checks) != 1 || status.Checks[0].Severity != Note || !strings.Contains(status.Checks[0].Summary, "101 and 102") {
+		t.Fatalf("want one note that names both brokers, got %+v", status.Checks)
 	}
 
 	restricted := seesAll
@@ -42,7 +42,7 @@ func TestBrokerWithoutAnAuthorizerIsANoteThatNamesItOnlyWithDescribeConfigs(t *t
 		t.Errorf("want the same note whichever brokers it is about, got %+v and %+v", ofOne, ofTwo)
 	}
 
-	w.Members[0].Node.BrokersWithoutAuthorizer = []int32{query.UnnamedBroker}
+	w.Members[0].Node.BrokersWithoutAuthorizer = []int32{report.UnnamedBroker}
 	if ofUnnamed := w.Status(w.img).Checks; !reflect.DeepEqual(ofUnnamed, ofTwo) {
 		t.Errorf("a report without the ids gives %+v, want %+v", ofUnnamed, ofTwo)
 	}

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // checkFencedBrokers warns of fenced brokers, and says since when they are fenced.
@@ -56,7 +56,7 @@ func (c *cluster) addFencingTimes(found *finding) {
 var unfencedBrokerChecks = []struct {
 	code string
 	// conditions has the conditions of the brokers that the check finds.
-	conditions []query.Condition
+	conditions []report.Condition
 	// singular and plural follow the names of those brokers in the summary.
 	singular, plural string
 	// hint ends the remedy.
@@ -64,7 +64,7 @@ var unfencedBrokerChecks = []struct {
 }{
 	{
 		code:       "BROKER_CRASHED",
-		conditions: []query.Condition{query.Crashed},
+		conditions: []report.Condition{report.Crashed},
 		singular:   "has crashed",
 		plural:     "have crashed",
 		hint: "A crashed broker is fenced when its session expires, at the latest. Until then, its partitions that lack two other " +
@@ -72,7 +72,7 @@ var unfencedBrokerChecks = []struct {
 	},
 	{
 		code:       "BROKER_SILENT",
-		conditions: []query.Condition{query.Silent},
+		conditions: []report.Condition{report.Silent},
 		singular:   "has stopped sending heartbeats",
 		plural:     "have stopped sending heartbeats",
 		hint: "Make sure that controller.quorum.bootstrap.servers on the broker lists every controller. " +
@@ -80,20 +80,20 @@ var unfencedBrokerChecks = []struct {
 	},
 	{
 		code:       "BROKER_UNRESPONSIVE",
-		conditions: []query.Condition{query.Unresponsive},
+		conditions: []report.Condition{report.Unresponsive},
 		singular:   "accepts connections, but does not answer: its request handlers are blocked, or it is at its connection limit",
 		plural:     "accept connections, but do not answer: their request handlers are blocked, or they are at their connection limit",
 	},
 	{
 		code:       "BROKER_QUERIES_SUSPENDED",
-		conditions: []query.Condition{query.QueriesSuspended},
+		conditions: []report.Condition{report.QueriesSuspended},
 		singular:   "has left two requests unanswered and is no longer queried, so it is unknown whether a disk still hangs",
 		plural:     "have left two requests unanswered and are no longer queried, so it is unknown whether a disk still hangs",
 		hint:       "Writes to the partitions that the broker leads may hang meanwhile.",
 	},
 	{
 		code:       "BROKER_LAGGING",
-		conditions: []query.Condition{query.Lagging},
+		conditions: []report.Condition{report.Lagging},
 		singular:   "is behind on metadata",
 		plural:     "are behind on metadata",
 		hint: "Heartbeats still arrive, so look for a network path that drops large packets (MTU), a slow disk or an " +
@@ -101,20 +101,20 @@ var unfencedBrokerChecks = []struct {
 	},
 	{
 		code:       "BROKER_ADDRESS_SHARED",
-		conditions: []query.Condition{sharedAddress},
+		conditions: []report.Condition{sharedAddress},
 		singular:   "advertises the address of another node",
 		plural:     "advertise the address of another node",
 	},
 	{
 		code:       "BROKER_STOPPING",
-		conditions: []query.Condition{query.Stopping},
+		conditions: []report.Condition{report.Stopping},
 		singular:   "is shutting down",
 		plural:     "are shutting down",
 		hint:       "Let the shutdown finish first. A controlled shutdown waits until all other brokers have fetched the new leaders.",
 	},
 	{
 		code:       "BROKER_UNKNOWN",
-		conditions: []query.Condition{query.Unheard, query.Disconnected, query.QueryPending},
+		conditions: []report.Condition{report.Unheard, report.Disconnected, report.QueryPending},
 		singular:   "is in an unknown state",
 		plural:     "are in an unknown state",
 		hint:       "After a controller failover, this clears within seconds. If it lasts, check the network in both directions.",
@@ -128,7 +128,7 @@ func (c *cluster) checkUnfencedBrokers(checks *checkList) {
 		found := c.findBrokers(func(b *image.Broker) bool {
 			// Without an active controller all brokers are unheard, which says nothing about any of them.
 			condition := c.brokerConditions[b.ID]
-			if condition == query.Unheard && !c.hasLeader() {
+			if condition == report.Unheard && !c.hasLeader() {
 				return false
 			}
 			return !b.Fenced && slices.Contains(check.conditions, condition) && !c.isStalled(b.ID)
@@ -147,8 +147,8 @@ func (c *cluster) checkUnfencedBrokers(checks *checkList) {
 // The partitions of a crashed leader serve nobody. A silent broker counts if all others are out of service too. Then
 // either all are dead, or none can pass a change to the controllers.
 func (c *cluster) makesRequestsFail(broker int32) bool {
-	noneIsLeft := c.brokerConditions[broker] == query.Silent && len(c.unusableBrokers) == c.img.NumBrokers()
-	turnsAwayClients := c.brokerConditions[broker] == query.Unresponsive && c.img.NumLed(broker) > 0
+	noneIsLeft := c.brokerConditions[broker] == report.Silent && len(c.unusableBrokers) == c.img.NumBrokers()
+	turnsAwayClients := c.brokerConditions[broker] == report.Unresponsive && c.img.NumLed(broker) > 0
 	return noneIsLeft || turnsAwayClients || c.isCrashedLeader(broker) || c.leadsAtAddressOfOtherLeader(broker)
 }
 
@@ -210,20 +210,20 @@ func (c *cluster) checkNoBrokers(checks *checkList) {
 
 // checkRefusedBrokers warns of brokers that a controller has lately refused.
 func (c *cluster) checkRefusedBrokers(checks *checkList) {
-	var refusals []query.RefusedBroker
+	var refusals []report.RefusedBroker
 	for _, node := range c.reports() {
 		refusals = append(refusals, node.Refused...)
 	}
 
 	// For a broker that knows lost records, a refusal is only a symptom, and its reason may advise a restart.
-	refusals = slices.DeleteFunc(refusals, func(r query.RefusedBroker) bool { return c.knowsLostRecords(r.ID) })
+	refusals = slices.DeleteFunc(refusals, func(r report.RefusedBroker) bool { return c.knowsLostRecords(r.ID) })
 
 	// A broker tries all controllers, so several may report it. Only the latest refusal of each id and host stays.
-	slices.SortFunc(refusals, func(a, b query.RefusedBroker) int {
+	slices.SortFunc(refusals, func(a, b report.RefusedBroker) int {
 		latestFirst := b.Time.Compare(a.Time)
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Host, b.Host), latestFirst)
 	})
-	refusals = slices.CompactFunc(refusals, func(a, b query.RefusedBroker) bool {
+	refusals = slices.CompactFunc(refusals, func(a, b report.RefusedBroker) bool {
 		return a.ID == b.ID && a.Host == b.Host
 	})
 
@@ -264,7 +264,7 @@ func (c *cluster) describeBroker(b *image.Broker) string {
 	switch {
 	case condition == sharedAddress:
 		return c.sharedAddresses[b.ID]
-	case b.Fenced && condition != query.Fenced:
+	case b.Fenced && condition != report.Fenced:
 		return describeLocation(b) + ", it " + brokerMeanings[condition].words
 	}
 	return describeLocation(b)

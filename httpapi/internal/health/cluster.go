@@ -8,7 +8,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -27,13 +27,13 @@ type cluster struct {
 	// restore is the latest loss of metadata, or nil if no partition is in doubt.
 	restore *image.Restore
 	// racks is nil unless the cluster has several racks.
-	racks query.Racks
+	racks report.Racks
 	// marginOf returns the in-sync replicas of a partition that are on usable brokers, and how many it needs. The
 	// list is only valid until the next call.
-	marginOf func(*image.Topic, *image.Partition) query.Margin
+	marginOf func(*image.Topic, *image.Partition) report.Margin
 	// stopMarginOf is marginOf without the replicas that may be on a failed disk. Such a doubt raises no alarm, but no stop
 	// may rely on those replicas.
-	stopMarginOf func(*image.Topic, *image.Partition) query.Margin
+	stopMarginOf func(*image.Topic, *image.Partition) report.Margin
 
 	// classifyBrokers fills the following fields before any check runs.
 
@@ -42,7 +42,7 @@ type cluster struct {
 	// hosts has what the scan asks about the broker of each replica.
 	hosts brokerTable[replicaHost]
 	// brokerConditions says for each registered broker whether it serves, or why it does not.
-	brokerConditions map[int32]query.Condition
+	brokerConditions map[int32]report.Condition
 	// unusableBrokers has the brokers that are known not to serve.
 	unusableBrokers map[int32]bool
 	// laggingBrokers has the unfenced brokers that lack current metadata.
@@ -123,7 +123,7 @@ func newCluster(img *image.Image, facts Facts, sight Sight) *cluster {
 		img:                  img,
 		facts:                facts,
 		sight:                sight,
-		racks:                query.RacksOf(img),
+		racks:                report.RacksOf(img),
 		scanned:              img.EachPartition,
 		lostDirs:             map[int32][]records.UUID{},
 		droppedByLeader:      map[int32][]int32{},
@@ -151,7 +151,7 @@ func newCluster(img *image.Image, facts Facts, sight Sight) *cluster {
 	c.classifyBrokers()
 	c.classifyLogins()
 	c.findCutOffBrokers()
-	c.marginOf = query.BrokerFaults{Gone: c.unusableBrokers, StaticMinISR: c.staticMinISR}.Margins(img)
+	c.marginOf = report.BrokerFaults{Gone: c.unusableBrokers, StaticMinISR: c.staticMinISR}.Margins(img)
 	c.stopMarginOf = c.brokerFaults().Margins(img)
 	return c
 }

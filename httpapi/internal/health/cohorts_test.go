@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/internal/guarantee"
 	"yakt/integration/harness/testenv"
 	"yakt/integration/harness/tier"
@@ -18,7 +18,7 @@ import (
 // have returned with one disk less.
 func randomOutage(random *rand.Rand) *world {
 	w := newWorld(random.IntN(4) > 0)
-	recoveries := new(query.Recoveries)
+	recoveries := new(report.Recoveries)
 	w.Members[0].Node.Recoveries = recoveries
 
 	for n := range byte(6) {
@@ -35,7 +35,7 @@ func randomOutage(random *rand.Rand) *world {
 			}
 			if random.IntN(20) == 0 {
 				recoveries.Partitions = append(recoveries.Partitions,
-					query.Recovery{TopicID: topic.TopicID, Partition: id, Awaited: p.Replicas[2:]})
+					report.Recovery{TopicID: topic.TopicID, Partition: id, Awaited: p.Replicas[2:]})
 			}
 			all = append(all, p)
 		}
@@ -124,7 +124,7 @@ func largeOutage(placements, racksDown int) *world {
 	for i := range int32(3 * perRack) {
 		isDown := int(i/perRack) < racksDown
 		all = append(all, &records.RegisterBroker{BrokerID: firstBroker + i, IncarnationID: records.UUID{1}, Fenced: isDown})
-		w.seen(query.Serving, firstBroker+i)
+		w.seen(report.Serving, firstBroker+i)
 	}
 
 	draws := testenv.Rand()

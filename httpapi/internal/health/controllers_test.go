@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 func TestStatusNamesEachHalfFault(t *testing.T) {
@@ -60,7 +60,7 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 		{func(_ *world, _, n *Node) { n.Reload = "key usage" }, Warning, "CERTIFICATE_NOT_LOADED", "key usage"},
 		{func(w *world, _, _ *Node) { w.SetAside = map[int32]string{4: "restored"} }, Failure, "CONTROLLER_SET_ASIDE", "restored"},
 		{func(_ *world, a, b *Node) {
-			a.Refused = []query.RefusedBroker{{ID: 701, Host: "h", Reason: "another cluster", Time: now}}
+			a.Refused = []report.RefusedBroker{{ID: 701, Host: "h", Reason: "another cluster", Time: now}}
 			b.Refused = a.Refused
 		}, Warning, "BROKER_REFUSED", "another cluster}] 1 "},
 	} {

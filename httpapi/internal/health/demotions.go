@@ -3,10 +3,12 @@ package health
 // This file shows what the policy demote.after has done to a sick broker, or is about to do. Whether clients can write is
 // the business of the checks of brokers and partitions, which do not depend on the policy.
 
-import "yakt/controller/query"
+import (
+	"yakt/controller/report"
+)
 
 // checkDemotions warns of the broker that the policy has demoted or is about to demote. It notes the other suspects.
-func checkDemotions(checks *checkList, watch *query.Watch) {
+func checkDemotions(checks *checkList, watch *report.Watch) {
 	var demoted, blocked, pending finding
 	for _, sick := range watch.Sick {
 		switch {

@@ -9,7 +9,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/internal/guarantee"
 	"yakt/records"
 )
@@ -38,7 +38,7 @@ type Facts struct {
 
 	// Fetches has the condition of each broker, as far as its position in the metadata log shows that. It is
 	// needed if the leader does not fill Node.Brokers, as Apache's controller does not.
-	Fetches map[int32]query.Condition
+	Fetches map[int32]report.Condition
 	// OtherClusters has the addresses in this node's settings at which another cluster answers, with
 	// the details.
 	OtherClusters map[string]string
@@ -148,9 +148,9 @@ type Node struct {
 	// EndOffset is where the log in that directory ends, committed or not.
 	EndOffset int64 `json:"endOffset"`
 	// BrokersAhead has the brokers whose metadata logs have records that the node lacks.
-	BrokersAhead []query.BrokerAhead `json:"brokersAhead"`
+	BrokersAhead []report.BrokerAhead `json:"brokersAhead"`
 	// Refused has the brokers that the node has lately refused.
-	Refused []query.RefusedBroker `json:"refused"`
+	Refused []report.RefusedBroker `json:"refused"`
 	// Redirected has the nodes of Kafka that keep asking the node for the metadata log, although it names the leader to them.
 	Redirected []int32 `json:"redirected,omitempty"`
 	// RefusedTopics has the internal topics that the node keeps refusing to create.
@@ -175,7 +175,7 @@ type Node struct {
 	// BrokerLogins has the latest login of each broker whose heartbeats the node has accepted, in whichever term.
 	BrokerLogins map[int32]BrokerLogin `json:"brokerLogins"`
 	// LogAccess has the node's checks of its own access to the brokers' logs, by broker id.
-	LogAccess map[int32]query.LogAccess `json:"logAccess,omitempty"`
+	LogAccess map[int32]report.LogAccess `json:"logAccess,omitempty"`
 
 	// Only the active controller reports the following.
 
@@ -187,14 +187,14 @@ type Node struct {
 	BrokersWithoutACL map[int32]string `json:"brokersWithoutAcl"`
 	// AuthorizingBrokers has the brokers with an authorizer, each with the evidence.
 	AuthorizingBrokers map[int32]string `json:"authorizingBrokers,omitempty"`
-	// BrokersWithoutAuthorizer has the sorted ids of the brokers that are known to have none, or only query.UnnamedBroker.
+	// BrokersWithoutAuthorizer has the sorted ids of the brokers that are known to have none, or only report.UnnamedBroker.
 	BrokersWithoutAuthorizer []int32 `json:"brokersWithoutAuthorizer,omitempty"`
 	// BrokersWithOwnDefaultFactor has the brokers before Kafka 4.3 that give automatic topics one replica by default.
 	BrokersWithOwnDefaultFactor []int32 `json:"brokersWithOwnDefaultFactor,omitempty"`
 	// BrokerOverrides has the brokers whose own min.insync.replicas is higher than the stored one.
 	BrokerOverrides map[int32]Override `json:"brokerOverrides"`
 	// BrokerMinISRs compares the min.insync.replicas of the brokers with the stored one. An earlier release has none.
-	BrokerMinISRs map[int32]query.BrokerMinISR `json:"brokerMinIsrs"`
+	BrokerMinISRs map[int32]report.BrokerMinISR `json:"brokerMinIsrs"`
 	// BrokerCertificates says when the certificates of the running brokers expire, by broker id and listener name.
 	BrokerCertificates map[int32]map[string]time.Time `json:"brokerCertificates,omitempty"`
 	// Learners has the members that do not vote yet.
@@ -203,16 +203,16 @@ type Node struct {
 	WaitingBrokers []int32 `json:"waitingBrokers"`
 
 	// Brokers has what the node knows about each broker. It is nil if the node runs an earlier release.
-	Brokers map[int32]query.Account `json:"brokers"`
+	Brokers map[int32]report.Account `json:"brokers"`
 	// LeaderReturns has the running brokers that wait for automatic preferred leader elections.
-	LeaderReturns []query.LeaderReturn `json:"leaderReturns,omitempty"`
+	LeaderReturns []report.LeaderReturn `json:"leaderReturns,omitempty"`
 	// Goals says how far the balancer is. It is nil if the node runs an earlier release.
-	Goals *query.Progress `json:"goals"`
+	Goals *report.Progress `json:"goals"`
 	// Watch has the brokers' disks, and what the policies are about to do. It is nil if the node runs an earlier
 	// release.
-	Watch *query.Watch `json:"watch"`
+	Watch *report.Watch `json:"watch"`
 	// Recoveries has the elections that go by the replicas' logs. It is nil if the node holds no such elections.
-	Recoveries *query.Recoveries `json:"recoveries"`
+	Recoveries *report.Recoveries `json:"recoveries"`
 	// RecoveryOff says that the node's settings turn those elections off.
 	RecoveryOff bool `json:"recoveryOff,omitempty"`
 }

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/text/printed"
 	"yakt/records/text/shell"
 )
@@ -23,9 +23,9 @@ func (c *cluster) checkBalancer(checks *checkList) {
 	progress := c.active.Goals.Visible(c.sight.Topic)
 
 	switch progress.State {
-	case query.GoalsPaused:
+	case report.GoalsPaused:
 		c.checkGoalsPaused(checks, &progress)
-	case query.GoalsReached:
+	case report.GoalsReached:
 		checkGoalsReached(checks, &progress)
 	default:
 		checkGoalsRunning(checks, &progress)
@@ -37,10 +37,10 @@ func (c *cluster) checkBalancer(checks *checkList) {
 
 // checkGoalsPaused reports on a balancer that is paused. It warns if a restore, a recovery or a migration has paused
 // the goals. An operator's pause is only a note: it may be for a rolling restart, which waits for the verdict ok.
-func (c *cluster) checkGoalsPaused(checks *checkList, progress *query.Progress) {
+func (c *cluster) checkGoalsPaused(checks *checkList, progress *report.Progress) {
 	severity := Note
 	hint := progress.Reason
-	if query.GoalsContinued(c.img) {
+	if report.GoalsContinued(c.img) {
 		severity = Warning
 		// The balancer's own reason would repeat the step.
 		hint = "The balancer's goals, such as drains and rebalances, were set before a restore, recovery or migration. " +
@@ -54,7 +54,7 @@ func (c *cluster) checkGoalsPaused(checks *checkList, progress *query.Progress) 
 
 // checkGoalsReached reports on a balancer that has nothing left to do. It notes the goals that stay in force, such as
 // a drain.
-func checkGoalsReached(checks *checkList, progress *query.Progress) {
+func checkGoalsReached(checks *checkList, progress *report.Progress) {
 	summary := "The balancer has reached these goals, which remain in effect until you undo them: " + nameGoals(progress.Goals) + "."
 	fix := newRemedy(EndGoals, noNode)
 	fix.ownSentences = map[Action]string{EndGoals: howToEndGoals(progress.Goals)}
@@ -70,18 +70,18 @@ func checkGoalsReached(checks *checkList, progress *query.Progress) {
 }
 
 // howToEndGoals says how to end an operator's drains and demotions. It returns "" if there are none.
-func howToEndGoals(goals []query.Goal) string {
-	byOperator := func(kind query.GoalKind) []int32 {
-		return brokersOfGoals(goals, func(goal query.Goal) bool { return goal.Kind == kind && goal.Policy == "" })
+func howToEndGoals(goals []report.Goal) string {
+	byOperator := func(kind report.GoalKind) []int32 {
+		return brokersOfGoals(goals, func(goal report.Goal) bool { return goal.Kind == kind && goal.Policy == "" })
 	}
 	ofDrains := fillInFirst("To use NODES again, run `yakt drain ID --undo`; to remove it, stop it and run `yakt unregister ID`.",
-		kindBroker, byOperator(query.GoalDrain))
-	ofDemotions := fillInFirst("To let NODES lead again, run `yakt demote ID --undo`.", kindBroker, byOperator(query.GoalDemote))
+		kindBroker, byOperator(report.GoalDrain))
+	ofDemotions := fillInFirst("To let NODES lead again, run `yakt demote ID --undo`.", kindBroker, byOperator(report.GoalDemote))
 	return strings.TrimSpace(ofDrains + " " + ofDemotions)
 }
 
 // brokersOfGoals returns the brokers of the goals that a function selects.
-func brokersOfGoals(goals []query.Goal, selects func(query.Goal) bool) (brokers []int32) {
+func brokersOfGoals(goals []report.Goal, selects func(report.Goal) bool) (brokers []int32) {
 	for _, goal := range goals {
 		if goal.Broker != nil && selects(goal) {
 			brokers = append(brokers, *goal.Broker)
@@ -91,9 +91,9 @@ func brokersOfGoals(goals []query.Goal, selects func(query.Goal) bool) (brokers 
 }
 
 // undoCommands returns the command that cancels each of an operator's goals, unless the caller may not see its topic.
-func undoCommands(goals []query.Goal) (commands []string) {
+func undoCommands(goals []report.Goal) (commands []string) {
 	for _, goal := range goals {
-		hidesTopic := goal.Kind == query.GoalReplicas && goal.Topic == ""
+		hidesTopic := goal.Kind == report.GoalReplicas && goal.Topic == ""
 		if goal.Policy == "" && !hidesTopic {
 			args, _ := goal.Words() // The flags of a rebalance do not matter for its end.
 			commands = append(commands, shell.Command(string(goal.Kind), args, "--undo"))
@@ -102,16 +102,18 @@ func undoCommands(goals []query.Goal) (commands []string) {
 	return commands
 }
 
-func isAutomaticDrain(goal query.Goal) bool { return goal.Kind == query.GoalDrain && goal.Policy != "" }
+func isAutomaticDrain(goal report.Goal) bool {
+	return goal.Kind == report.GoalDrain && goal.Policy != ""
+}
 
 // areAllAutomatic reports whether policies have set all of some goals. Those cannot be undone.
-func areAllAutomatic(goals []query.Goal) bool {
-	return len(goals) > 0 && !slices.ContainsFunc(goals, func(goal query.Goal) bool { return goal.Policy == "" })
+func areAllAutomatic(goals []report.Goal) bool {
+	return len(goals) > 0 && !slices.ContainsFunc(goals, func(goal report.Goal) bool { return goal.Policy == "" })
 }
 
 // checkGoalsRunning notes that the balancer is working, and how far it is.
-func checkGoalsRunning(checks *checkList, progress *query.Progress) {
-	if progress.State != query.GoalsPlanning && progress.State != query.GoalsMoving {
+func checkGoalsRunning(checks *checkList, progress *report.Progress) {
+	if progress.State != report.GoalsPlanning && progress.State != report.GoalsMoving {
 		return
 	}
 
@@ -122,7 +124,7 @@ func checkGoalsRunning(checks *checkList, progress *query.Progress) {
 }
 
 // checkGoalsSlow notes the running moves that the balancer itself calls slow.
-func checkGoalsSlow(checks *checkList, progress *query.Progress) {
+func checkGoalsSlow(checks *checkList, progress *report.Progress) {
 	found := partitionsAsFinding(progress.Slow())
 
 	summary := "The balancer is making slow progress on " + counted(found.total, "partition") + "."
@@ -130,7 +132,7 @@ func checkGoalsSlow(checks *checkList, progress *query.Progress) {
 }
 
 // checkRateTooLow warns if producers write to a moving partition faster than its new replica may copy.
-func checkRateTooLow(checks *checkList, progress *query.Progress) {
+func checkRateTooLow(checks *checkList, progress *report.Progress) {
 	if progress.RateNeeded <= 0 {
 		return
 	}
@@ -145,10 +147,10 @@ func checkRateTooLow(checks *checkList, progress *query.Progress) {
 
 // checkGoalsBlocked warns of partitions that the balancer cannot move. If the balancer cannot go on, and no partition
 // is the reason, it names the goals instead.
-func checkGoalsBlocked(checks *checkList, progress *query.Progress) {
+func checkGoalsBlocked(checks *checkList, progress *report.Progress) {
 	found := partitionsAsFinding(progress.Blocked)
 	summary := "The balancer cannot move " + counted(found.total, "partition") + "."
-	if found.total == 0 && progress.State == query.GoalsBlocked {
+	if found.total == 0 && progress.State == report.GoalsBlocked {
 		found = goalsAsFinding(progress.Goals)
 		summary = "The balancer cannot continue with " + nameGoals(progress.Goals) + "."
 	}
@@ -167,16 +169,16 @@ func checkGoalsBlocked(checks *checkList, progress *query.Progress) {
 }
 
 // goalMeanings explains each kind of goal to an operator.
-var goalMeanings = map[query.GoalKind]string{
-	query.GoalDrain:     "move all replicas off the broker, and assign it no new ones",
-	query.GoalDemote:    "make the broker leader only where no other broker can lead",
-	query.GoalRebalance: "spread replicas, leaders and bytes evenly",
-	query.GoalReplicas:  "change the topic's replication factor",
-	query.GoalRelieve:   "move replicas off the broker until its disk usage is below the threshold",
+var goalMeanings = map[report.GoalKind]string{
+	report.GoalDrain:     "move all replicas off the broker, and assign it no new ones",
+	report.GoalDemote:    "make the broker leader only where no other broker can lead",
+	report.GoalRebalance: "spread replicas, leaders and bytes evenly",
+	report.GoalReplicas:  "change the topic's replication factor",
+	report.GoalRelieve:   "move replicas off the broker until its disk usage is below the threshold",
 }
 
 // goalsAsFinding returns some goals as the objects of a check. Without goals, such a check is dropped.
-func goalsAsFinding(goals []query.Goal) finding {
+func goalsAsFinding(goals []report.Goal) finding {
 	var found finding
 	for _, goal := range goals {
 		found.add("goal", goal.String(), goalMeanings[goal.Kind])
@@ -185,7 +187,7 @@ func goalsAsFinding(goals []query.Goal) finding {
 }
 
 // nameGoals lists the first goals for a sentence, as in "drain 103, demote 104".
-func nameGoals(goals []query.Goal) string {
+func nameGoals(goals []report.Goal) string {
 	var names []string
 	for _, goal := range atMost(maxNamed, goals) {
 		names = append(names, goal.String())
@@ -197,7 +199,7 @@ func nameGoals(goals []query.Goal) string {
 }
 
 // partitionsAsFinding returns partitions from the balancer's report as the objects of a check.
-func partitionsAsFinding(partitions query.NamedPartitions) finding {
+func partitionsAsFinding(partitions report.NamedPartitions) finding {
 	found := finding{total: partitions.Count}
 	for _, p := range atMost(MaxListed, partitions.First) {
 		found.objects = append(found.objects, partitionObject(p.Topic, p.Partition, p.Reason))
@@ -210,14 +212,14 @@ func (c *cluster) isBalancerMove(p *partition) bool {
 	if c.active.Goals == nil {
 		return false
 	}
-	return slices.ContainsFunc(c.active.Goals.Running, func(move query.RunningMove) bool {
+	return slices.ContainsFunc(c.active.Goals.Running, func(move report.RunningMove) bool {
 		return move.Partition == p.id && move.Topic == p.topic.Name
 	})
 }
 
 // isBalancerTarget reports whether a broker has the new replica of the balancer's move of a partition.
 func (c *cluster) isBalancerTarget(p *partition, broker int32) bool {
-	return c.active.Goals != nil && slices.ContainsFunc(c.active.Goals.Running, func(move query.RunningMove) bool {
+	return c.active.Goals != nil && slices.ContainsFunc(c.active.Goals.Running, func(move report.RunningMove) bool {
 		return move.To == broker && move.Partition == p.id && move.Topic == p.topic.Name
 	})
 }
@@ -241,7 +243,7 @@ func (c *cluster) cancelHint(p *partition) string {
 // sets the racks waits for the verdict ok.
 func (c *cluster) checkRacks(checks *checkList) {
 	var found finding
-	for _, id := range query.WithoutRack(c.img, query.Drained(c.img)) {
+	for _, id := range report.WithoutRack(c.img, report.Drained(c.img)) {
 		found.addNode(kindBroker, id, "new topics treat it as a rack of its own, and a rebalance is refused")
 	}
 
@@ -295,10 +297,10 @@ func (c *cluster) couldRebalanceNow(groups *stateGroups) bool {
 	if groups.of(Reassigning).total > 0 || groups.of(Stuck).total > 0 {
 		return false
 	}
-	if c.active.Goals == nil || c.active.Goals.State != query.GoalsReached {
+	if c.active.Goals == nil || c.active.Goals.State != report.GoalsReached {
 		return false
 	}
-	if len(query.WithoutRack(c.img, query.Drained(c.img))) > 0 {
+	if len(report.WithoutRack(c.img, report.Drained(c.img))) > 0 {
 		return false
 	}
 
@@ -329,7 +331,7 @@ func (c *cluster) undrainedBrokersByRack() map[string][]int32 {
 // isDrained reports whether the balancer has the goal to drain a broker. The active controller must have reported
 // its goals.
 func (c *cluster) isDrained(broker int32) bool {
-	return slices.ContainsFunc(c.active.Goals.Goals, func(goal query.Goal) bool {
-		return goal.Kind == query.GoalDrain && goal.Broker != nil && *goal.Broker == broker
+	return slices.ContainsFunc(c.active.Goals.Goals, func(goal report.Goal) bool {
+		return goal.Kind == report.GoalDrain && goal.Broker != nil && *goal.Broker == broker
 	})
 }

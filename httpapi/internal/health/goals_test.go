@@ -6,31 +6,31 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
 var (
-	drain103   = query.Goal{Kind: query.GoalDrain, Broker: new(int32(103))}
-	repair104  = query.Goal{Kind: query.GoalDrain, Broker: new(int32(104)), Policy: "repair.after"}
-	relieve104 = query.Goal{Kind: query.GoalRelieve, Broker: new(int32(104)), Policy: "relieve.above"}
+	drain103   = report.Goal{Kind: report.GoalDrain, Broker: new(int32(103))}
+	repair104  = report.Goal{Kind: report.GoalDrain, Broker: new(int32(104)), Policy: "repair.after"}
+	relieve104 = report.Goal{Kind: report.GoalRelieve, Broker: new(int32(104)), Policy: "relieve.above"}
 )
 
 // balancer sets the state of the balancer, and returns its progress for further changes.
-func (w *world) balancer(state query.GoalState, goals ...query.Goal) *query.Progress {
-	w.Members[0].Node.Goals = &query.Progress{State: state, Goals: goals, Sized: true, Rate: 1 << 20}
+func (w *world) balancer(state report.GoalState, goals ...report.Goal) *report.Progress {
+	w.Members[0].Node.Goals = &report.Progress{State: state, Goals: goals, Sized: true, Rate: 1 << 20}
 	return w.Members[0].Node.Goals
 }
 
 // move adds a partition whose replica the balancer moves from broker 103 to 104.
-func (w *world) move(others ...int32) *query.Progress {
+func (w *world) move(others ...int32) *report.Progress {
 	id, old := int32(w.topic().NumPartitions()), append(others[:len(others):len(others)], 103)
 	w.add(append(old[:len(old):len(old)], 104), old, 104)
 	w.replay(&records.PartitionChange{TopicID: topicID, PartitionID: id, Leader: records.LeaderUnchanged,
 		LeaderRecoveryState: -1, RemovingReplicas: []int32{103}})
-	p := w.balancer(query.GoalsMoving, drain103)
+	p := w.balancer(report.GoalsMoving, drain103)
 	p.Moves, p.MovesLeft, p.Bytes, p.BytesLeft = 4, 1, 4<<30, 1<<30
-	p.Running = []query.RunningMove{{Topic: "t", Partition: id, From: 103, To: 104}}
+	p.Running = []report.RunningMove{{Topic: "t", Partition: id, From: 103, To: 104}}
 	return p
 }
 
@@ -48,11 +48,11 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 		codes   string
 		text    string
 	}{
-		{func(w *world) { w.balancer(query.GoalsReached) }, OK, "", ""},
-		{func(w *world) { w.balancer(query.GoalsReached, drain103) }, OK, "GOALS_REACHED", "yakt unregister"},
-		{func(w *world) { w.balancer(query.GoalsReached, drain103, repair104) }, OK, "GOALS_REACHED", "cannot be undone"},
-		{func(w *world) { w.balancer(query.GoalsReached, relieve104) }, OK, "GOALS_REACHED", "their policies remove"},
-		{func(w *world) { w.balancer(query.GoalsPaused, drain103) }, OK, "GOALS_PAUSED", "drain 103"},
+		{func(w *world) { w.balancer(report.GoalsReached) }, OK, "", ""},
+		{func(w *world) { w.balancer(report.GoalsReached, drain103) }, OK, "GOALS_REACHED", "yakt unregister"},
+		{func(w *world) { w.balancer(report.GoalsReached, drain103, repair104) }, OK, "GOALS_REACHED", "cannot be undone"},
+		{func(w *world) { w.balancer(report.GoalsReached, relieve104) }, OK, "GOALS_REACHED", "their policies remove"},
+		{func(w *world) { w.balancer(report.GoalsPaused, drain103) }, OK, "GOALS_PAUSED", "drain 103"},
 		{func(w *world) {
 			w.replay(&records.Config{
 				ResourceType: image.ConfigBroker, ResourceName: "2147483647", Name: "yakt.balance.confirmed", Value: new("1"),
@@ -60,7 +60,7 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 			e := w.img.Edit()
 			e.ReplayControl(&records.LeaderChange{Continues: &records.Continuation{Epoch: 2}}, w.img.EndOffset())
 			w.img = e.Image()
-			w.balancer(query.GoalsPaused, drain103)
+			w.balancer(report.GoalsPaused, drain103)
 		}, Warning, "GOALS_PAUSED", "{resume-goals  []}"},
 		{func(w *world) { w.move(101, 102) }, OK, running, "drain 103: 3 of 4 replicas copied, 1 GiB left"},
 		{func(w *world) { w.move(101, 102); w.History = past{} }, OK, running, ""}, // for hours
@@ -70,31 +70,31 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 			Warning, "BROKER_FENCED REASSIGNMENT_STUCK GOALS_RUNNING", "`yakt goals`"},
 		{func(w *world) { w.move(101, 102).RateNeeded = 5<<20 + 1 }, Warning, "GOALS_RATE_TOO_LOW " + running, "--rate 6MiB"},
 		{func(w *world) {
-			w.move(101, 102).Blocked = query.NamedPartitions{Count: 7, First: []query.NamedPartition{{Topic: "t", Reason: "full"}}}
+			w.move(101, 102).Blocked = report.NamedPartitions{Count: 7, First: []report.NamedPartition{{Topic: "t", Reason: "full"}}}
 		}, Warning, "GOALS_BLOCKED " + running, "{partition t-0 full}] 7"},
-		{func(w *world) { w.balancer(query.GoalsBlocked, drain103).Reason = "It waits." },
+		{func(w *world) { w.balancer(report.GoalsBlocked, drain103).Reason = "It waits." },
 			Warning, "GOALS_BLOCKED", "drain 103. It waits."},
 
-		{func(w *world) { fill(w, 12); w.balancer(query.GoalsReached) }, OK, "", ""},
-		{func(w *world) { fill(w, 40); w.balancer(query.GoalsReached) }, OK, "BROKERS_UNEVEN", "[{broker 105 "},
-		{func(w *world) { fill(w, 40); w.balancer(query.GoalsReached); w.fence(true, 105) }, Warning, "BROKER_FENCED", ""},
+		{func(w *world) { fill(w, 12); w.balancer(report.GoalsReached) }, OK, "", ""},
+		{func(w *world) { fill(w, 40); w.balancer(report.GoalsReached) }, OK, "BROKERS_UNEVEN", "[{broker 105 "},
+		{func(w *world) { fill(w, 40); w.balancer(report.GoalsReached); w.fence(true, 105) }, Warning, "BROKER_FENCED", ""},
 		{func(w *world) {
 			fill(w, 40)
-			w.balancer(query.GoalsReached, query.Goal{Kind: query.GoalDrain, Broker: new(int32(105))})
+			w.balancer(report.GoalsReached, report.Goal{Kind: report.GoalDrain, Broker: new(int32(105))})
 		}, OK, "GOALS_REACHED", ""},
 		{func(w *world) {
 			fill(w, 40)
 			racked := registration(105, listener("", "localhost", 0))
 			racked.Rack = new("own")
 			w.replay(racked)
-			w.balancer(query.GoalsReached)
+			w.balancer(report.GoalsReached)
 		}, OK, "BROKER_WITHOUT_RACK", "{set-rack broker [101 102 103 104]}"},
 		{func(w *world) { // A rebalance would be refused.
 			fill(w, 40)
 			racked := registration(101, listener("", "localhost", 0))
 			racked.Rack = new("own")
 			w.replay(racked)
-			w.balancer(query.GoalsReached)
+			w.balancer(report.GoalsReached)
 		}, OK, "BROKER_WITHOUT_RACK", ""},
 	} {
 		w := newWorld(true)
@@ -134,11 +134,11 @@ func TestYesDuringAMoveHoldsAfterItsEnd(t *testing.T) {
 }
 
 func TestOnlyAPausedBalancerIsResumedBeforeADrain(t *testing.T) {
-	for state, want := range map[query.GoalState]bool{query.GoalsPaused: true, query.GoalsMoving: false} {
+	for state, want := range map[report.GoalState]bool{report.GoalsPaused: true, report.GoalsMoving: false} {
 		w := newWorld(true)
 		w.add(allThree, allThree[:2])
 		w.replay(&records.UnregisterBroker{BrokerID: 103})
-		w.balancer(state, query.Goal{Kind: query.GoalRebalance})
+		w.balancer(state, report.Goal{Kind: report.GoalRebalance})
 
 		beforeDrain, _, hasDrain := strings.Cut(w.why().Remedy, "`yakt drain 103 --yes`")
 		if !hasDrain || strings.Contains(beforeDrain, "`yakt goals --resume`") != want {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/internal/guarantee"
 	"yakt/integration/harness/testenv"
 	"yakt/records"
@@ -19,12 +19,12 @@ import (
 // confirm adds the facts with which a topic can be covered.
 func (w *world) confirm() {
 	active := w.Members[0].Node
-	active.Elections, active.Recoveries = new(guarantee.Settings), new(query.Recoveries)
-	active.BrokerMinISRs = map[int32]query.BrokerMinISR{}
+	active.Elections, active.Recoveries = new(guarantee.Settings), new(report.Recoveries)
+	active.BrokerMinISRs = map[int32]report.BrokerMinISR{}
 	for b := range w.img.Brokers() {
-		active.BrokerMinISRs[b.ID] = query.BrokerMinISR{Applied: 2}
+		active.BrokerMinISRs[b.ID] = report.BrokerMinISR{Applied: 2}
 	}
-	w.checkAccess(query.LogAccess{Open: query.Allowed})
+	w.checkAccess(report.LogAccess{Open: report.Allowed})
 }
 
 func (w *world) setConfig(kind int8, name, key, value string) {
@@ -133,9 +133,9 @@ func TestNoteCountsTheTopicsAndLeavesTheVerdictOK(t *testing.T) {
 func (w *world) spareReplicas() map[string]int {
 	gone := map[int32]bool{}
 	for id, account := range w.Members[0].Node.Brokers {
-		gone[id] = account.Condition != query.Serving
+		gone[id] = account.Condition != report.Serving
 	}
-	marginOf := query.BrokerFaults{Gone: gone}.Margins(w.img)
+	marginOf := report.BrokerFaults{Gone: gone}.Margins(w.img)
 
 	spare := map[string]int{}
 	w.img.EachPartition(func(topic *image.Topic, id int32, p *image.Partition) bool {
@@ -179,7 +179,7 @@ func TestRemedyCoversAllTopicsAndNeverEndangersWrites(t *testing.T) {
 		isHealthy := run%2 == 0
 		w := worldWithRandomTopics(r, !isHealthy)
 		if !isHealthy && r.IntN(2) == 0 {
-			w.seen(query.Silent, 103)
+			w.seen(report.Silent, 103)
 		}
 
 		for range 10 {
@@ -233,7 +233,7 @@ func TestRemedyHasAStepForEachFaultOfTheCluster(t *testing.T) {
 		EnableRecovery:  func(_ *world, n *Node) { n.RecoveryOff = true },
 		RemoveWaitLimit: func(_ *world, n *Node) { n.Elections.WaitLimited = true },
 		AllowSizes:      func(_ *world, n *Node) { n.Recoveries.Unaskable = map[int32]string{101: "refused"} },
-		ApplyMinISR:     func(_ *world, n *Node) { n.BrokerMinISRs[101] = query.BrokerMinISR{TooLow: true} },
+		ApplyMinISR:     func(_ *world, n *Node) { n.BrokerMinISRs[101] = report.BrokerMinISR{TooLow: true} },
 		RemoveDummies:   func(w *world, _ *Node) { w.replay(&records.RegisterBroker{BrokerID: 101}) },
 		UpgradeFeatures: func(w *world, _ *Node) { w.replay(&records.FeatureLevel{Name: records.FeatureELRVersion}) },
 	} {

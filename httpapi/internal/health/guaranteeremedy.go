@@ -11,7 +11,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/internal/guarantee"
 	"yakt/records"
 	"yakt/records/text/shell"
@@ -132,7 +132,7 @@ func (c *cluster) addStepsToReplicate(fix *remedy, topics []namedAnswer) {
 	for _, t := range topics {
 		// Brokers lower the minimum to the number of replicas. A new replica would raise it again before it is in sync.
 		factor := int(t.Placement.FewestReplicas)
-		if t.MinISR > factor && !query.HoldsMinISRForMove(c.img, t.topic, factor) {
+		if t.MinISR > factor && !report.HoldsMinISRForMove(c.img, t.topic, factor) {
 			fix.addCommand(ReplicateTopics, c.setConfigsCommand(t.topic, []string{fmt.Sprint(configs.MinISR, "=", factor)}))
 		}
 		if factor < restartProofReplicas {
@@ -143,7 +143,7 @@ func (c *cluster) addStepsToReplicate(fix *remedy, topics []namedAnswer) {
 
 // numServingBrokers counts the real brokers that could take a replica now.
 func (c *cluster) numServingBrokers() (n int) {
-	drained := query.Drained(c.img)
+	drained := report.Drained(c.img)
 	for b := range c.img.Brokers() {
 		if b.Active() && !b.Manual() && !b.Cordoned() && !drained[b.ID] && c.hosts.at(b.ID).serves {
 			n++

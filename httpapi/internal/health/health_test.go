@@ -16,7 +16,7 @@ import (
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -39,7 +39,7 @@ func newWorld(elr bool) *world {
 	for id := int32(1); id <= 3; id++ {
 		w.Members = append(w.Members, Member{
 			Controller: Controller{ID: id, Role: "voter", Reachable: true, CaughtUp: true},
-			Node:       &Node{ID: id, Active: id == 1, Brokers: map[int32]query.Account{}},
+			Node:       &Node{ID: id, Active: id == 1, Brokers: map[int32]report.Account{}},
 		})
 	}
 	w.replay(&records.FeatureLevel{Name: "metadata.version", Level: int16(records.LatestMetadataVersion)},
@@ -52,7 +52,7 @@ func newWorld(elr bool) *world {
 			BrokerID: id, IncarnationID: records.UUID{1, byte(id)}, LogDirs: dirsOf(id),
 			EndPoints: []records.Endpoint{{Host: "localhost", Port: uint16(id)}},
 		})
-		w.seen(query.Serving, id)
+		w.seen(report.Serving, id)
 	}
 	w.setMinISR(image.ConfigBroker, "", 2)
 	return w
@@ -61,9 +61,9 @@ func newWorld(elr bool) *world {
 func dirsOf(broker int32) []records.UUID { return []records.UUID{{1, byte(broker)}, {2, byte(broker)}} }
 
 // seen sets the active controller's account of some brokers.
-func (w *world) seen(condition query.Condition, ids ...int32) {
+func (w *world) seen(condition report.Condition, ids ...int32) {
 	for _, id := range ids {
-		w.Members[0].Node.Brokers[id] = query.Account{Condition: condition}
+		w.Members[0].Node.Brokers[id] = report.Account{Condition: condition}
 	}
 }
 
@@ -233,10 +233,10 @@ func TestStatusNamesEachFault(t *testing.T) {
 			Warning, "OLD_CONTROLLER", "[{stop-old-controller  []}]"},
 		{func(w *world) { w.Members[0].Node.WaitingBrokers = []int32{101} },
 			Failure, "BROKER_KNOWS_LOST_RECORDS" + nextBroker, "[{reset-metadata broker [101]}]"},
-		{func(w *world) { w.seen(query.Silent, 101) }, Warning, "BROKER_SILENT" + nextBroker, "[{reconnect broker [101]}]"},
-		{func(w *world) { w.seen(query.Crashed, 101) }, Failure, "BROKER_CRASHED" + nextBroker, "[{start broker [101]}]"},
-		{func(w *world) { w.seen(query.Lagging, 101) }, Warning, "BROKER_LAGGING" + nextBroker, "[{reconnect broker [101]}]"},
-		{func(w *world) { w.seen(query.Unheard, 101) }, Warning, "BROKER_UNKNOWN", "[{wait broker [101]}]"},
+		{func(w *world) { w.seen(report.Silent, 101) }, Warning, "BROKER_SILENT" + nextBroker, "[{reconnect broker [101]}]"},
+		{func(w *world) { w.seen(report.Crashed, 101) }, Failure, "BROKER_CRASHED" + nextBroker, "[{start broker [101]}]"},
+		{func(w *world) { w.seen(report.Lagging, 101) }, Warning, "BROKER_LAGGING" + nextBroker, "[{reconnect broker [101]}]"},
+		{func(w *world) { w.seen(report.Unheard, 101) }, Warning, "BROKER_UNKNOWN", "[{wait broker [101]}]"},
 		{func(w *world) { w.seen("of-a-later-version", 101) }, Warning, "BROKER_UNKNOWN", "[{wait broker [101]}]"},
 		{func(w *world) { w.advertise(105, "127.0.0.1", 101) },
 			Warning, "BROKER_ADDRESS_SHARED", "[{fix-address broker [101 105]}]"},
@@ -250,18 +250,18 @@ func TestStatusNamesEachFault(t *testing.T) {
 		{func(w *world) { w.Members[1].Address = "localhost:105" },
 			Warning, "BROKER_ADDRESS_SHARED", "[{fix-address broker [105]}]"},
 		{func(w *world) {
-			w.Members[0].Node.Brokers[105] = query.Account{Condition: query.Serving, FailedDirs: 1}
+			w.Members[0].Node.Brokers[105] = report.Account{Condition: report.Serving, FailedDirs: 1}
 		},
 			Warning, "BROKER_DISK_FAILED", "[{repair-disk broker [105]}]"},
 		{func(w *world) {
-			w.Members[0].Node.Brokers[105] = query.Account{Condition: query.Serving, Unreachable: true}
+			w.Members[0].Node.Brokers[105] = report.Account{Condition: report.Serving, Unreachable: true}
 		},
 			OK, "EARLY_FENCING_OFF", "[{open-listener broker [105]}]"},
 		{func(w *world) { w.Members[0].Node.Settings = map[string]string{earlyFencingKey: "false"} },
 			OK, "EARLY_FENCING_OFF", "[{enable-early-fencing  []}]"},
 		{func(w *world) { w.Members[0].Node.Settings = map[string]string{earlyFencingKey: "true"} }, OK, "", ""},
 		{func(w *world) {
-			w.Members[0].Node.Recoveries = &query.Recoveries{Unaskable: map[int32]string{105: "it has no such listener"}}
+			w.Members[0].Node.Recoveries = &report.Recoveries{Unaskable: map[int32]string{105: "it has no such listener"}}
 		},
 			OK, "BROKER_LOGS_UNCHECKED", "[{allow-sizes  []}]"},
 		{func(w *world) { w.Members[0].Node.Active = false },
@@ -349,8 +349,8 @@ func TestHealthyReportCountsTheCluster(t *testing.T) {
 func TestSilenceOfAllBrokersIsAFailure(t *testing.T) {
 	w := newWorld(true)
 	w.add(allThree, allThree)
-	w.seen(query.Silent, 101, 102, 103, 104)
-	w.seen(query.Unheard, 105)
+	w.seen(report.Silent, 101, 102, 103, 104)
+	w.seen(report.Unheard, 105)
 	if r := Status(w.img, w.Facts, seesAll); r.Verdict != Warning {
 		t.Errorf("%s [%s] while one broker may serve", r.Verdict, codes(r.Checks))
 	}

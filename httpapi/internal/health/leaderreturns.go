@@ -6,11 +6,11 @@ import (
 	"cmp"
 	"fmt"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // checkLeadersAway notes the brokers that wait for automatic preferred leader elections, and warns of those that have waited too long.
-func checkLeadersAway(checks *checkList, returns []query.LeaderReturn) {
+func checkLeadersAway(checks *checkList, returns []report.LeaderReturn) {
 	var found, overdue finding
 	for _, r := range returns {
 		state := asClause(cmp.Or(r.Wait, "They are returning now."))

@@ -8,13 +8,13 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
 func (w *world) stall(ids ...int32) {
 	for _, id := range ids {
-		w.Members[0].Node.Brokers[id] = query.Account{Condition: query.Lagging, StalledSeconds: 40}
+		w.Members[0].Node.Brokers[id] = report.Account{Condition: report.Lagging, StalledSeconds: 40}
 	}
 }
 
@@ -28,7 +28,7 @@ func (w *world) dropFollowers(cause events.Cause, elr ...int32) {
 
 func (w *world) failDisk(id int32) {
 	w.replay(&records.BrokerRegistrationChange{BrokerID: id, LogDirs: dirsOf(id)[1:]})
-	w.Members[0].Node.Brokers[id] = query.Account{Condition: query.Serving, FailedDirs: 1}
+	w.Members[0].Node.Brokers[id] = report.Account{Condition: report.Serving, FailedDirs: 1}
 }
 
 func TestSickLeaderIsTheFirstFinding(t *testing.T) {
@@ -40,12 +40,12 @@ func TestSickLeaderIsTheFirstFinding(t *testing.T) {
 		want, begins string
 	}{
 		"stalled":      {func(w *world) { w.stall(101) }, "failure BROKER_STALLED stop-broker reconnect", "Stop broker 101"},
-		"hung":         {func(w *world) { w.seen(query.Hung, 101) }, "failure BROKER_STALLED stop-broker check-disk", "Stop"},
-		"only lagging": {func(w *world) { w.seen(query.Lagging, 101) }, "warning BROKER_LAGGING reconnect", ""},
+		"hung":         {func(w *world) { w.seen(report.Hung, 101) }, "failure BROKER_STALLED stop-broker check-disk", "Stop"},
+		"only lagging": {func(w *world) { w.seen(report.Lagging, 101) }, "warning BROKER_LAGGING reconnect", ""},
 
 		"failed disk, with paused goals": {func(w *world) {
 			w.failDisk(101)
-			w.Members[0].Node.Goals = &query.Progress{State: query.GoalsPaused}
+			w.Members[0].Node.Goals = &report.Progress{State: report.GoalsPaused}
 		}, "failure BROKER_DISK_FAILED demote repair-disk", "The balancer is paused"},
 		"failed disk, and needed for the minimum": {func(w *world) { w.add(allThree[:2], allThree[:2]); w.failDisk(101) },
 			"failure BROKER_DISK_FAILED demote repair-disk", noWayOut},
@@ -64,9 +64,9 @@ func TestSickLeaderIsTheFirstFinding(t *testing.T) {
 			"failure LEADER_ISOLATED check-leader", noWayOut},
 		"isolated, with too low a minimum": {func(w *world) {
 			isolate(w)
-			w.Members[0].Node.BrokerMinISRs = map[int32]query.BrokerMinISR{101: {TooLow: true}}
+			w.Members[0].Node.BrokerMinISRs = map[int32]report.BrokerMinISR{101: {TooLow: true}}
 		}, "failure LEADER_ISOLATED check-leader", noWayOut},
-		"one follower is dropped": {func(w *world) { isolate(w); w.seen(query.Unheard, 103) },
+		"one follower is dropped": {func(w *world) { isolate(w); w.seen(report.Unheard, 103) },
 			"failure LEADER_ISOLATED check-leader", noWayOut},
 		"the followers have restarted": {func(w *world) { w.dropFollowers(events.Shutdown, 102, 103) },
 			"failure PARTITIONS_BELOW_MIN_ISR wait", ""},
@@ -121,7 +121,7 @@ func TestFailedDirectoryIsNamed(t *testing.T) {
 	}
 	expect(dirsOf(102)[0].String())
 
-	w.Members[0].Node.Watch = &query.Watch{FailedDirs: map[int32][]string{102: {"/data/b"}}}
+	w.Members[0].Node.Watch = &report.Watch{FailedDirs: map[int32][]string{102: {"/data/b"}}}
 	expect("/data/b")
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 	"yakt/records/text/shell"
 )
@@ -23,8 +23,8 @@ func (m Member) mayBecomeActive() bool {
 }
 
 // logAccessOfVoters returns guarantee.Facts.LogAccess.
-func (f Facts) logAccessOfVoters() map[int32]map[int32]query.LogAccess {
-	byVoter := map[int32]map[int32]query.LogAccess{}
+func (f Facts) logAccessOfVoters() map[int32]map[int32]report.LogAccess {
+	byVoter := map[int32]map[int32]report.LogAccess{}
 	for _, m := range f.Members {
 		switch {
 		case !m.mayBecomeActive():
@@ -98,7 +98,7 @@ func (c *cluster) addStepsToGrantRead(fix *remedy, topics []namedAnswer) {
 
 // addCommandsToRemoveDenial prints commands only for a denial that concerns no other user. The grant comes first, because a topic
 // may be open to everybody once it has no ACL.
-func (c *cluster) addCommandsToRemoveDenial(fix *remedy, client query.BrokerClient, denial *records.AccessControlEntry) {
+func (c *cluster) addCommandsToRemoveDenial(fix *remedy, client report.BrokerClient, denial *records.AccessControlEntry) {
 	if denial.Principal != client.Principal || client.Principal == access.Anonymous {
 		return
 	}
@@ -128,7 +128,7 @@ func widestPattern(img *image.Image, topic string) (widest *records.AccessContro
 
 // grantCommand returns the command that lets a controller read the topics of an ACL's pattern. Anybody can be anonymous, so that
 // user gets the permission only at the controller's address.
-func grantCommand(client query.BrokerClient, pattern *records.AccessControlEntry) string {
+func grantCommand(client report.BrokerClient, pattern *records.AccessControlEntry) string {
 	flags := []string{"--allow-principal=" + client.Principal}
 	if client.Principal == access.Anonymous {
 		flags = append(flags, "--allow-host="+client.Host)

@@ -10,16 +10,16 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/internal/guarantee"
 	"yakt/integration/harness/testenv"
 	"yakt/records"
 )
 
 // checkAccess lets each voter report the same result for all brokers, from a host of its own.
-func (w *world) checkAccess(result query.LogAccess) {
+func (w *world) checkAccess(result report.LogAccess) {
 	for _, m := range w.Members {
-		m.Node.LogAccess = map[int32]query.LogAccess{}
+		m.Node.LogAccess = map[int32]report.LogAccess{}
 		result.Client.Host = fmt.Sprint("10.0.0.", m.ID)
 		for b := range w.img.Brokers() {
 			m.Node.LogAccess[b.ID] = result
@@ -48,7 +48,7 @@ func (w *world) statusOf(name string) guarantee.Status {
 }
 
 func TestEachRunningVoterMustConfirmItsAccess(t *testing.T) {
-	refused := query.LogAccess{Error: "wrong password"}
+	refused := report.LogAccess{Error: "wrong password"}
 	for name, tc := range map[string]struct {
 		change func(standby *Member)
 		want   guarantee.Status
@@ -64,9 +64,9 @@ func TestEachRunningVoterMustConfirmItsAccess(t *testing.T) {
 		"down":                    {func(m *Member) { m.Node, m.Reachable, m.CaughtUp = nil, false, false }, guarantee.Covered},
 		"no voter":                {func(m *Member) { m.Role, m.Node.LogAccess = "observer", nil }, guarantee.Covered},
 		"quarantined":             {func(m *Member) { m.Node.SetAside, m.Node.LogAccess = "a copy", nil }, guarantee.Covered},
-		"denied by default":       {func(m *Member) { m.Node.LogAccess[102] = query.LogAccess{Open: query.Denied} }, guarantee.Outside},
-		"denied without replica":  {func(m *Member) { m.Node.LogAccess[104] = query.LogAccess{Open: query.Denied} }, guarantee.Covered},
-		"default unconfirmed":     {func(m *Member) { m.Node.LogAccess[102] = query.LogAccess{} }, guarantee.Unknown},
+		"denied by default":       {func(m *Member) { m.Node.LogAccess[102] = report.LogAccess{Open: report.Denied} }, guarantee.Outside},
+		"denied without replica":  {func(m *Member) { m.Node.LogAccess[104] = report.LogAccess{Open: report.Denied} }, guarantee.Covered},
+		"default unconfirmed":     {func(m *Member) { m.Node.LogAccess[102] = report.LogAccess{} }, guarantee.Unknown},
 	} {
 		w := newWorld(true)
 		w.confirm()
@@ -82,7 +82,7 @@ func TestStatusNamesTheStandbyWhoseLoginFails(t *testing.T) {
 	w := newWorld(true)
 	w.confirm()
 	w.add(allThree, allThree)
-	w.Members[2].Node.LogAccess[102] = query.LogAccess{Error: "wrong password"}
+	w.Members[2].Node.LogAccess[102] = report.LogAccess{Error: "wrong password"}
 	report := w.Status(w.img)
 	if text := fmt.Sprint(report.Checks); !strings.Contains(text, "controller 3 cannot query it: wrong password") ||
 		!advises([]Check{guaranteeNote(report)}, AllowSizes) {
@@ -96,7 +96,7 @@ func TestTopicThatACustomAuthorizerDeniesIsOutsideAlone(t *testing.T) {
 	w.add(allThree, allThree)
 	w.place("secret", 3, false)
 	secret, _ := w.img.TopicByName("secret")
-	w.checkAccess(query.LogAccess{Open: query.Allowed, DeniedTopics: []records.UUID{secret.ID}})
+	w.checkAccess(report.LogAccess{Open: report.Allowed, DeniedTopics: []records.UUID{secret.ID}})
 	note := guaranteeNote(w.Status(w.img))
 	if w.statusOf("t") != guarantee.Covered || note.Total != 1 || !advises([]Check{note}, GrantRead) || strings.Contains(note.Remedy, "`") {
 		t.Errorf("got %+v", note)
@@ -117,8 +117,8 @@ func TestVerdictsAndRemedyAgreeWithTheBrokersAuthorizer(t *testing.T) {
 		}
 		principal, allowEveryone := pick("User:c", access.Anonymous), pick("true", "false")
 		atBrokers, _ := access.New("", allowEveryone)
-		open := map[string]query.Permission{"true": query.Allowed, "false": query.Denied}[allowEveryone]
-		w.checkAccess(query.LogAccess{Client: query.BrokerClient{Principal: principal}, Open: open, Restricted: query.Denied})
+		open := map[string]report.Permission{"true": report.Allowed, "false": report.Denied}[allowEveryone]
+		w.checkAccess(report.LogAccess{Client: report.BrokerClient{Principal: principal}, Open: open, Restricted: report.Denied})
 
 		hasDenials := run%2 == 0
 		for range r.IntN(6) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -234,7 +234,7 @@ func TestRefusedTopicFailsUntilItsCauseIsGone(t *testing.T) {
 	added := registration(106, listener("", "localhost", 0))
 	added.BrokerEpoch = w.img.EndOffset()
 	w.replay(added)
-	w.seen(query.Serving, 106)
+	w.seen(report.Serving, 106)
 	if r := w.Status(w.img); r.Verdict != OK {
 		t.Errorf("after the start of another broker: %+v", r.Checks)
 	}

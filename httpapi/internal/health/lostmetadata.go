@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // findLostMetadata returns the brokers that know records which the controllers lack, each with the evidence in words.
@@ -31,7 +31,7 @@ func (c *cluster) findLostMetadata() map[int32]string {
 }
 
 // provesLoss reports whether the whole quorum lacks the records of a broker, and not just the member that has seen it.
-func (c *cluster) provesLoss(seenBy Member, broker query.BrokerAhead) bool {
+func (c *cluster) provesLoss(seenBy Member, broker report.BrokerAhead) bool {
 	// If the broker with this id follows the log, the Fetches were those of another process, or of an earlier one.
 	follows := c.active.Brokers[broker.ID].Condition.Serves() && !c.isDummy(broker.ID)
 	leaderEnd := c.facts.LeaderEnd
@@ -67,7 +67,7 @@ func (c *cluster) hasRealBrokers() bool {
 	return false
 }
 
-func describeAhead(broker query.BrokerAhead) string {
+func describeAhead(broker report.BrokerAhead) string {
 	text := fmt.Sprintf("it is running at %s and has metadata up to offset %d of epoch %d",
 		broker.Host, broker.End.EndOffset, broker.End.Epoch)
 	if broker.OtherCluster {

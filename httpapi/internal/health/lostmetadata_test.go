@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -15,24 +15,24 @@ func TestStandbysEvidenceIsComparedWithTheLeader(t *testing.T) {
 		return records.SnapshotID{EndOffset: offset, Epoch: epoch}
 	}
 	for name, test := range map[string]struct {
-		broker        query.BrokerAhead
+		broker        report.BrokerAhead
 		emptied, lost bool
 	}{
-		"a later epoch":           {broker: query.BrokerAhead{ID: 200, End: at(9, 6)}, lost: true},
-		"a longer log":            {broker: query.BrokerAhead{ID: 200, End: at(51, 5)}, lost: true},
-		"a longer earlier epoch":  {broker: query.BrokerAhead{ID: 200, End: at(9, 2), Diverged: true}, lost: true},
-		"the standby lags":        {broker: query.BrokerAhead{ID: 200, End: at(50, 5)}},
-		"the id of one that runs": {broker: query.BrokerAhead{ID: 101, End: at(9, 6)}},
-		"a stray":                 {broker: query.BrokerAhead{ID: 200, End: at(9, 6), OtherCluster: true}},
-		"a new cluster id":        {broker: query.BrokerAhead{ID: 200, End: at(9, 1), OtherCluster: true}, emptied: true, lost: true},
+		"a later epoch":           {broker: report.BrokerAhead{ID: 200, End: at(9, 6)}, lost: true},
+		"a longer log":            {broker: report.BrokerAhead{ID: 200, End: at(51, 5)}, lost: true},
+		"a longer earlier epoch":  {broker: report.BrokerAhead{ID: 200, End: at(9, 2), Diverged: true}, lost: true},
+		"the standby lags":        {broker: report.BrokerAhead{ID: 200, End: at(50, 5)}},
+		"the id of one that runs": {broker: report.BrokerAhead{ID: 101, End: at(9, 6)}},
+		"a stray":                 {broker: report.BrokerAhead{ID: 200, End: at(9, 6), OtherCluster: true}},
+		"a new cluster id":        {broker: report.BrokerAhead{ID: 200, End: at(9, 1), OtherCluster: true}, emptied: true, lost: true},
 	} {
 		w := newWorld(true)
 		if test.emptied {
 			w.img = new(image.Image)
 		}
 		w.LeaderEnd = at(50, 5)
-		w.Members[2].Node.BrokersAhead = []query.BrokerAhead{test.broker}
-		w.Members[0].Node.Refused = []query.RefusedBroker{{ID: test.broker.ID, Reason: "restart it"}}
+		w.Members[2].Node.BrokersAhead = []report.BrokerAhead{test.broker}
+		w.Members[0].Node.Refused = []report.RefusedBroker{{ID: test.broker.ID, Reason: "restart it"}}
 
 		report := w.Status(w.img)
 		advisesRestart := strings.Contains(fmt.Sprint(report.Checks), "restart it")

@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/internal/guarantee"
 	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
@@ -30,7 +30,7 @@ func BenchmarkMillion(b *testing.B) {
 			b.Run("tenant", func(b *testing.B) { measureStatus(b, w, w.sightOfTenant()) })
 
 			// Without their answers, each broker has a finding of its own.
-			w.Members[0].Node.BrokerMinISRs = map[int32]query.BrokerMinISR{}
+			w.Members[0].Node.BrokerMinISRs = map[int32]report.BrokerMinISR{}
 			b.Run("unconfirmed", func(b *testing.B) { measureStatus(b, w, seesAll) })
 		})
 	}
@@ -39,7 +39,7 @@ func BenchmarkMillion(b *testing.B) {
 // BenchmarkMillionWithACLs measures what it costs to find out which of those topics the controllers may read.
 func BenchmarkMillionWithACLs(b *testing.B) {
 	w := millionPartitions(12)
-	w.checkAccess(query.LogAccess{Client: query.BrokerClient{Principal: "User:c"}, Open: query.Allowed, Restricted: query.Denied})
+	w.checkAccess(report.LogAccess{Client: report.BrokerClient{Principal: "User:c"}, Open: report.Allowed, Restricted: report.Denied})
 	b.Run("none", func(b *testing.B) { measureStatus(b, w, seesAll) })
 
 	for n := range 1000 {
@@ -95,7 +95,7 @@ func millionPartitions(brokers int32) *world {
 	w := newWorld(true)
 	for id := range brokers {
 		w.replay(&records.RegisterBroker{BrokerID: firstBroker + id, IncarnationID: records.UUID{1}})
-		w.seen(query.Serving, firstBroker+id)
+		w.seen(report.Serving, firstBroker+id)
 	}
 	w.confirm()
 

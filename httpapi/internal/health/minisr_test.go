@@ -6,15 +6,15 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
 // applyLowMinISR lets only these brokers apply 1 instead of the stored 2.
 func (w *world) applyLowMinISR(ids ...int32) {
-	w.Members[0].Node.BrokerMinISRs = map[int32]query.BrokerMinISR{105: {Stored: 2, Applied: 2}}
+	w.Members[0].Node.BrokerMinISRs = map[int32]report.BrokerMinISR{105: {Stored: 2, Applied: 2}}
 	for _, id := range ids {
-		w.Members[0].Node.BrokerMinISRs[id] = query.BrokerMinISR{Stored: 2, Applied: 1, TooLow: true}
+		w.Members[0].Node.BrokerMinISRs[id] = report.BrokerMinISR{Stored: 2, Applied: 1, TooLow: true}
 	}
 }
 
@@ -70,7 +70,7 @@ func TestStopThatReliesOnALowerMinISRIsNotSafe(t *testing.T) {
 func TestUnreadableConfigsBlockNoRestart(t *testing.T) {
 	w := newWorld(true)
 	w.add(allThree, allThree)
-	w.Members[0].Node.BrokerMinISRs = map[int32]query.BrokerMinISR{102: {Stored: 2, Unreadable: "denied"}}
+	w.Members[0].Node.BrokerMinISRs = map[int32]report.BrokerMinISR{102: {Stored: 2, Unreadable: "denied"}}
 
 	report := w.Status(w.img)
 	if report.Verdict != OK || !strings.Contains(codes(report.Checks), "BROKER_CONFIGS_UNCHECKED") {
@@ -94,7 +94,7 @@ func TestLeadersStaticMinISRCountsUnlessOneIsStored(t *testing.T) {
 			w.replay(&records.Config{ResourceType: image.ConfigBroker, Name: "min.insync.replicas"})
 		}
 		w.add(allThree, allThree[:2])
-		w.Members[0].Node.BrokerMinISRs = map[int32]query.BrokerMinISR{101: {Static: test.static}}
+		w.Members[0].Node.BrokerMinISRs = map[int32]report.BrokerMinISR{101: {Static: test.static}}
 		if got := w.why().State; got != test.want {
 			t.Errorf("with %+v, the state is %s", test, got)
 		}
@@ -119,9 +119,9 @@ func TestStopGoesByTheBrokersFilesUnlessAMinimumIsStored(t *testing.T) {
 		w := newWorld(false)
 		w.replay(&records.Config{ResourceType: image.ConfigBroker, Name: "min.insync.replicas"})
 		w.add(allThree, allThree[:2])
-		w.Members[0].Node.BrokerMinISRs = map[int32]query.BrokerMinISR{}
+		w.Members[0].Node.BrokerMinISRs = map[int32]report.BrokerMinISR{}
 		for i, id := range allThree {
-			w.Members[0].Node.BrokerMinISRs[id] = query.BrokerMinISR{Static: test.static[i]}
+			w.Members[0].Node.BrokerMinISRs[id] = report.BrokerMinISR{Static: test.static[i]}
 		}
 
 		if why := w.why(); why.State != test.state || why.MinISR != test.shown {
@@ -139,7 +139,7 @@ func TestOfflinePartitionShowsAMinimumOnlyIfAllItsBrokersHaveTold(t *testing.T) 
 		w.replay(&records.Config{ResourceType: image.ConfigBroker, Name: "min.insync.replicas"})
 		w.add(allThree[:2], allThree[:1])
 		w.fence(true, 101)
-		w.Members[0].Node.BrokerMinISRs = map[int32]query.BrokerMinISR{101: {Static: 1}, 102: {Static: second}}
+		w.Members[0].Node.BrokerMinISRs = map[int32]report.BrokerMinISR{101: {Static: 1}, 102: {Static: second}}
 		if why := w.why(); why.State != Offline || why.MinISR != second {
 			t.Errorf("the partition is %s with the minimum %d, expected %d", why.State, why.MinISR, second)
 		}

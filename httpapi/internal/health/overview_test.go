@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -19,7 +19,7 @@ func newRacks(elr bool) *world {
 		w.replay(&records.RegisterBroker{
 			BrokerID: id, IncarnationID: records.UUID{1, byte(id)}, LogDirs: dirsOf(id), Rack: new(string('a' + (id-101)/4)),
 		})
-		w.seen(query.Serving, id)
+		w.seen(report.Serving, id)
 	}
 	return w
 }
@@ -29,7 +29,7 @@ func TestHeadlineBeginsWithTheCause(t *testing.T) {
 	for want, breakIt := range map[string]func(*world){
 		"The cluster is healthy":                      func(*world) {},
 		"Rack b (4 brokers) is down.":                 func(w *world) { w.fence(true, 105, 106, 107, 108) },
-		"Rack c (4 brokers) is down.":                 func(w *world) { w.seen(query.Silent, 109, 110, 111, 112) },
+		"Rack c (4 brokers) is down.":                 func(w *world) { w.seen(report.Silent, 109, 110, 111, 112) },
 		"Brokers 105, 106 and 107 (rack b) are down.": func(w *world) { w.fence(true, 105, 106, 107) },
 		rackAndOne + "restore writes.\n1 partition":   func(w *world) { w.fence(true, 102, 105, 106, 107, 108) },
 		rackAndOne + "restore writes to 1 partition. Other failures": func(w *world) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"yakt/controller/events"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/text/shell"
 )
 
@@ -84,7 +84,7 @@ func (c *cluster) checkNextBrokerFailure(checks *checkList, next *nextFailure) {
 }
 
 // describeRisk says what the loss of a broker would do to partitions, as a part of a sentence.
-func describeRisk(risk query.StopRisk) string {
+func describeRisk(risk report.StopRisk) string {
 	var clauses []string
 	if risk.Offline > 0 {
 		clauses = append(clauses, counted(risk.Offline, "partition")+" would have no in-sync replica")

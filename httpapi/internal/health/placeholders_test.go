@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -23,7 +23,7 @@ func TestRemediesNameTheirBrokersAndTopics(t *testing.T) {
 	}{
 		{"BROKER_FENCED", func(w *world) { w.fence(true, 102) }, []string{"`yakt drain 102 --yes --wait`", "`yakt unregister 102`"}},
 		{"BROKER_FENCED", func(w *world) { w.fence(true, 102, 104) }, []string{"`yakt drain 102 --yes --wait`", "same goes for broker 104"}},
-		{"BROKER_QUERIES_SUSPENDED", func(w *world) { w.seen(query.QueriesSuspended, 102, 104) },
+		{"BROKER_QUERIES_SUSPENDED", func(w *world) { w.seen(report.QueriesSuspended, 102, 104) },
 			[]string{"`yakt brokers resume-queries 102` and `yakt brokers resume-queries 104`"}},
 		{"CONTROLLER_DOWN", func(w *world) { w.Members[2].Reachable, w.Members[2].Node = false, nil }, []string{"`yakt quorum remove 3`"}},
 		{"CONTROLLER_SET_ASIDE", func(w *world) {
@@ -48,10 +48,10 @@ func TestRemediesNameTheirBrokersAndTopics(t *testing.T) {
 			w.replay(&records.Topic{Name: "-t", TopicID: records.UUID{8}},
 				&records.Partition{TopicID: records.UUID{8}, Replicas: pair, ISR: pair, Leader: 101, Directories: []records.UUID{{1, 101}, {1, 102}}})
 		}, []string{"`yakt replicas t 3 --yes`", "`yakt replicas --yes -- -t 3`"}},
-		{"GOALS_REACHED", func(w *world) { w.balancer(query.GoalsReached, drain103, repair104) },
+		{"GOALS_REACHED", func(w *world) { w.balancer(report.GoalsReached, drain103, repair104) },
 			[]string{"`yakt drain 103 --undo`", "`yakt unregister 103`", "`yakt unregister 104`"}},
 		{"GOALS_BLOCKED", func(w *world) {
-			w.balancer(query.GoalsBlocked, drain103, repair104, query.Goal{Kind: query.GoalReplicas, Topic: "t", Replicas: 4})
+			w.balancer(report.GoalsBlocked, drain103, repair104, report.Goal{Kind: report.GoalReplicas, Topic: "t", Replicas: 4})
 		}, []string{"run `yakt drain 103 --undo` and `yakt replicas t 4 --undo`."}},
 		{"LEGACY_CONFIGS", func(w *world) {
 			w.replay(&records.FeatureLevel{Name: "metadata.version", Level: int16(levelKafka41 - 1)},

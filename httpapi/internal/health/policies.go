@@ -2,20 +2,20 @@ package health
 
 // This file checks the brokers' disks and the policies. A policy is a rule by which the active controller moves
 // replicas without being asked: repair.after drains a broker that has died, and relieve.above frees space on a full
-// disk. The checks put that controller's report, a query.Watch, into words. See docs/operate/policies.md.
+// disk. The checks put that controller's report, a report.Watch, into words. See docs/operate/policies.md.
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/text/printed"
 )
 
 // listDisks returns the log directories of the brokers, as far as the active controller knows them.
-func (c *cluster) listDisks() []query.Disk {
-	disks := []query.Disk{}
+func (c *cluster) listDisks() []report.Disk {
+	disks := []report.Disk{}
 	if c.active.Watch != nil {
 		disks = append(disks, c.active.Watch.Disks...)
 	}
@@ -41,9 +41,9 @@ func (c *cluster) checkDisksAndPolicies(checks *checkList) {
 }
 
 // checkDisksFilling warns of the brokers' disks that are above the threshold, the fullest first.
-func checkDisksFilling(checks *checkList, watch *query.Watch) {
+func checkDisksFilling(checks *checkList, watch *report.Watch) {
 	disks := slices.Clone(watch.Disks)
-	slices.SortStableFunc(disks, func(a, b query.Disk) int { return b.Percent - a.Percent })
+	slices.SortStableFunc(disks, func(a, b report.Disk) int { return b.Percent - a.Percent })
 
 	var found finding
 	for _, disk := range disks {
@@ -61,7 +61,7 @@ func checkDisksFilling(checks *checkList, watch *query.Watch) {
 }
 
 // describeDisk says how full a disk is and, if it grows, when it will be full.
-func describeDisk(disk query.Disk) string {
+func describeDisk(disk report.Disk) string {
 	text := fmt.Sprintf("%.255s is %d %% full, with %s free", disk.Path, disk.Percent, printed.Bytes(disk.FreeBytes))
 	if disk.FullInSeconds == 0 {
 		return text
@@ -70,7 +70,7 @@ func describeDisk(disk query.Disk) string {
 }
 
 // checkDisksUnchecked notes the brokers that do not tell how full their disks are, so that nothing would warn of that.
-func checkDisksUnchecked(checks *checkList, watch *query.Watch) {
+func checkDisksUnchecked(checks *checkList, watch *report.Watch) {
 	var found finding
 	for id, reason := range byNode(watch.Unchecked) {
 		found.addNode(kindBroker, id, fmt.Sprintf("%.500s", reason))
@@ -81,7 +81,7 @@ func checkDisksUnchecked(checks *checkList, watch *query.Watch) {
 }
 
 // checkPoliciesUnknown warns of voters whose release would not enforce the stored policies after a failover.
-func checkPoliciesUnknown(checks *checkList, watch *query.Watch) {
+func checkPoliciesUnknown(checks *checkList, watch *report.Watch) {
 	var found finding
 	for _, id := range watch.Outdated {
 		found.addNode(kindController, id, "if it becomes active, it will not enforce deletion protection or the policies' limits")
@@ -104,7 +104,7 @@ const repairPolicy = "repair.after"
 
 // checkRepairPending notes the dead brokers that will be drained at the end of a countdown. An intent has a reason while
 // its countdown pauses.
-func checkRepairPending(checks *checkList, watch *query.Watch) {
+func checkRepairPending(checks *checkList, watch *report.Watch) {
 	var found finding
 	for _, intent := range watch.Intents {
 		if !intent.Held && intent.Policy == repairPolicy {
@@ -117,11 +117,11 @@ func checkRepairPending(checks *checkList, watch *query.Watch) {
 }
 
 // isPendingRelief reports whether an intent is that of a relief which waits for space that is about to be freed.
-func isPendingRelief(intent query.Intent) bool { return !intent.Held && intent.Policy != repairPolicy }
+func isPendingRelief(intent report.Intent) bool { return !intent.Held && intent.Policy != repairPolicy }
 
 // checkReliefPending notes the full brokers for which the policy counts on deletions, or on moves that are running. Such
 // a wait ends by itself, or becomes a warning.
-func checkReliefPending(checks *checkList, watch *query.Watch) {
+func checkReliefPending(checks *checkList, watch *report.Watch) {
 	var found finding
 	for _, intent := range watch.Intents {
 		if isPendingRelief(intent) {
@@ -136,7 +136,7 @@ func checkReliefPending(checks *checkList, watch *query.Watch) {
 
 // checkPolicyHeldBack warns of brokers that are dead or full, while the policy for that may not act, cannot
 // finish, or has waited for too long. The remedy has no steps, and only repeats the first reason.
-func checkPolicyHeldBack(checks *checkList, watch *query.Watch) {
+func checkPolicyHeldBack(checks *checkList, watch *report.Watch) {
 	var found finding
 	var fix remedy
 	for _, intent := range watch.Intents {
@@ -155,7 +155,7 @@ func checkPolicyHeldBack(checks *checkList, watch *query.Watch) {
 
 // checkPoliciesPaused notes that no policy starts a move, either until the goals are resumed or until a time.
 func (c *cluster) checkPoliciesPaused(checks *checkList) {
-	policies := query.PoliciesOf(c.img, c.facts.Time, c.sight.Topic)
+	policies := report.PoliciesOf(c.img, c.facts.Time, c.sight.Topic)
 
 	var found finding
 	switch {

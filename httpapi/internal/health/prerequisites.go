@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"slices"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -40,7 +40,7 @@ var (
 // unmetPrerequisites returns the prerequisites that the cluster lacks. A later one may be needed by an earlier one.
 func (c *cluster) unmetPrerequisites() []prerequisite {
 	var unmet []prerequisite
-	if c.active.Goals != nil && c.active.Goals.State == query.GoalsPaused {
+	if c.active.Goals != nil && c.active.Goals.State == report.GoalsPaused {
 		unmet = append(unmet, resumeBalancer)
 	}
 

@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // startupTimeoutKey is the controller's setting that limits the wait for required replicas.
@@ -18,29 +18,29 @@ const startupTimeoutKey = "yakt.unclean.recovery.startup.timeout.ms"
 
 // recoveryIndex is the active controller's report on the elections, arranged for lookups. The zero value has none.
 type recoveryIndex struct {
-	listed map[image.PartitionKey]query.Recovery
+	listed map[image.PartitionKey]report.Recovery
 	// awaited has the brokers for which any election is known to wait. It is nil if the report lists all elections.
 	awaited map[int32]bool
 }
 
 // indexRecoveries arranges a report of the active controller, which may be nil.
-func indexRecoveries(report *query.Recoveries) recoveryIndex {
-	if report == nil {
+func indexRecoveries(recoveries *report.Recoveries) recoveryIndex {
+	if recoveries == nil {
 		return recoveryIndex{}
 	}
 
-	index := recoveryIndex{listed: map[image.PartitionKey]query.Recovery{}}
+	index := recoveryIndex{listed: map[image.PartitionKey]report.Recovery{}}
 	awaited := map[int32]bool{}
-	for broker := range report.Required {
+	for broker := range recoveries.Required {
 		awaited[broker] = true
 	}
-	for _, r := range report.Partitions {
+	for _, r := range recoveries.Partitions {
 		index.listed[image.PartitionKey{Topic: r.TopicID, ID: r.Partition}] = r
 		for _, broker := range r.Awaited {
 			awaited[broker] = true
 		}
 	}
-	if report.Total > len(report.Partitions) {
+	if recoveries.Total > len(recoveries.Partitions) {
 		index.awaited = awaited
 	}
 	return index
@@ -48,7 +48,7 @@ func indexRecoveries(report *query.Recoveries) recoveryIndex {
 
 // recovery is the state of an offline partition's election.
 type recovery struct {
-	query.Recovery
+	report.Recovery
 	// hasUnknownDeadline says that the wait has a limit, although Until is zero.
 	hasUnknownDeadline bool
 }
@@ -192,7 +192,7 @@ func (c *cluster) otherReplicasHint(p *partition, candidates []int32, fix remedy
 	if down := filter(others, c.isDown); len(down) > 0 {
 		sentences = append(sentences, "After a crash, start "+nameAll(kindBroker, down)+" too, so that all logs can be compared.")
 	}
-	getsNoMetadata := func(broker int32) bool { return c.isStarting(broker) && c.brokerConditions[broker] == query.Lagging }
+	getsNoMetadata := func(broker int32) bool { return c.isStarting(broker) && c.brokerConditions[broker] == report.Lagging }
 	if stalled := filter(others, getsNoMetadata); len(stalled) > 0 {
 		sentences = append(sentences, "After a crash, the election also waits for the start of "+nameAll(kindBroker, stalled)+
 			". If that makes no progress, check the broker's log and its network path to the controllers.")
@@ -243,7 +243,7 @@ func (c *cluster) explainDueElection() string {
 func (c *cluster) addStepsToRecover(fix *remedy, p *partition, r recovery) {
 	for _, broker := range r.Awaited {
 		// A broker that gets no metadata never finishes its start, so waiting helps only if a timeout ends the election.
-		mayWaitForever := c.brokerConditions[broker] == query.Lagging && !r.isLimited()
+		mayWaitForever := c.brokerConditions[broker] == report.Lagging && !r.isLimited()
 		serves := c.brokerConditions[broker].Serves()
 		switch {
 		case serves && c.isUnaskable(broker):

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"yakt/controller/events"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -18,8 +18,8 @@ func TestWhySaysWhatAnElectionAwaits(t *testing.T) {
 	topic, _ := w.img.TopicByName("t")
 
 	for until, limit := range map[time.Time]string{time.Unix(60, 0): "1970-01-01T00:01:00Z", {}: "no time limit"} {
-		wait := query.Recovery{TopicID: topic.ID, Awaited: []int32{101}, Until: until, Logs: "that of broker 101 is unknown"}
-		w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Partitions: []query.Recovery{wait}}
+		wait := report.Recovery{TopicID: topic.ID, Awaited: []int32{101}, Until: until, Logs: "that of broker 101 is unknown"}
+		w.Members[0].Node.Recoveries = &report.Recoveries{Total: 1, Partitions: []report.Recovery{wait}}
 
 		why := w.why()
 		if !strings.Contains(why.Reason, limit) || !strings.Contains(why.Reason, wait.Logs) {
@@ -39,8 +39,8 @@ func TestWhyAdvisesAccessToARunningBrokerThatAnElectionAwaits(t *testing.T) {
 	topic, _ := w.img.TopicByName("t")
 
 	for reason, want := range map[string]Action{"": Wait, "no route to host": AllowSizes} {
-		wait := query.Recovery{TopicID: topic.ID, Awaited: []int32{101}, Required: []int32{101}}
-		w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Partitions: []query.Recovery{wait}, Unaskable: map[int32]string{101: reason}}
+		wait := report.Recovery{TopicID: topic.ID, Awaited: []int32{101}, Required: []int32{101}}
+		w.Members[0].Node.Recoveries = &report.Recoveries{Total: 1, Partitions: []report.Recovery{wait}, Unaskable: map[int32]string{101: reason}}
 		if steps := w.why().Steps; len(steps) != 1 || steps[0].Action != want {
 			t.Errorf("with the obstacle %q, the steps are %v, expected %s", reason, steps, want)
 		}
@@ -67,12 +67,12 @@ func TestRemedyNamesAllBrokersThatAnElectionMayAwait(t *testing.T) {
 		t.Errorf("broker 101 is out of sync, and no logs are compared: %s", remedy)
 	}
 
-	w.Members[0].Node.Recoveries = new(query.Recoveries)
+	w.Members[0].Node.Recoveries = new(report.Recoveries)
 	if remedy := w.why().Remedy; !strings.Contains(remedy, "101") {
 		t.Errorf("the election would wait for broker 101: %s", remedy)
 	}
 
-	w.seen(query.Lagging, 101)
+	w.seen(report.Lagging, 101)
 	if remedy := w.why().Remedy; !strings.Contains(remedy, "the start of broker 101") {
 		t.Errorf("the election would wait for broker 101, whose start does not advance: %s", remedy)
 	}
@@ -92,17 +92,17 @@ func TestStatusSaysHowToEndTheWaitForAnEligibleLeader(t *testing.T) {
 }
 
 func TestNoComparisonIsPromisedThatCannotHappen(t *testing.T) {
-	unaskable := &query.Recoveries{Unaskable: map[int32]string{101: "no listener", 102: "no listener", 103: "no listener"}}
+	unaskable := &report.Recoveries{Unaskable: map[int32]string{101: "no listener", 102: "no listener", 103: "no listener"}}
 	for name, test := range map[string]struct {
 		elr      bool
 		node     Node
 		note     string
 		compares bool
 	}{
-		"all is well":     {true, Node{Recoveries: new(query.Recoveries)}, "", true},
+		"all is well":     {true, Node{Recoveries: new(report.Recoveries)}, "", true},
 		"no credentials":  {true, Node{Recoveries: unaskable}, "BROKER_LOGS_UNCHECKED", false},
 		"recovery is off": {true, Node{RecoveryOff: true}, "BROKER_LOGS_UNCHECKED", false},
-		"ELR is off":      {false, Node{Recoveries: new(query.Recoveries)}, "ELR_OFF", true},
+		"ELR is off":      {false, Node{Recoveries: new(report.Recoveries)}, "ELR_OFF", true},
 	} {
 		w := newWorld(test.elr)
 		w.add(allThree, allThree)
@@ -131,9 +131,9 @@ func TestWhySaysHowToEndTheWaitForAStartingBroker(t *testing.T) {
 	w := newWorld(true)
 	w.add(allThree, allThree)
 	w.fence(true, allThree...)
-	w.seen(query.Lagging, 101)
-	wait := query.Recovery{TopicID: topicID, Awaited: []int32{101}, Until: now, ForStartup: true, Skipped: []int32{102}}
-	w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Partitions: []query.Recovery{wait}}
+	w.seen(report.Lagging, 101)
+	wait := report.Recovery{TopicID: topicID, Awaited: []int32{101}, Until: now, ForStartup: true, Skipped: []int32{102}}
+	w.Members[0].Node.Recoveries = &report.Recoveries{Total: 1, Partitions: []report.Recovery{wait}}
 
 	why := w.why()
 	for _, want := range []string{"broker 101 is starting", "startup.timeout.ms", "not wait for broker 102", "--unclean"} {
@@ -177,28 +177,28 @@ func TestStatusAndWhySayHowAWaitEnds(t *testing.T) {
 		plain       = "--unclean --yes"
 		named       = "--unclean --broker 102 --yes"
 	)
-	required := query.Recovery{Required: []int32{101}}
-	limited := query.Recovery{Required: []int32{101}, Until: now, ForStartup: true}
-	ofOlderRelease := query.Recovery{Until: now, ForStartup: true}
-	down := query.Account{Condition: query.Fenced}
+	required := report.Recovery{Required: []int32{101}}
+	limited := report.Recovery{Required: []int32{101}, Until: now, ForStartup: true}
+	ofOlderRelease := report.Recovery{Until: now, ForStartup: true}
+	down := report.Account{Condition: report.Fenced}
 
 	for name, test := range map[string]struct {
-		query.Recovery
-		account query.Account
+		report.Recovery
+		account report.Account
 		// limits has the words for the listed partition, and for the one that the report leaves out.
 		limits       [2]string
 		steps, flags string
 	}{
 		"down":             {required, down, [2]string{"with no time limit", "with no time limit"}, start, plain},
-		"sends heartbeats": {required, query.Account{Condition: query.Starting}, [2]string{"with no", "with no"}, wait, named},
-		"only fetches":     {required, query.Account{Condition: query.Fenced, Fetching: true}, [2]string{"with no", "with no"}, wait, named},
+		"sends heartbeats": {required, report.Account{Condition: report.Starting}, [2]string{"with no", "with no"}, wait, named},
+		"only fetches":     {required, report.Account{Condition: report.Fenced, Fetching: true}, [2]string{"with no", "with no"}, wait, named},
 		"optional limit":   {limited, down, [2]string{"until 2026", "until a timeout"}, start, plain},
-		"older release":    {ofOlderRelease, query.Account{Condition: query.Lagging}, [2]string{"until 2026", "until a timeout"}, wait, named},
+		"older release":    {ofOlderRelease, report.Account{Condition: report.Lagging}, [2]string{"until 2026", "until a timeout"}, wait, named},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := waitingWorld(2)
 			test.TopicID, test.Awaited = topicID, []int32{101}
-			report := &query.Recoveries{Total: 2, Partitions: []query.Recovery{test.Recovery}}
+			report := &report.Recoveries{Total: 2, Partitions: []report.Recovery{test.Recovery}}
 			if test.Required != nil {
 				report.Required = map[int32]int{101: 2}
 				report.Limited = test.ForStartup
@@ -237,7 +237,7 @@ func TestStatusAndWhySayHowAWaitEnds(t *testing.T) {
 func TestBrokerThatIsRequiredOnlyByUnlistedPartitionsIsNamed(t *testing.T) {
 	for limited, limit := range map[bool]string{false: "with no time limit", true: "until a timeout"} {
 		w := waitingWorld(1)
-		w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Required: map[int32]int{101: 1}, Limited: limited}
+		w.Members[0].Node.Recoveries = &report.Recoveries{Total: 1, Required: map[int32]int{101: 1}, Limited: limited}
 		if reason := w.why().Reason; !strings.Contains(reason, "for broker 101 "+limit) {
 			t.Errorf("expected %q in: %s", limit, reason)
 		}
@@ -246,9 +246,9 @@ func TestBrokerThatIsRequiredOnlyByUnlistedPartitionsIsNamed(t *testing.T) {
 
 func TestOperatorDoesNotWaitForARequiredBrokerThatGetsNoMetadata(t *testing.T) {
 	w := waitingWorld(1)
-	wait := query.Recovery{TopicID: topicID, Awaited: []int32{101}, Required: []int32{101}}
-	w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Partitions: []query.Recovery{wait}}
-	w.Members[0].Node.Brokers[101] = query.Account{Condition: query.Lagging}
+	wait := report.Recovery{TopicID: topicID, Awaited: []int32{101}, Required: []int32{101}}
+	w.Members[0].Node.Recoveries = &report.Recoveries{Total: 1, Partitions: []report.Recovery{wait}}
+	w.Members[0].Node.Brokers[101] = report.Account{Condition: report.Lagging}
 	if steps := fmt.Sprint(w.why().Steps); steps != "[{reconnect broker [101]}]" {
 		t.Errorf("expected a check of the broker's connection, but the steps are %s", steps)
 	}
@@ -256,23 +256,23 @@ func TestOperatorDoesNotWaitForARequiredBrokerThatGetsNoMetadata(t *testing.T) {
 
 func TestElectionNamesABrokerIfARunningOneDoesNotAnswer(t *testing.T) {
 	w := waitingWorld(1)
-	wait := query.Recovery{TopicID: topicID, Awaited: []int32{102}, Until: now}
-	w.Members[0].Node.Recoveries = &query.Recoveries{Total: 1, Partitions: []query.Recovery{wait}}
+	wait := report.Recovery{TopicID: topicID, Awaited: []int32{102}, Until: now}
+	w.Members[0].Node.Recoveries = &report.Recoveries{Total: 1, Partitions: []report.Recovery{wait}}
 	if text := w.why().UncleanElection; !strings.Contains(text, "--broker 103 --yes") {
 		t.Errorf("expected the broker that has answered in: %s", text)
 	}
 }
 
 func TestBrokerThatKeepsFetchingIsNotDown(t *testing.T) {
-	for _, condition := range []query.Condition{query.Fenced, query.Lagging} {
+	for _, condition := range []report.Condition{report.Fenced, report.Lagging} {
 		w := newWorld(true)
 		w.add(allThree, allThree)
 		w.fence(true, 101)
-		w.Members[0].Node.Brokers[101] = query.Account{Condition: condition, Fetching: true}
+		w.Members[0].Node.Brokers[101] = report.Account{Condition: condition, Fetching: true}
 		w.Members[0].Node.OnlyFetching = []Fetcher{{ID: 101, Host: "192.0.2.2", AdvertisedHost: "192.0.2.1"}} // as after a failover
 
 		status := w.Status(w.img)
-		if status.Brokers[0].Reason != query.Starting || len(status.Overview.DownBrokers) > 0 {
+		if status.Brokers[0].Reason != report.Starting || len(status.Overview.DownBrokers) > 0 {
 			t.Errorf("expected a starting broker: %+v, %+v", status.Brokers[0], status.Overview)
 		}
 		stop, _ := CanStop(w.img, w.Facts, seesAll, []int32{102})

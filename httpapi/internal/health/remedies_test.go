@@ -11,7 +11,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -94,17 +94,17 @@ func TestRemedyNamesTheNodeAtFault(t *testing.T) {
 		"[{wait broker [103]}]":                                 func(w *world) { w.add(allThree, pair) },
 		"[{reconnect broker [101]} {wait broker [102]}]": func(w *world) {
 			w.add(pair, pair[:1])
-			w.seen(query.Lagging, 101)
+			w.seen(report.Lagging, 101)
 		},
 		"[{wait broker [102]}]": func(w *world) {
 			w.add(pair, pair)
 			w.fence(true, 102)
-			w.seen(query.Starting, 102)
+			w.seen(report.Starting, 102)
 		},
 		"[{start broker [102]} {reconnect broker [105]}]": func(w *world) {
 			w.add(allThree, []int32{101, 103})
 			w.replay(&records.BrokerRegistrationChange{BrokerID: 102, InControlledShutdown: 1})
-			w.seen(query.Lagging, 105)
+			w.seen(report.Lagging, 105)
 		},
 		"[{reassign broker [103]}]": func(w *world) {
 			w.add(allThree, allThree)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 const (
@@ -32,9 +32,9 @@ func (c *cluster) awaitedAfterRestore(p *partition) []int32 {
 }
 
 // restoreWaits returns the active controller's report on such partitions, or the zero value.
-func (c *cluster) restoreWaits() query.RestoreWaits {
+func (c *cluster) restoreWaits() report.RestoreWaits {
 	if c.active.Recoveries == nil {
-		return query.RestoreWaits{}
+		return report.RestoreWaits{}
 	}
 	return c.active.Recoveries.Restored
 }

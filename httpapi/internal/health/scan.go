@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // scanResult is what a scan has found.
@@ -171,7 +171,7 @@ func worstPartitions(groups []stateGroup) (listed []Partition, total int) {
 // nextFailure says what the failure of one more broker would do.
 type nextFailure struct {
 	// risks counts for each broker the partitions that would go offline, or refuse writes, without it.
-	risks brokerTable[query.StopRisk]
+	risks brokerTable[report.StopRisk]
 	// remedy brings back the spare replicas of those partitions. It is empty if they never had any.
 	remedy remedy
 	// mostReplicas is the highest replication factor among those partitions.
@@ -196,7 +196,7 @@ func (c *cluster) addRisk(next *nextFailure, p *partition, count int) {
 	harm := p.margin.Harm(p.Partition, serving[0])
 	for _, broker := range serving {
 		risk := next.risks.at(broker)
-		if harm == query.GoesOffline {
+		if harm == report.GoesOffline {
 			risk.Offline += count
 		} else {
 			risk.BelowMinISR += count

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // checkShadowBlind notes what a shadow never sees, so that nobody takes its ok for more than it is.
@@ -72,11 +72,11 @@ func (m Member) isUnknown() bool { return m.WhyUnknown != "" }
 
 // brokerWords describes the condition of a broker, in words that follow its name. A shadow must not claim anything about
 // heartbeats.
-func (c *cluster) brokerWords(condition query.Condition) string {
+func (c *cluster) brokerWords(condition report.Condition) string {
 	switch {
-	case c.facts.Shadow && condition == query.Unheard:
+	case c.facts.Shadow && condition == report.Unheard:
 		return "may be down or restarting"
-	case c.facts.Shadow && condition == query.Lagging:
+	case c.facts.Shadow && condition == report.Lagging:
 		return "is behind on metadata"
 	}
 	return brokerMeanings[condition].words

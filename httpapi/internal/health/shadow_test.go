@@ -9,7 +9,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -18,9 +18,9 @@ func newShadowWorld() *world {
 	w := newWorld(true)
 	w.Shadow = true
 	w.NodeID = -1
-	w.Fetches = map[int32]query.Condition{}
+	w.Fetches = map[int32]report.Condition{}
 	for b := range w.img.Brokers() {
-		w.Fetches[b.ID] = query.Serving
+		w.Fetches[b.ID] = report.Serving
 	}
 	for i := range w.Members {
 		w.Members[i].Node = nil

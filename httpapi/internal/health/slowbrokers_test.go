@@ -5,19 +5,19 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 func TestSlowBrokerGetsANoteWithTheMeasuredTime(t *testing.T) {
 	for name, test := range map[string]struct {
-		account     query.Account
+		account     report.Account
 		verdict     Severity
 		code, words string
 	}{
-		"quick":     {query.Account{Condition: query.Serving}, OK, "", ""},
-		"slow":      {query.Account{Condition: query.Serving, ResponseMillis: 1104}, OK, "BROKER_SLOW", "1.1s"},
-		"throttled": {query.Account{Condition: query.Serving, ResponseMillis: 990, ThrottleMillis: 1000}, OK, "BROKER_THROTTLES_CONTROLLER", "1s"},
-		"hung":      {query.Account{Condition: query.Hung, ResponseMillis: 1104}, Failure, "", ""},
+		"quick":     {report.Account{Condition: report.Serving}, OK, "", ""},
+		"slow":      {report.Account{Condition: report.Serving, ResponseMillis: 1104}, OK, "BROKER_SLOW", "1.1s"},
+		"throttled": {report.Account{Condition: report.Serving, ResponseMillis: 990, ThrottleMillis: 1000}, OK, "BROKER_THROTTLES_CONTROLLER", "1s"},
+		"hung":      {report.Account{Condition: report.Hung, ResponseMillis: 1104}, Failure, "", ""},
 	} {
 		w := newWorld(true)
 		w.add(allThree, allThree)

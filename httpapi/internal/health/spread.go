@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/text/shell"
 )
 
@@ -46,7 +46,7 @@ func (c *cluster) addIfConfined(confined *confinedPartitions, p *partition, coun
 // spreadCommand returns the command that moves the last replica of a partition out of its rack, to the serving broker
 // with the fewest replicas. It returns "" if there is no such broker.
 func (c *cluster) spreadCommand(p *partition, rack string) string {
-	drained := query.Drained(c.img)
+	drained := report.Drained(c.img)
 	var candidates []int32
 	for b := range c.img.Brokers() {
 		if b.Rack != nil && *b.Rack != rack && !drained[b.ID] && !c.notKnownToServe(b.ID) {

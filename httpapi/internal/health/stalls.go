@@ -10,7 +10,7 @@ import (
 	"fmt"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // isStalled reports whether a broker is unfenced, but has stopped working.
@@ -51,7 +51,7 @@ func (c *cluster) describeStall(broker int32) string {
 	if seconds := c.active.Brokers[broker].StalledSeconds; seconds > 0 {
 		return fmt.Sprintf("it has applied no metadata for %d seconds", seconds)
 	}
-	return "it " + brokerMeanings[query.Hung].words
+	return "it " + brokerMeanings[report.Hung].words
 }
 
 // describeStalledFollowers returns a sentence after a space, or "" if no follower of a partition is stalled. The metadata
@@ -66,7 +66,7 @@ func (c *cluster) describeStalledFollowers(p *partition) string {
 
 // actionForStalled returns the repair of a stalled broker. Only one that still answers may suffer from its way to the controllers.
 func (c *cluster) actionForStalled(broker int32) Action {
-	if c.brokerConditions[broker] == query.Hung {
+	if c.brokerConditions[broker] == report.Hung {
 		return CheckDisk
 	}
 	return Reconnect

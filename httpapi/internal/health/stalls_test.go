@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"yakt/controller/events"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -31,7 +31,7 @@ func TestStalledBrokerIsAFailureWhoseStopNeedsTheApprovalOfCanStop(t *testing.T)
 	}{
 		"it leads":                {func(*world) {}, stop},
 		"it is demoted":           {demote, stop},
-		"it is demoted, and hung": {func(w *world) { demote(w); w.seen(query.Hung, 101) }, stop},
+		"it is demoted, and hung": {func(w *world) { demote(w); w.seen(report.Hung, 101) }, stop},
 		"it is shutting down":     {func(w *world) { demote(w); shutDown(w, 101) }, stop},
 		"it has the only replica": {func(w *world) { w.add(allThree[:1], allThree[:1]) },
 			"1 partition would have no in-sync replica (see partition t-1). If"},
@@ -39,7 +39,7 @@ func TestStalledBrokerIsAFailureWhoseStopNeedsTheApprovalOfCanStop(t *testing.T)
 			"1 partition would be below min.insync.replicas (see partition t-1). If"},
 		"it is alone in the ISR": {func(w *world) { w.dropFollowers(events.LeaderRequest, 102, 103) },
 			"eligible leader replicas would take over 1 partition"},
-		"a successor is unheard":         {func(w *world) { w.seen(query.Unheard, 102) }, "may be out of date (see broker 102)"},
+		"a successor is unheard":         {func(w *world) { w.seen(report.Unheard, 102) }, "may be out of date (see broker 102)"},
 		"a successor is stalled":         {func(w *world) { w.stall(102) }, "brokers 101 and 102: 1 partition would be below"},
 		"an unrelated broker is stalled": {func(w *world) { w.stall(104) }, "look for a common cause"},
 	} {

@@ -13,7 +13,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 const (
@@ -67,7 +67,7 @@ type partition struct {
 	topic *image.Topic
 	id    int32
 	// margin has the members of the ISR that are on usable brokers, and how many min.insync.replicas demands.
-	margin query.Margin
+	margin report.Margin
 	state  State
 	// unelected has the running replicas that Apache's controller could elect for an offline partition, but has not.
 	// Only a shadow finds any; see unelectedReplicas.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // CanStop says what would happen if these brokers and controllers stopped together. unknown has the
@@ -120,27 +120,27 @@ type stopHarm struct {
 }
 
 // brokerFaults returns the faults of the brokers that a stop has to allow for.
-func (c *cluster) brokerFaults() query.BrokerFaults {
-	accounts := map[int32]query.Account{}
+func (c *cluster) brokerFaults() report.BrokerFaults {
+	accounts := map[int32]report.Account{}
 	for b := range c.img.Brokers() {
 		accounts[b.ID] = c.accountOf(b.ID)
 	}
-	return query.FaultsOf(accounts, query.Account.CountsAsStopped, c.staticMinISR)
+	return report.FaultsOf(accounts, report.Account.CountsAsStopped, c.staticMinISR)
 }
 
 // findHarm passes over all partitions, and collects those that would suffer if some brokers stopped together.
 func (c *cluster) findHarm(stopping []int32) stopHarm {
 	var result stopHarm
 	findingFor := [...]*finding{
-		query.GoesOffline:        &result.offline,
-		query.FallsBelowMinISR:   &result.belowMinISR,
-		query.MayFallBelowMinISR: &result.minISRUnknown,
+		report.GoesOffline:        &result.offline,
+		report.FallsBelowMinISR:   &result.belowMinISR,
+		report.MayFallBelowMinISR: &result.minISRUnknown,
 	}
 
 	c.img.EachPartition(func(topic *image.Topic, id int32, stored *image.Partition) bool {
 		margin := c.stopMarginOf(topic, stored)
 		harm := margin.Harm(stored, stopping...)
-		if harm == query.Harmless {
+		if harm == report.Harmless {
 			return true
 		}
 		p := c.classify(topic, id, stored)
@@ -154,7 +154,7 @@ func (c *cluster) findHarm(stopping []int32) stopHarm {
 			found.total++
 		}
 
-		if harm != query.MayFallBelowMinISR {
+		if harm != report.MayFallBelowMinISR {
 			c.addStepsToFree(&result.remedy, &p, stopping)
 		}
 		return true

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -37,7 +37,7 @@ func TestReasonAgainstAStopNamesWhoIsMissingAndWhatToDo(t *testing.T) {
 		joining.ID, joining.Role = 4, "observer"
 		w.Members = append(w.Members, joining)
 	}
-	moving := func(change func(*query.RunningMove)) func(*world) {
+	moving := func(change func(*report.RunningMove)) func(*world) {
 		return func(w *world) {
 			running := &w.move(101, 102).Running[0]
 			w.failDisk(104)
@@ -68,25 +68,25 @@ func TestReasonAgainstAStopNamesWhoIsMissingAndWhatToDo(t *testing.T) {
 		"no controller is active": {func(w *world) { w.LeaderID = -1 }, []int32{101}, No, "NO_QUORUM [2] [{wait controller [2]}]"},
 		"the node that answers is a copy": {func(w *world) { w.Members[1].Node.Unadmitted = "new:1" }, []int32{101}, No,
 			"CONTROLLER_NOT_ADMITTED [2] [{list-addresses controller [2]}]"},
-		"another broker is silent": {func(w *world) { w.seen(query.Silent, 105) }, []int32{101}, Unknown, "ISR_UNCERTAIN [105] [{reconnect broker [105]}]"},
-		"the silent one stops":     {func(w *world) { w.seen(query.Silent, 105) }, []int32{105}, Yes, ""},
-		"another broker is fenced": {func(w *world) { w.fence(true, 105); w.seen(query.Fenced, 105) }, []int32{101}, Yes, ""},
+		"another broker is silent": {func(w *world) { w.seen(report.Silent, 105) }, []int32{101}, Unknown, "ISR_UNCERTAIN [105] [{reconnect broker [105]}]"},
+		"the silent one stops":     {func(w *world) { w.seen(report.Silent, 105) }, []int32{105}, Yes, ""},
+		"another broker is fenced": {func(w *world) { w.fence(true, 105); w.seen(report.Fenced, 105) }, []int32{101}, Yes, ""},
 		"an old active controller": {func(w *world) { w.Members[0].Node.Brokers = nil }, []int32{101}, Unknown,
 			"ISR_UNCERTAIN [102 103 104 105 1] [{wait broker [102 103 104 105]} {upgrade controller [1]}]"},
 		"a standby is down":        {func(w *world) { w.down(3) }, []int32{101}, Yes, ""},
 		"a follower may drop out":  {failingFollower(101, 102, 103), []int32{101}, Unknown, "STOP_NEEDS_FOLLOWER [103] [{wait broker [103]}]"},
 		"enough others would stay": {failingFollower(101, 102, 103, 104), []int32{101}, Yes, ""},
 		"the stop moves no leader": {failingFollower(102, 101, 103), []int32{101}, Yes, ""},
-		"a move to a failed disk":  {moving(func(*query.RunningMove) {}), []int32{101}, Unknown, "STOP_DURING_MOVE [104] [{pause-goals  []}]"},
+		"a move to a failed disk":  {moving(func(*report.RunningMove) {}), []int32{101}, Unknown, "STOP_DURING_MOVE [104] [{pause-goals  []}]"},
 		"another disk of a replica that stays has failed": {func(w *world) {
 			w.move(101, 102)
-			w.Members[0].Node.Brokers[102] = query.Account{Condition: query.Serving, FailedDirs: 1}
+			w.Members[0].Node.Brokers[102] = report.Account{Condition: report.Serving, FailedDirs: 1}
 		}, []int32{101}, Yes, ""},
 		"the stop harms it even before its move": {func(w *world) { w.move(101) }, []int32{101}, No,
 			"STOP_BELOW_MIN_ISR [t-0] [{wait broker [104]}]"},
-		"its topic is deleted":     {moving(func(m *query.RunningMove) { m.Topic = "other" }), []int32{101}, Yes, ""},
-		"its partition is unknown": {moving(func(m *query.RunningMove) { m.Partition = 9 }), []int32{101}, Yes, ""},
-		"the move has been ended":  {moving(func(m *query.RunningMove) { m.To = 105 }), []int32{101}, Yes, ""},
+		"its topic is deleted":     {moving(func(m *report.RunningMove) { m.Topic = "other" }), []int32{101}, Yes, ""},
+		"its partition is unknown": {moving(func(m *report.RunningMove) { m.Partition = 9 }), []int32{101}, Yes, ""},
+		"the move has been ended":  {moving(func(m *report.RunningMove) { m.To = 105 }), []int32{101}, Yes, ""},
 	} {
 		w := newWorld(true)
 		test.fault(w)
@@ -122,7 +122,7 @@ func TestStopNamesEachNodeByItsRoles(t *testing.T) {
 func TestHarmedPartitionsAreAllCountedAndSomeDescribed(t *testing.T) {
 	for want, fault := range map[string]func(*world){
 		"in sync on broker 101":                                      func(*world) {},
-		"none of its in-sync replicas is healthy":                    func(w *world) { w.seen(query.Crashed, 101) },
+		"none of its in-sync replicas is healthy":                    func(w *world) { w.seen(report.Crashed, 101) },
 		"it is already offline, and cannot recover during this stop": func(w *world) { w.fence(true, 101) },
 	} {
 		w := newWorld(true)
@@ -147,12 +147,12 @@ func TestBriefReasonHasOnlyTheWorstChecks(t *testing.T) {
 		"a healthy broker":     {func(*world) {}, 101, "each of its partitions keeps enough in-sync replicas"},
 		"the only voter":       {func(w *world) { w.Members = w.Members[:1]; w.NodeID = 1 }, 1, "it is the only voter"},
 		"one of two":           {func(w *world) { w.down(3) }, 2, "without it, only 1 of 3 voters would remain healthy, but the quorum needs 2"},
-		"a doubt": {func(w *world) { w.seen(query.Silent, 105) }, 101,
+		"a doubt": {func(w *world) { w.seen(report.Silent, 105) }, 101,
 			"the ISRs may be out of date (broker 105: it has stopped sending heartbeats)"},
 		"two harms and a doubt": {func(w *world) {
 			w.add([]int32{101}, []int32{101})
 			w.add([]int32{101, 102}, []int32{101, 102})
-			w.seen(query.Silent, 105)
+			w.seen(report.Silent, 105)
 		}, 101, "without it, 1 partition would have no in-sync replica and 1 partition would be below min.insync.replicas"},
 	} {
 		w := newWorld(true)
@@ -180,7 +180,7 @@ func TestStopOfTheOnlyVoterIsExplainedAsSuch(t *testing.T) {
 }
 
 func TestActiveControllerMayStopOnlyIfTheBrokersCanFollow(t *testing.T) {
-	lags := func(w *world) { w.seen(query.Lagging, 101) }
+	lags := func(w *world) { w.seen(report.Lagging, 101) }
 	for name, test := range map[string]struct {
 		fault func(*world)
 		ids   []int32
@@ -188,11 +188,11 @@ func TestActiveControllerMayStopOnlyIfTheBrokersCanFollow(t *testing.T) {
 	}{
 		"all serve":                   {func(*world) {}, []int32{1}, ""},
 		"a leader gets no metadata":   {lags, []int32{1}, "STOP_NEEDS_FAILOVER"},
-		"a follower is silent":        {func(w *world) { w.seen(query.Silent, 102) }, []int32{1}, "STOP_NEEDS_FAILOVER"},
-		"just after a failover":       {func(w *world) { w.seen(query.Unheard, 101) }, []int32{1}, "STOP_NEEDS_FAILOVER"},
+		"a follower is silent":        {func(w *world) { w.seen(report.Silent, 102) }, []int32{1}, "STOP_NEEDS_FAILOVER"},
+		"just after a failover":       {func(w *world) { w.seen(report.Unheard, 101) }, []int32{1}, "STOP_NEEDS_FAILOVER"},
 		"a standby stops":             {lags, []int32{2}, ""},
 		"another broker stops too":    {lags, []int32{1, 105}, "ISR_UNCERTAIN"},
-		"the broker has no replicas":  {func(w *world) { w.seen(query.Lagging, 105) }, []int32{1}, ""},
+		"the broker has no replicas":  {func(w *world) { w.seen(report.Lagging, 105) }, []int32{1}, ""},
 		"the broker recovers its log": {func(w *world) { w.fence(true, 101); lags(w) }, []int32{1}, ""},
 		"an old active controller":    {func(w *world) { w.Members[0].Node.Brokers = nil }, []int32{1}, ""},
 		"a shadow sees no fetches": {func(w *world) { *w = *newShadowWorld(); delete(w.Fetches, 101) }, []int32{1},

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // checkStopLosesMajority fails if too few voters would be left to elect a leader and to commit changes. A voter only
@@ -93,13 +93,13 @@ func (c *cluster) largestFollowing(remains func(Member) bool) int {
 
 // checkStopTakesOffline fails if partitions would have no in-sync replica left.
 func checkStopTakesOffline(checks *checkList, harm stopHarm) {
-	summary := describeRisk(query.StopRisk{Offline: harm.offline.total}) + "."
+	summary := describeRisk(report.StopRisk{Offline: harm.offline.total}) + "."
 	checks.add("STOP_TAKES_OFFLINE", Failure, harm.offline, summary, harm.remedy)
 }
 
 // checkStopBelowMinISR fails if partitions would keep a leader, but refuse producers with acks=all.
 func checkStopBelowMinISR(checks *checkList, harm stopHarm) {
-	summary := describeRisk(query.StopRisk{BelowMinISR: harm.belowMinISR.total}) + "."
+	summary := describeRisk(report.StopRisk{BelowMinISR: harm.belowMinISR.total}) + "."
 	checks.add("STOP_BELOW_MIN_ISR", Failure, harm.belowMinISR, summary, harm.remedy)
 }
 
@@ -147,10 +147,10 @@ func (c *cluster) checkISRsUncertain(checks *checkList, stopping []int32) {
 // doubtAbout reports whether a broker makes the ISRs a poor guide, and returns its condition. A broker that is neither
 // fenced nor known to serve may be dead in its ISRs. It may also lead without learning of the stop, and a controlled
 // shutdown waits for it.
-func (c *cluster) doubtAbout(b *image.Broker, stopping []int32) (condition query.Condition, doubtful bool) {
+func (c *cluster) doubtAbout(b *image.Broker, stopping []int32) (condition report.Condition, doubtful bool) {
 	// This counts even for a broker that is to stop: its copy of the lost metadata may be the only one.
 	if c.knowsLostRecords(b.ID) {
-		return query.KnowsLostRecords, true
+		return report.KnowsLostRecords, true
 	}
 
 	// Without a leader no broker is known to serve, and NO_QUORUM fails already.
@@ -227,7 +227,7 @@ func (c *cluster) checkStopNeedsFollower(checks *checkList, stopping []int32) {
 
 // riskySuccessions tries each in-sync replica that remains after a stop as the next leader of a partition. It returns
 // those that would have too few followers, each with the first follower that is out of sync with it elsewhere.
-func riskySuccessions(margin query.Margin, stopping []int32, outOfSync map[followerOfLeader]bool) []followerOfLeader {
+func riskySuccessions(margin report.Margin, stopping []int32, outOfSync map[followerOfLeader]bool) []followerOfLeader {
 	// If too few replicas remain in any case, another check fails.
 	remaining := without(margin.Serving, stopping...)
 	if len(remaining) < margin.Needed {
@@ -287,7 +287,7 @@ func (c *cluster) checkStopDuringMove(checks *checkList, stopping []int32) {
 }
 
 // makesStopHarmful reports whether the stop of some brokers harms a partition after its move, but not before.
-func (c *cluster) makesStopHarmful(move query.RunningMove, stopping []int32) bool {
+func (c *cluster) makesStopHarmful(move report.RunningMove, stopping []int32) bool {
 	// The move comes from the active controller's report, so the image may not have it.
 	topic, ok := c.img.TopicByName(move.Topic)
 	if !ok {
@@ -299,7 +299,7 @@ func (c *cluster) makesStopHarmful(move query.RunningMove, stopping []int32) boo
 	}
 
 	// Other checks report a partition that would suffer even now.
-	if c.stopMarginOf(topic, &before).Harm(&before, stopping...) != query.Harmless {
+	if c.stopMarginOf(topic, &before).Harm(&before, stopping...) != report.Harmless {
 		return false
 	}
 
@@ -312,5 +312,5 @@ func (c *cluster) makesStopHarmful(move query.RunningMove, stopping []int32) boo
 		dir, _ := before.Directory(broker)
 		after.Directories = append(after.Directories, dir)
 	}
-	return c.stopMarginOf(topic, &after).Harm(&after, stopping...) != query.Harmless
+	return c.stopMarginOf(topic, &after).Harm(&after, stopping...) != report.Harmless
 }

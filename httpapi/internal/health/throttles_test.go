@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -71,7 +71,7 @@ func TestNewReplicaIsThrottledOnPurpose(t *testing.T) {
 }
 
 func TestBalancersThrottleIsNotBlamedAfterItsReplicaHasLeftTheISR(t *testing.T) {
-	for move, want := range map[query.RunningMove]string{
+	for move, want := range map[report.RunningMove]string{
 		{Topic: "t", Partition: 0, To: 104}: "[{wait broker [104]}]",
 		{Topic: "t", Partition: 0, To: 103}: "[{remove-throttle broker [104]}]",
 		{Topic: "t", Partition: 1, To: 104}: "[{remove-throttle broker [104]}]",
@@ -81,7 +81,7 @@ func TestBalancersThrottleIsNotBlamedAfterItsReplicaHasLeftTheISR(t *testing.T) 
 		w.add([]int32{101, 102, 103, 104}, allThree)
 		w.configure(image.ConfigTopic, "t", followerSide.listKey+"=0:104")
 		w.configure(image.ConfigBroker, "", followerSide.rateKey+"=20000")
-		w.balancer(query.GoalsMoving, drain103).Running = []query.RunningMove{move}
+		w.balancer(report.GoalsMoving, drain103).Running = []report.RunningMove{move}
 
 		if got := firstSteps(w.Status(w.img).Checks); got != want {
 			t.Errorf("beside the move %+v, the steps are %s, want %s", move, got, want)

@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/text/shell"
 )
 
@@ -77,7 +77,7 @@ func (c *cluster) addReplicasCommand(fix *remedy, p *partition) {
 	}
 
 	// A held minimum is lower than the real one, and a command by it would cut short the move that is adding replicas.
-	if query.IsHeld(c.img, p.topic) {
+	if report.IsHeld(c.img, p.topic) {
 		return
 	}
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"yakt/controller/events"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -87,10 +87,10 @@ func TestCautionPrecedesEachStepThatWouldTruncateTheLastCopy(t *testing.T) {
 			h.fencedAgo, h.loss.Broker = week-time.Hour, new(int32(101))
 		}, copyOf},
 		"starting": {func(w *world, _ *lossHistory) {
-			w.Members[0].Node.Brokers[101] = query.Account{Condition: query.Starting, Fetching: true}
+			w.Members[0].Node.Brokers[101] = report.Account{Condition: report.Starting, Fetching: true}
 		}, copyOf + " {interrupt-start broker [101]}"},
 		"a failed disk":             {func(w *world, h *lossHistory) { failDisk(w); h.unfencedAgo = time.Hour }, copyOf},
-		"a hung disk":               {func(w *world, _ *lossHistory) { w.fence(false, 101); w.seen(query.Lagging, 101) }, copyOf},
+		"a hung disk":               {func(w *world, _ *lossHistory) { w.fence(false, 101); w.seen(report.Lagging, 101) }, copyOf},
 		"unregistered":              {func(w *world, _ *lossHistory) { w.replay(&records.UnregisterBroker{BrokerID: 101}) }, copyOf},
 		"stopped after a long hang": {func(_ *world, h *lossHistory) { h.fencedAgo, h.inSyncAgo = time.Hour, 2*week }, copyOf},
 
@@ -103,12 +103,12 @@ func TestCautionPrecedesEachStepThatWouldTruncateTheLastCopy(t *testing.T) {
 		"it returned in between": {func(_ *world, h *lossHistory) { h.unfencedAgo, h.fencedAgo = week-time.Second, week-2*time.Second }, ""},
 		"it was in sync before its disk hung": {func(w *world, h *lossHistory) {
 			w.fence(false, 101)
-			w.seen(query.Hung, 101)
+			w.seen(report.Hung, 101)
 			h.inSyncAgo = time.Hour
 		}, ""},
 		"it restarted before its disk hung": {func(w *world, h *lossHistory) {
 			w.fence(false, 101)
-			w.seen(query.Hung, 101)
+			w.seen(report.Hung, 101)
 			h.unfencedAgo = time.Hour
 		}, ""},
 		"it has returned":      {func(w *world, _ *lossHistory) { w.fence(false, 101) }, ""},
@@ -119,7 +119,7 @@ func TestCautionPrecedesEachStepThatWouldTruncateTheLastCopy(t *testing.T) {
 			w.fence(false, 101)
 			w.replay(&records.PartitionChange{TopicID: topicID, Leader: records.LeaderUnchanged, LeaderRecoveryState: -1, ISR: allThree})
 			w.add(allThree, allThree[1:])
-			w.seen(query.Silent, 101)
+			w.seen(report.Silent, 101)
 			h.loss.Broker = new(int32(101))
 		}, ""},
 		"a failed disk without that partition": {func(w *world, h *lossHistory) {

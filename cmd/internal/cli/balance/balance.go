@@ -19,7 +19,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi"
 	"yakt/records/text/printed"
 )
@@ -37,7 +37,7 @@ type Drain struct {
 // Run implements cli.Command.
 func (c *Drain) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	c.partial = c.Partial
-	return c.runForBrokers(ctx, screen, query.GoalDrain, c.Brokers)
+	return c.runForBrokers(ctx, screen, report.GoalDrain, c.Brokers)
 }
 
 // Demote sets the goal that some brokers lead as few partitions as possible.
@@ -48,7 +48,7 @@ type Demote struct {
 
 // Run implements cli.Command.
 func (c *Demote) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	return c.runForBrokers(ctx, screen, query.GoalDemote, c.Brokers)
+	return c.runForBrokers(ctx, screen, report.GoalDemote, c.Brokers)
 }
 
 // Rebalance sets the goal that the load is spread evenly over the brokers.
@@ -68,7 +68,7 @@ func (c *Rebalance) Run(ctx context.Context, screen io.Writer) (cli.Result, erro
 	if err != nil {
 		return nil, err
 	}
-	return c.run(ctx, screen, query.Goal{Kind: query.GoalRebalance, Topics: topics, Except: except})
+	return c.run(ctx, screen, report.Goal{Kind: report.GoalRebalance, Topics: topics, Except: except})
 }
 
 // joinTopicPatterns joins the values of a flag with commas. It refuses a flag that is given, but names nothing:
@@ -91,7 +91,7 @@ type Replicas struct {
 
 // Run implements cli.Command.
 func (c *Replicas) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	return c.run(ctx, screen, query.Goal{Kind: query.GoalReplicas, Topic: c.Topic, Replicas: c.Factor})
+	return c.run(ctx, screen, report.Goal{Kind: report.GoalReplicas, Topic: c.Topic, Replicas: c.Factor})
 }
 
 // Options are the flags of each command that sets a goal.
@@ -135,16 +135,16 @@ func (l Limits) request() httpapi.GoalsRequest {
 }
 
 // runForBrokers is run with one goal of the same kind for each broker.
-func (o *Options) runForBrokers(ctx context.Context, screen io.Writer, kind query.GoalKind, ids []int32) (cli.Result, error) {
-	var goals []query.Goal
+func (o *Options) runForBrokers(ctx context.Context, screen io.Writer, kind report.GoalKind, ids []int32) (cli.Result, error) {
+	var goals []report.Goal
 	for _, id := range ids {
-		goals = append(goals, query.Goal{Kind: kind, Broker: &id})
+		goals = append(goals, report.Goal{Kind: kind, Broker: &id})
 	}
 	return o.run(ctx, screen, goals...)
 }
 
 // run previews, stores or removes goals. Afterwards it writes the file of --plan, or waits for --wait.
-func (o *Options) run(ctx context.Context, screen io.Writer, goals ...query.Goal) (cli.Result, error) {
+func (o *Options) run(ctx context.Context, screen io.Writer, goals ...report.Goal) (cli.Result, error) {
 	if err := o.CheckUndo(o.Undo); err != nil {
 		return nil, err
 	}
@@ -177,7 +177,7 @@ func (o *Options) run(ctx context.Context, screen io.Writer, goals ...query.Goal
 }
 
 // newRequest returns the request for some goals. It refuses flags that contradict each other.
-func (o *Options) newRequest(goals []query.Goal) (httpapi.GoalsRequest, error) {
+func (o *Options) newRequest(goals []report.Goal) (httpapi.GoalsRequest, error) {
 	wantsPlan := o.Plan != ""
 	stores := o.Yes || o.Undo // --yes consents to a new goal. An undo sets none, so it takes effect at once.
 	if wantsPlan && (stores || o.Wait) {
@@ -207,7 +207,7 @@ const planOnStdout = "-"
 // exportPlan writes the moves of a preview to the file of --plan, and returns the result of the command.
 func (o *Options) exportPlan(result *preview) (cli.Result, error) {
 	// The list is never nil, so that a plan without moves has [] instead of null.
-	plan := planFile{Version: 1, Partitions: append([]query.PartitionOrder{}, result.Assignments...)}
+	plan := planFile{Version: 1, Partitions: append([]report.PartitionOrder{}, result.Assignments...)}
 
 	// Another program reads the plan from standard output, so the preview goes to standard error.
 	if o.Plan == planOnStdout {
@@ -225,7 +225,7 @@ func (o *Options) exportPlan(result *preview) (cli.Result, error) {
 
 // waitResult is the result of a command that has shown its preview and waited.
 type waitResult struct {
-	query.Preview
+	report.Preview
 	// Progress is the state of the goals at the end of the wait. It is nil if that is unknown.
 	Progress *progress `json:"progress,omitempty"`
 }
@@ -239,8 +239,8 @@ func (r *waitResult) Text(w io.Writer) {
 
 // planFile is the file that Kafka's tool kafka-reassign-partitions reads.
 type planFile struct {
-	Version    int                    `json:"version"`
-	Partitions []query.PartitionOrder `json:"partitions"`
+	Version    int                     `json:"version"`
+	Partitions []report.PartitionOrder `json:"partitions"`
 }
 
 // Text writes JSON too, since that is the format of the file.
@@ -314,7 +314,7 @@ func (c *Goals) storeChanges(ctx context.Context, cluster *client.Client) error 
 	if c.Pause || c.Resume {
 		request.Pause = &c.Pause // It is false with --resume.
 	}
-	return cluster.Change(ctx, "POST", goalsPath, request, new(query.Preview))
+	return cluster.Change(ctx, "POST", goalsPath, request, new(report.Preview))
 }
 
 // Rate is the value of --rate, in bytes a second.

@@ -23,7 +23,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 )
@@ -178,7 +178,7 @@ func TestPreviewAndPlanChangeNothing(t *testing.T) {
 	c.drain(func(o *Options) { o.Plan = file }, 103).ends(true, "Nothing has changed", file)
 	var plan struct {
 		Version    int
-		Partitions []query.PartitionOrder
+		Partitions []report.PartitionOrder
 	}
 	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &plan) != nil || plan.Version != 1 {
 		t.Fatalf("%s: %v", text, err)
@@ -205,8 +205,8 @@ func TestPreviewAndPlanChangeNothing(t *testing.T) {
 	c.drain(undo, 103).ends(false, "No such goal")
 	c.start(&Replicas{c.options(yes), "order", 3}).ends(false, "does not exist")
 	c.start(&Goals{Flags: c.Flags}).ends(true, "There are no goals")
-	if len(query.Goals(c.Image())) > 0 || fmt.Sprint(c.replicas()) != fmt.Sprint(before) {
-		t.Errorf("the goals are %v, and the replicas %v", query.Goals(c.Image()), c.replicas())
+	if len(report.Goals(c.Image())) > 0 || fmt.Sprint(c.replicas()) != fmt.Sprint(before) {
+		t.Errorf("the goals are %v, and the replicas %v", report.Goals(c.Image()), c.replicas())
 	}
 }
 
@@ -265,7 +265,7 @@ func TestWaitTellsAReachedGoalFromAnUndoneOne(t *testing.T) {
 	var result waitResult
 	command := &Rebalance{Options: c.options(func(o *Options) { o.Yes, o.Wait, o.JSON = true, true, true })}
 	if err := cli.Execute(t.Context(), command, &out, io.Discard); err != nil ||
-		json.Unmarshal([]byte(out.String()), &result) != nil || !result.Stored || result.Progress.State != query.GoalsReached {
+		json.Unmarshal([]byte(out.String()), &result) != nil || !result.Stored || result.Progress.State != report.GoalsReached {
 		t.Errorf("%v: %s", err, &out)
 	}
 }
@@ -338,7 +338,7 @@ func TestBarStaysInOneLineAndKeepsTextHarmless(t *testing.T) {
 	var out strings.Builder
 	b := &progressBar{to: &out, terminal: true}
 	p := new(progress)
-	p.Progress = query.Progress{State: query.GoalsMoving, Moves: 4, MovesLeft: 4}
+	p.Progress = report.Progress{State: report.GoalsMoving, Moves: 4, MovesLeft: 4}
 	b.show(p)
 	p.MovesLeft = 1
 	b.show(p)

@@ -7,7 +7,7 @@ import (
 	"yakt/cmd/internal/cli/events"
 	"yakt/cmd/internal/cli/status"
 	"yakt/cmd/internal/cmdtest"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 )
@@ -46,7 +46,7 @@ func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
 		<-r.ended
 		return lacks(r.text(), []string{"POLICIES_PAUSED", "`yakt policy hold off`"})
 	})
-	if err := lacks(query.GoalsLeft(c.Image())[0], []string{"does not enforce"}); err != nil {
+	if err := lacks(report.GoalsLeft(c.Image())[0], []string{"does not enforce"}); err != nil {
 		t.Error(err)
 	}
 }
@@ -80,7 +80,7 @@ func TestPauseAndResumeSucceedWithNothingToPause(t *testing.T) {
 	// Such a pause stores nothing that would hold up a later policy.
 	c.start(&Goals{Flags: c.Flags, Pause: true}).ends(true)
 	c.start(&SetPolicies{PolicyFlags{Flags: c.Flags}, []string{"repair.after=90m"}}).ends(true, "repair.after is 1 hour 30 minutes.")
-	if query.PoliciesOf(n.Controller().Image(), time.Now(), func(string) bool { return true }).Paused {
+	if report.PoliciesOf(n.Controller().Image(), time.Now(), func(string) bool { return true }).Paused {
 		t.Error("the new policy is paused")
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 
 	"yakt/cmd/internal/cli"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi"
 	"yakt/records/text/escape"
 	"yakt/records/text/printed"
@@ -20,11 +20,11 @@ import (
 
 // preview is the result of a command that sets or removes a goal.
 type preview struct {
-	query.Preview
+	report.Preview
 	// options has the flags of that command.
 	options *Options
 	// goals has the goals that the command names. There is at least one, and all are of the same kind.
-	goals []query.Goal
+	goals []report.Goal
 }
 
 // command returns the command line that sets the goals, with some more flags.
@@ -40,7 +40,7 @@ func (p *preview) command(moreFlags ...string) string {
 }
 
 // hasWork reports whether a preview has anything to do, including what is blocked for now.
-func hasWork(p query.Preview) bool { return p.Moves+p.Drops+p.LeaderChanges+p.Blocked.Count > 0 }
+func hasWork(p report.Preview) bool { return p.Moves+p.Drops+p.LeaderChanges+p.Blocked.Count > 0 }
 
 func (p *preview) Text(w io.Writer) {
 	// The preview of an undo still counts the moves that it cancels, so its numbers would mislead.
@@ -62,7 +62,9 @@ func (p *preview) Text(w io.Writer) {
 // printUndo says what an undo has changed. It cannot end a policy's demotion, so it must not claim that such a broker leads again.
 func (p *preview) printUndo(w io.Writer) {
 	removed := strings.TrimPrefix(p.command(), "yakt ")
-	staysDemoted := func(g query.Goal) bool { return g.Kind == query.GoalDemote && *g.Broker == p.AutomaticDemotion.Broker }
+	staysDemoted := func(g report.Goal) bool {
+		return g.Kind == report.GoalDemote && *g.Broker == p.AutomaticDemotion.Broker
+	}
 	if p.AutomaticDemotion == nil || !slices.ContainsFunc(p.goals, staysDemoted) {
 		cli.Line(w, "The goal `%s` is undone. Its running reassignments are cancelled; finished ones are not reverted.", removed)
 		return
@@ -73,7 +75,7 @@ func (p *preview) printUndo(w io.Writer) {
 }
 
 // printAutomaticDemotion prints the demotion of a sick broker, and how it ends. For nil it prints nothing.
-func printAutomaticDemotion(w io.Writer, d *query.AutomaticDemotion) {
+func printAutomaticDemotion(w io.Writer, d *report.AutomaticDemotion) {
 	if d == nil {
 		return
 	}
@@ -180,7 +182,7 @@ func (p *progress) Text(w io.Writer) {
 		}
 	}
 
-	reached := p.State == query.GoalsReached
+	reached := p.State == report.GoalsReached
 	switch {
 	case reached && p.uneven != "":
 		cli.Line(w, "The balancer cannot improve the balance further, and has removed its throttles. %s", p.uneven)
@@ -200,7 +202,7 @@ func (p *progress) Text(w io.Writer) {
 			"Records with acks=1 may be lost there.", cli.Amount(p.BySteadyISR, "partition"))
 	}
 
-	hasSizes := slices.ContainsFunc(p.Brokers, func(b query.BrokerLoad) bool { return b.Now.Bytes > 0 })
+	hasSizes := slices.ContainsFunc(p.Brokers, func(b report.BrokerLoad) bool { return b.Now.Bytes > 0 })
 	printBrokers(w, p.Brokers, hasSizes)
 	printPartitions(w, "Cannot move now", p.Blocked)
 	printPartitions(w, "Slow or waiting", p.Slow())
@@ -220,12 +222,14 @@ func (p *progress) Text(w io.Writer) {
 }
 
 // isDrainByPolicy reports whether a goal is the drain of a dead broker that the controller has set by itself.
-func isDrainByPolicy(goal query.Goal) bool { return goal.Kind == query.GoalDrain && goal.Policy != "" }
+func isDrainByPolicy(goal report.Goal) bool {
+	return goal.Kind == report.GoalDrain && goal.Policy != ""
+}
 
 // summary returns the state in one line.
 func (p *progress) summary() string {
 	text := string(p.State)
-	if p.State != query.GoalsReached && p.State != query.GoalsPlanning {
+	if p.State != report.GoalsReached && p.State != report.GoalsPlanning {
 		_, doneText := p.Done()
 		text += fmt.Sprintf(", %s, %d running", doneText, len(p.Running))
 	}
@@ -251,7 +255,7 @@ func nextWholeMiB(bytesPerSecond int64) Rate {
 }
 
 // printBrokers prints a table with the load of each broker, now and at the goal. Only with sizes has it a column for data.
-func printBrokers(w io.Writer, brokers []query.BrokerLoad, hasSizes bool) {
+func printBrokers(w io.Writer, brokers []report.BrokerLoad, hasSizes bool) {
 	if len(brokers) == 0 {
 		return
 	}
@@ -291,7 +295,7 @@ func formatChange(now, goal string) string {
 const maxShownPartitions = 10
 
 // printPartitions prints the first partitions of a list below a title, each with its reason. For none it prints nothing.
-func printPartitions(w io.Writer, title string, all query.NamedPartitions) {
+func printPartitions(w io.Writer, title string, all report.NamedPartitions) {
 	if all.Count == 0 {
 		return
 	}

@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"yakt/cmd/internal/cli"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi"
 	"yakt/records/text/printed"
 )
@@ -54,7 +54,7 @@ func (c *TryPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 }
 
 // trial is the response of /v1/policies/try.
-type trial struct{ query.PolicyTrial }
+type trial struct{ report.PolicyTrial }
 
 func (t *trial) Text(w io.Writer) {
 	if len(t.Goals) == 0 {
@@ -83,10 +83,10 @@ func (t *trial) printWork(w io.Writer) {
 	cli.Line(w, "Data to copy:      %s, at %s/s for each broker", printed.Bytes(t.Bytes), printed.ExactBytes(t.Rate))
 	printBrokers(w, t.Brokers, t.Bytes > 0)
 
-	moves := query.NamedPartitions{Count: t.Moves}
+	moves := report.NamedPartitions{Count: t.Moves}
 	for _, move := range t.First {
 		text := fmt.Sprintf("%s from broker %d to broker %d", printed.Bytes(move.Bytes), move.From, move.To)
-		moves.First = append(moves.First, query.NamedPartition{Topic: move.Topic, Partition: move.Partition, Reason: text})
+		moves.First = append(moves.First, report.NamedPartition{Topic: move.Topic, Partition: move.Partition, Reason: text})
 	}
 	printPartitions(w, "Would move", moves)
 	printPartitions(w, "Could not move", t.Blocked)

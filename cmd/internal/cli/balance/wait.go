@@ -20,7 +20,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi"
 	"yakt/records/text/escape"
 	"yakt/wire/minrate"
@@ -80,7 +80,7 @@ func isRefusal(err error) bool {
 
 // waitForGoals shows the progress until the goals are reached, or will not be without the operator. It follows the given
 // goals, or if those are nil, the ones that are stored at first. It returns the last progress, or nil if that is unknown.
-func waitForGoals(ctx context.Context, cluster *client.Client, screen io.Writer, goals []query.Goal) (*progress, error) {
+func waitForGoals(ctx context.Context, cluster *client.Client, screen io.Writer, goals []report.Goal) (*progress, error) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	bar := newProgressBar(screen)
@@ -100,17 +100,17 @@ func waitForGoals(ctx context.Context, cluster *client.Client, screen io.Writer,
 			return nil, fmt.Errorf("%w\nthe progress is unknown; stored goals stay, and `yakt goals` shows them", err)
 		}
 
-		if current.Endless != "" && current.State != query.GoalsPaused {
+		if current.Endless != "" && current.State != report.GoalsPaused {
 			return current, errors.New("stopped waiting, and the goals stay stored. " + current.Endless)
 		}
 
 		switch current.State {
-		case query.GoalsReached:
+		case report.GoalsReached:
 			err := current.confirmReached(ctx, cluster, goals)
 			return current, err
-		case query.GoalsPaused:
+		case report.GoalsPaused:
 			return current, errors.New("the goals are paused; run `yakt goals --resume` to continue")
-		case query.GoalsBlocked:
+		case report.GoalsBlocked:
 			if time.Since(lastUnblocked) >= cluster.Timeout {
 				return current, fmt.Errorf("the goals have been blocked for %v; they stay stored, and continue automatically once the "+
 					"cause is fixed",
@@ -131,7 +131,7 @@ func waitForGoals(ctx context.Context, cluster *client.Client, screen io.Writer,
 // The controller also reports the state "reached" if it has no goals. A goal may be gone because its work is done, but
 // also because somebody has undone it. So the command asks for a preview of each goal that is gone. Otherwise --wait
 // could succeed for a drain whose broker still has replicas.
-func (p *progress) confirmReached(ctx context.Context, cluster *client.Client, goals []query.Goal) error {
+func (p *progress) confirmReached(ctx context.Context, cluster *client.Client, goals []report.Goal) error {
 	for _, goal := range goals {
 		if p.isStored(goal) {
 			continue
@@ -151,14 +151,14 @@ func (p *progress) confirmReached(ctx context.Context, cluster *client.Client, g
 }
 
 // isStored reports whether the controller still has a goal.
-func (p *progress) isStored(goal query.Goal) bool {
-	return slices.ContainsFunc(p.Goals, func(stored query.Goal) bool { return stored.String() == goal.String() })
+func (p *progress) isStored(goal report.Goal) bool {
+	return slices.ContainsFunc(p.Goals, func(stored report.Goal) bool { return stored.String() == goal.String() })
 }
 
 // checkNoWorkLeft returns the preview of a goal that is no longer stored. It fails if the goal would still mean work.
-func checkNoWorkLeft(ctx context.Context, cluster *client.Client, goal query.Goal) (query.Preview, error) {
-	var remaining query.Preview
-	request := httpapi.GoalsRequest{Add: []query.Goal{goal}} // Without Store, the request changes nothing.
+func checkNoWorkLeft(ctx context.Context, cluster *client.Client, goal report.Goal) (report.Preview, error) {
+	var remaining report.Preview
+	request := httpapi.GoalsRequest{Add: []report.Goal{goal}} // Without Store, the request changes nothing.
 	err := cluster.Change(ctx, "POST", goalsPath, request, &remaining)
 
 	problem, _ := errors.AsType[*client.Problem](err)
@@ -231,7 +231,7 @@ func (b *progressBar) needsLine(p *progress, state, line string) bool {
 
 	// On a terminal the bar has the numbers. A line is only needed to explain why moves wait or are too slow.
 	if b.terminal {
-		explainsDelay := p.Reason != "" || p.RateNeeded > 0 || p.State == query.GoalsBlocked
+		explainsDelay := p.Reason != "" || p.RateNeeded > 0 || p.State == report.GoalsBlocked
 		return stateChanged && explainsDelay
 	}
 

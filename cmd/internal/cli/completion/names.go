@@ -13,7 +13,7 @@ import (
 	"yakt/cmd/internal/cli/resources"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // Timeout is the longest time for which Tab should block the shell while a cluster does not answer.
@@ -50,7 +50,7 @@ func expand(word string) string {
 // policyNames returns the name of each policy, with the = that follows it. They are the same in each cluster.
 func policyNames() []string {
 	var words []string
-	policies := query.PoliciesOf(&image.Image{}, time.Time{}, func(string) bool { return false })
+	policies := report.PoliciesOf(&image.Image{}, time.Time{}, func(string) bool { return false })
 	for _, name := range slices.Sorted(maps.Keys(policies.Values)) {
 		words = append(words, name+"=")
 	}

@@ -12,14 +12,14 @@ import (
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/connect/client"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // testQuorum returns a quorum with node 1 as the leader and a broker. Each voter had the whole log
 // the given number of milliseconds ago.
 func testQuorum(caughtUpAgo ...int64) *client.Quorum {
 	q := &client.Quorum{Cluster: cmdtest.SomeClusterID, Leader: 1, Epoch: 3, End: 100,
-		Brokers: []query.StopRisk{{Broker: 101}}}
+		Brokers: []report.StopRisk{{Broker: 101}}}
 	for i, ago := range caughtUpAgo {
 		q.Members = append(q.Members, client.Member{
 			ID:        int32(i + 1),

@@ -17,7 +17,7 @@ import (
 	"yakt/cmd/internal/cli/data"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/connect/client"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 	"yakt/raftlog"
@@ -90,7 +90,7 @@ func statusOf(t *testing.T, brokers string, observers ...[3]int64) (*client.Quor
 	t.Helper()
 	resp := leaderResponse(observers...)
 	if brokers != "" {
-		resp.UnknownTags.Set(query.StopRisksTag, []byte(brokers))
+		resp.UnknownTags.Set(report.StopRisksTag, []byte(brokers))
 	}
 	return statusFrom(t, resp)
 }

@@ -13,7 +13,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi"
 )
 
@@ -69,7 +69,7 @@ func startingBrokers(ctx context.Context, cluster *client.Client) map[int32]bool
 
 	starting := map[int32]bool{}
 	for _, b := range health.Brokers {
-		starting[b.ID] = b.Reason == query.Starting
+		starting[b.ID] = b.Reason == report.Starting
 	}
 	return starting
 }

@@ -14,7 +14,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/risks"
 )
 
@@ -175,16 +175,16 @@ func readPlannedMoves(ctx context.Context, cluster *client.Client, wanted reassi
 
 // localMoveRisks judges a plan by what an older controller shows: the replicas, and the states of the brokers.
 func localMoveRisks(ctx context.Context, cluster *client.Client, moves []plannedMove) ([]risks.Risk, error) {
-	var forecast query.Forecast
+	var forecast report.Forecast
 	var receivers []int32
 	for _, m := range moves {
-		order := query.PartitionOrder{Topic: m.wanted.Topic, Partition: m.wanted.Partition, Replicas: m.wanted.Replicas}
-		forecast.Moves = append(forecast.Moves, query.MoveForecast{PartitionOrder: order, Factor: len(m.present.target())})
+		order := report.PartitionOrder{Topic: m.wanted.Topic, Partition: m.wanted.Partition, Replicas: m.wanted.Replicas}
+		forecast.Moves = append(forecast.Moves, report.MoveForecast{PartitionOrder: order, Factor: len(m.present.target())})
 		receivers = append(receivers, except(m.wanted.Replicas, m.present.original())...)
 	}
 	slices.Sort(receivers)
 	for _, id := range slices.Compact(receivers) {
-		forecast.Receivers = append(forecast.Receivers, query.ReceiverForecast{Broker: id})
+		forecast.Receivers = append(forecast.Receivers, report.ReceiverForecast{Broker: id})
 	}
 
 	registered, err := readList[broker](ctx, cluster, "/v1/brokers", "brokers", nil)

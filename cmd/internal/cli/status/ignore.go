@@ -30,7 +30,7 @@ func parseCodes(values []string) ([]string, error) {
 }
 
 // ignore takes the warnings with some codes out of the verdict and the summary. They stay among the checks.
-func (r *report) ignore(codes []string) {
+func (r *outcome) ignore(codes []string) {
 	var counting []httpapi.HealthCheck
 	for _, check := range r.Checks {
 		switch {

@@ -36,7 +36,7 @@ func TestIgnoreAcceptsWarningsButNoFailure(t *testing.T) {
 func TestReportOfAnEarlierReleaseIsPrintedWhole(t *testing.T) {
 	check := httpapi.HealthCheck{Code: "DISK_LOW", Severity: "warning", Summary: "Little is free.", Remedy: "Free some."}
 	var out strings.Builder
-	report{Health: &httpapi.Health{Verdict: "warning", Summary: check.Summary, Checks: []httpapi.HealthCheck{check}}}.Text(&out)
+	outcome{Health: &httpapi.Health{Verdict: "warning", Summary: check.Summary, Checks: []httpapi.HealthCheck{check}}}.Text(&out)
 
 	want := "WARNING: Little is free.\n\n[warning] DISK_LOW: Little is free.\n    Remedy: Free some.\n"
 	if !strings.HasPrefix(out.String(), want) {
@@ -46,7 +46,7 @@ func TestReportOfAnEarlierReleaseIsPrintedWhole(t *testing.T) {
 
 func TestIgnoreKeepsTheCautionInTheSummary(t *testing.T) {
 	check := httpapi.HealthCheck{Code: "BROKER_FENCED", Severity: "warning", Summary: "Broker 1 is fenced."}
-	r := report{Health: &httpapi.Health{Verdict: "warning", Summary: check.Summary + " Copy first.", Checks: []httpapi.HealthCheck{check}}}
+	r := outcome{Health: &httpapi.Health{Verdict: "warning", Summary: check.Summary + " Copy first.", Checks: []httpapi.HealthCheck{check}}}
 	r.Overview.Headline = []string{"Copy first.", check.Summary}
 	r.ignore([]string{check.Code})
 

@@ -19,7 +19,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi"
 	"yakt/records/text/escape"
 	"yakt/records/text/printed"
@@ -75,8 +75,8 @@ func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 	return nil, noAnswer(latest.err)
 }
 
-// report is the outcome of asking for the health. If there is an answer, it is also the result of Status.
-type report struct {
+// outcome is the result of asking for the health. If there is an answer, Status prints it.
+type outcome struct {
 	*httpapi.Health
 	// Ignored has the codes of the warnings that do not count, because of --ignore.
 	Ignored []string `json:"ignored,omitempty"`
@@ -85,14 +85,14 @@ type report struct {
 }
 
 // askHealth returns the health from the node that knows best.
-func (c *Status) askHealth(ctx context.Context, cluster *client.Client) report {
+func (c *Status) askHealth(ctx context.Context, cluster *client.Client) outcome {
 	freshness := func(h *httpapi.Health) (bool, int64) { return h.Stale, h.Offset }
 	health, err := ask(ctx, cluster, healthPath, freshness)
 	if err != nil {
-		return report{err: err}
+		return outcome{err: err}
 	}
 
-	answer := report{Health: health}
+	answer := outcome{Health: health}
 	answer.ignore(c.Ignore)
 	return answer
 }
@@ -115,7 +115,7 @@ func (r noAnswerReport) Text(w io.Writer) {
 }
 
 // wait asks again until all is well, and returns the last answer. It ends early if waiting cannot help.
-func (c *Status) wait(ctx context.Context, cluster *client.Client, latest report, screen io.Writer) report {
+func (c *Status) wait(ctx context.Context, cluster *client.Client, latest outcome, screen io.Writer) outcome {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 
@@ -141,7 +141,7 @@ func (c *Status) wait(ctx context.Context, cluster *client.Client, latest report
 }
 
 // worthWaiting reports whether something is wrong that may pass. Wrong credentials will not.
-func (r report) worthWaiting() bool {
+func (r outcome) worthWaiting() bool {
 	if r.err != nil {
 		return !isUnauthorized(r.err)
 	}
@@ -149,7 +149,7 @@ func (r report) worthWaiting() bool {
 }
 
 // reasonToWait says in one line what is wrong.
-func (r report) reasonToWait() string {
+func (r outcome) reasonToWait() string {
 	if r.err == nil {
 		return r.Summary
 	}
@@ -189,7 +189,7 @@ func (c *Status) watch(ctx context.Context, cluster *client.Client, w io.Writer)
 }
 
 // fingerprint returns a text that changes when the status has changed in more than details, such as its offset.
-func (r report) fingerprint() string {
+func (r outcome) fingerprint() string {
 	if r.err != nil {
 		return "no answer"
 	}
@@ -201,7 +201,7 @@ func (r report) fingerprint() string {
 }
 
 // printChange prints one status of --watch: as a line of JSON, or as text below the time.
-func (c *Status) printChange(w io.Writer, latest report) error {
+func (c *Status) printChange(w io.Writer, latest outcome) error {
 	var result cli.Result = latest
 	if latest.err != nil {
 		result = newNoAnswerReport(latest.err)
@@ -216,7 +216,7 @@ func (c *Status) printChange(w io.Writer, latest report) error {
 	return err
 }
 
-func (r report) Text(w io.Writer) {
+func (r outcome) Text(w io.Writer) {
 	headline := r.headline()
 	cli.Line(w, "%s: %s", strings.ToUpper(string(r.Verdict)), headline[0])
 	for _, line := range headline[1:] {
@@ -245,7 +245,7 @@ func (r report) Text(w io.Writer) {
 }
 
 // headline returns the first lines of the status. An earlier release only sends a summary.
-func (r report) headline() []string {
+func (r outcome) headline() []string {
 	if len(r.Overview.Headline) == 0 {
 		return []string{r.Summary}
 	}
@@ -254,7 +254,7 @@ func (r report) headline() []string {
 
 // arrangedChecks returns the checks in the order of the overview, and with its remedies. If the overview is missing or
 // does not fit, it returns them as they are.
-func (r report) arrangedChecks() []httpapi.HealthCheck {
+func (r outcome) arrangedChecks() []httpapi.HealthCheck {
 	var arranged []httpapi.HealthCheck
 	for _, section := range r.Overview.Sections {
 		if section.Check >= 0 && section.Check < len(r.Checks) {
@@ -271,7 +271,7 @@ func (r report) arrangedChecks() []httpapi.HealthCheck {
 }
 
 // printControllers prints one line that has each controller with its role, or with the reason why it has none.
-func (r report) printControllers(w io.Writer) {
+func (r outcome) printControllers(w io.Writer) {
 	var controllers []string
 	for _, controller := range r.Controllers {
 		state := controller.Role
@@ -298,7 +298,7 @@ func (r report) printControllers(w io.Writer) {
 }
 
 // printVersions prints one line with the versions of the controllers that have answered.
-func (r report) printVersions(w io.Writer) {
+func (r outcome) printVersions(w io.Writer) {
 	idsOf := map[string][]string{}
 	for _, controller := range r.Controllers {
 		if controller.Reachable {
@@ -317,7 +317,7 @@ func (r report) printVersions(w io.Writer) {
 }
 
 // printCounts prints how many brokers and partitions there are, and how many of them are well.
-func (r report) printCounts(w io.Writer) {
+func (r outcome) printCounts(w io.Writer) {
 	counts := r.Counts
 	unknown := ""
 	if counts.UnknownBrokers > 0 {
@@ -343,9 +343,9 @@ func (r report) printCounts(w io.Writer) {
 const maxShownDisks = 12
 
 // printDisks prints the fullest log directories of the brokers.
-func printDisks(w io.Writer, disks []query.Disk) {
+func printDisks(w io.Writer, disks []report.Disk) {
 	fullestFirst := slices.Clone(disks)
-	slices.SortStableFunc(fullestFirst, func(a, b query.Disk) int { return b.Percent - a.Percent })
+	slices.SortStableFunc(fullestFirst, func(a, b report.Disk) int { return b.Percent - a.Percent })
 	shown := fullestFirst[:min(len(disks), maxShownDisks)]
 
 	title := "disks:"

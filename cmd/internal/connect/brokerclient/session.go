@@ -11,7 +11,7 @@ import (
 
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // metadataWithPermissions is the first version of Metadata that lists the permissions on topics (KIP-430).
@@ -35,17 +35,17 @@ func (s *Session) Close() { s.c.Close() }
 
 // Client returns the identity by which the broker authorizes this session. The broker tells that to the active controller
 // with each request that it forwards. The result is empty if that controller runs a release which does not send it back.
-func (s *Session) Client(ctx context.Context) (identity query.BrokerClient, _ error) {
+func (s *Session) Client(ctx context.Context) (identity report.BrokerClient, _ error) {
 	if !s.c.offers(kmsg.DescribeQuorum, anyVersion) {
 		return identity, nil
 	}
-	resp, err := s.c.request(ctx, client.NewDescribeQuorum(query.ClientTag))
+	resp, err := s.c.request(ctx, client.NewDescribeQuorum(report.ClientTag))
 	if err != nil {
 		return identity, listenerError(s.c.listener, err)
 	}
 
 	resp.(*kmsg.DescribeQuorumResponse).UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == query.ClientTag {
+		if tag == report.ClientTag {
 			err = json.Unmarshal(value, &identity)
 		}
 	})

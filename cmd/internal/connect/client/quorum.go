@@ -12,7 +12,7 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/controller"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -46,7 +46,7 @@ type Quorum struct {
 
 	// Brokers has each registered broker, with what its stop would do to its partitions. It is nil if the leader has
 	// not reported them.
-	Brokers []query.StopRisk `json:"-"`
+	Brokers []report.StopRisk `json:"-"`
 
 	// stops says for each node whether it is safe to stop. It is nil if no controller has sent that.
 	stops nodeStops
@@ -84,7 +84,7 @@ type Member struct {
 	// State is "ok", or a word for each thing that is wrong with the member, with commas between them.
 	State string `json:"state"`
 	// Broker is the member's entry in Quorum.Brokers. It is nil if that is unknown, or if the member is no broker.
-	Broker *query.StopRisk `json:"broker"`
+	Broker *report.StopRisk `json:"broker"`
 	// Snapshot is the one that the member is receiving or loading, or nil.
 	Snapshot *Snapshot `json:"snapshot,omitempty"`
 

@@ -13,7 +13,7 @@ import (
 
 	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi"
 )
 
@@ -42,7 +42,7 @@ const (
 
 // DescribeStops is like Describe, and also says in each member whether it is safe to stop.
 func (c *Client) DescribeStops(ctx context.Context) (*Quorum, error) {
-	q, err := c.Describe(ctx, query.StopRisksTag, StopsTag, SnapshotsTag)
+	q, err := c.Describe(ctx, report.StopRisksTag, StopsTag, SnapshotsTag)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func (q *Quorum) judgeVotersLocally(reachable map[int32]bool) nodeStops {
 // judgeBrokerLocally returns the answer and its reason for a broker that no controller has judged. risk is nil if the
 // leader has reported none. The answer is never Safe: an older YAKt computes the risk as if brokers that have crashed
 // or lack metadata could take over, so a risk of zero proves nothing.
-func judgeBrokerLocally(risk *query.StopRisk) (StopAnswer, string) {
+func judgeBrokerLocally(risk *report.StopRisk) (StopAnswer, string) {
 	endangered := 0
 	if risk != nil {
 		endangered = risk.Offline + risk.BelowMinISR
@@ -149,9 +149,9 @@ func judgeBrokerLocally(risk *query.StopRisk) (StopAnswer, string) {
 }
 
 // addCondition adds to State the reason why a member does not serve, unless State says so already.
-func (m *Member) addCondition(condition query.Condition) {
+func (m *Member) addCondition(condition report.Condition) {
 	// State has its own word, "waiting", for a broker that knows lost records.
-	if condition == query.Serving || condition == query.KnowsLostRecords {
+	if condition == report.Serving || condition == report.KnowsLostRecords {
 		return
 	}
 	if strings.Contains(m.State, string(condition)) {

@@ -15,7 +15,7 @@ import (
 
 	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -121,7 +121,7 @@ func (q *Quorum) Fill(resp *kmsg.DescribeQuorumResponse) error {
 	view := View{tags: resp.UnknownTags}
 	q.fillSnapshots(view)
 	q.stops = Field[nodeStops](view, StopsTag)
-	if risks := taggedField(&resp.UnknownTags, query.StopRisksTag); risks != nil {
+	if risks := taggedField(&resp.UnknownTags, report.StopRisksTag); risks != nil {
 		if err := json.Unmarshal(risks, &q.Brokers); err != nil {
 			return fmt.Errorf("the response to DescribeQuorum has an invalid list of brokers: %w", err)
 		}

@@ -14,7 +14,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/wire/minrate"
 )
 
@@ -140,7 +140,7 @@ func observe(ctx context.Context, cluster *client.Client, addr string, known *ta
 	defer cancel()
 	winner := *cluster
 	winner.Servers = []string{addr}
-	quorum, err := winner.DescribeOnce(describing, query.StopRisksTag) // With this tag, the leader marks the brokers.
+	quorum, err := winner.DescribeOnce(describing, report.StopRisksTag) // With this tag, the leader marks the brokers.
 	if err == nil {
 		seen.yakt = quorum
 	}

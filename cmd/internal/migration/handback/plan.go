@@ -22,7 +22,7 @@ import (
 	"yakt/cmd/internal/migration/oldcontrollers"
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/raftlog"
 	"yakt/records"
 )
@@ -133,8 +133,8 @@ func (m *Member) checkGoals(ctx context.Context) (problems []string) {
 		if progress == nil {
 			return nil // This node no longer leads, so it will commit nothing.
 		}
-		isIdle := progress.State == query.GoalsReached || progress.State == query.GoalsPaused
-		if isIdle && !query.Throttling(m.controller.Image()) {
+		isIdle := progress.State == report.GoalsReached || progress.State == report.GoalsPaused
+		if isIdle && !report.Throttling(m.controller.Image()) {
 			return nil
 		}
 		if peers.Pause(ctx, balancerPollInterval) {
@@ -155,7 +155,7 @@ func (m *Member) checkGoals(ctx context.Context) (problems []string) {
 // checkHeldTopics returns a problem while a topic's min.insync.replicas is lowered for a move. Apache's controller would never
 // raise it again, and the topic would acknowledge messages on one replica for good.
 func checkHeldTopics(img *image.Image) (problems []string) {
-	held := query.HeldTopics(img)
+	held := report.HeldTopics(img)
 	if len(held) == 0 {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // Report is the state of all controllers and brokers.
@@ -185,7 +185,7 @@ func (s *search) describeAt(ctx context.Context, role takeover.Role) *client.Quo
 
 	controllers := *s.cluster
 	controllers.Servers = s.addresses(role)
-	quorum, err := controllers.DescribeOnce(ctx, query.StopRisksTag) // With this tag, YAKt's leader lists all brokers.
+	quorum, err := controllers.DescribeOnce(ctx, report.StopRisksTag) // With this tag, YAKt's leader lists all brokers.
 	if err != nil {
 		return nil
 	}

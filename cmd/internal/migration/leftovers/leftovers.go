@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // maxNamed limits the partitions that a warning lists.
@@ -21,7 +21,7 @@ const maxNamed = 10
 
 // Warnings returns the lines that an operator must read before a hand-back, or nil.
 func Warnings(img *image.Image) []string {
-	lines := query.GoalsLeft(img)
+	lines := report.GoalsLeft(img)
 
 	if partitions := listPartitionsAtRisk(img); partitions != "" {
 		lines = append(lines, "Some partitions are offline because a broker no longer has their log directory: "+partitions+". "+
@@ -29,7 +29,7 @@ func Warnings(img *image.Image) []string {
 			"Give these partitions a leader first, as `yakt status` says, or keep that broker stopped.")
 	}
 
-	if brokers := slices.Sorted(maps.Keys(query.BrokersWithNewReplicas(img))); len(brokers) > 0 {
+	if brokers := slices.Sorted(maps.Keys(report.BrokersWithNewReplicas(img))); len(brokers) > 0 {
 		lines = append(lines, fmt.Sprintf("These brokers have replicas of offline partitions in a new log directory: %v. "+
 			"Apache's controller may never learn of that directory, and could then not elect these replicas even when they are in "+
 			"sync. Give these partitions a leader first, or restart the brokers once the partitions have a leader.", brokers))

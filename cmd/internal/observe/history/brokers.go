@@ -9,7 +9,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -178,7 +178,7 @@ func (op *operation) restarted(broker int32) bool {
 			break
 		}
 	}
-	unclean = unclean || query.IsCrashedLastMember(op.before(), broker)
+	unclean = unclean || report.IsCrashedLastMember(op.before(), broker)
 	collections.Put(&op.restarts, broker, unclean)
 	return unclean
 }

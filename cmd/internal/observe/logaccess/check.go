@@ -11,7 +11,7 @@ import (
 	"yakt/cmd/internal/connect/brokerclient"
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -40,7 +40,7 @@ type check struct {
 type result struct {
 	// err says why the broker could not be asked. The other fields are then empty.
 	err    error
-	access query.LogAccess
+	access report.LogAccess
 	// denials counts the topics that the broker has denied.
 	denials int
 	// isIncomplete says that a repeat may soon confirm more.
@@ -71,7 +71,7 @@ func (c *check) checkRoute(ctx context.Context, route brokerclient.Route, isCurr
 	ctx, cancel := context.WithTimeout(ctx, routeTimeout)
 	defer cancel()
 
-	var previous query.LogAccess
+	var previous report.LogAccess
 	if isCurrent && c.before.access != nil {
 		previous = *c.before.access
 	}
@@ -94,7 +94,7 @@ func (c *check) checkRoute(ctx context.Context, route brokerclient.Route, isCurr
 		client = previous.Client
 	}
 
-	r := result{access: query.LogAccess{Client: client}, isIncomplete: c.checker.needsIdentity(c.img) && client.Principal == ""}
+	r := result{access: report.LogAccess{Client: client}, isIncomplete: c.checker.needsIdentity(c.img) && client.Principal == ""}
 	if err := c.checkClasses(ctx, session, previous, &r); err != nil {
 		return result{err: err}
 	}
@@ -104,9 +104,9 @@ func (c *check) checkRoute(ctx context.Context, route brokerclient.Route, isCurr
 	return r
 }
 
-func (c *check) identify(ctx context.Context, session *brokerclient.Session) (query.BrokerClient, error) {
+func (c *check) identify(ctx context.Context, session *brokerclient.Session) (report.BrokerClient, error) {
 	if !c.checker.needsIdentity(c.img) {
-		return query.BrokerClient{}, nil
+		return report.BrokerClient{}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
 	defer cancel()
@@ -114,12 +114,12 @@ func (c *check) identify(ctx context.Context, session *brokerclient.Session) (qu
 }
 
 // isSettled reports whether the broker has had the time to learn the present class of a topic.
-func (c *check) isSettled(client query.BrokerClient, topic string) bool {
+func (c *check) isSettled(client report.BrokerClient, topic string) bool {
 	return client.ClassOf(c.settled, topic) == client.ClassOf(c.img, topic)
 }
 
 // checkClasses concludes the permission for each class from the answer about its probe.
-func (c *check) checkClasses(ctx context.Context, session *brokerclient.Session, previous query.LogAccess, r *result) error {
+func (c *check) checkClasses(ctx context.Context, session *brokerclient.Session, previous report.LogAccess, r *result) error {
 	client := r.access.Client
 	probes := c.checker.probes.of(c.img, client)
 	names := slices.DeleteFunc([]string{probes.open, probes.restricted}, func(name string) bool { return name == "" })
@@ -129,29 +129,29 @@ func (c *check) checkClasses(ctx context.Context, session *brokerclient.Session,
 	}
 	r.denials += len(names) - len(readable)
 
-	permission := func(probe string, previous query.Permission, isAssumedAllowed bool) query.Permission {
+	permission := func(probe string, previous report.Permission, isAssumedAllowed bool) report.Permission {
 		switch {
 		case probe == "":
 		case !readable[probe]:
-			return query.Denied
+			return report.Denied
 		case c.isSettled(client, probe):
-			return query.Allowed
+			return report.Allowed
 		default:
 			// A broker that has yet to apply a new ACL allows the topic, and must not be taken for one that ignores ACLs.
 			r.isIncomplete = true
-			if previous == query.Allowed {
+			if previous == report.Allowed {
 				return previous
 			}
 		}
 		if isAssumedAllowed {
 			return ""
 		}
-		return query.Denied
+		return report.Denied
 	}
 
 	own := c.checker.Authorizer
 	caller := access.Caller{Principal: client.Principal, Host: client.Host}
-	allowsWithoutACL := own.Allowed(new(image.Image), caller, access.Read, access.Topic(query.UnnamedTopic))
+	allowsWithoutACL := own.Allowed(new(image.Image), caller, access.Read, access.Topic(report.UnnamedTopic))
 	r.access.Open = permission(probes.open, previous.Open, allowsWithoutACL || client.Principal == "")
 	if client.Principal != "" {
 		r.access.Restricted = permission(probes.restricted, previous.Restricted, own.Trusts(caller))
@@ -160,10 +160,10 @@ func (c *check) checkClasses(ctx context.Context, session *brokerclient.Session,
 }
 
 // checkSample finds topics that the broker denies although their class is allowed.
-func (c *check) checkSample(ctx context.Context, session *brokerclient.Session, previous query.LogAccess, r *result) error {
+func (c *check) checkSample(ctx context.Context, session *brokerclient.Session, previous report.LogAccess, r *result) error {
 	// Asking about any other topic would only fill the broker's log with denials.
 	isExpected := func(name string) bool {
-		return r.access.Permission(r.access.Client.ClassOf(c.img, name)) == query.Allowed && c.isSettled(r.access.Client, name)
+		return r.access.Permission(r.access.Client.ClassOf(c.img, name)) == report.Allowed && c.isSettled(r.access.Client, name)
 	}
 	var names []string
 	names, r.cursor = c.sample(previous.DeniedTopics)

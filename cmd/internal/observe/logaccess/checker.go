@@ -17,7 +17,7 @@ import (
 	"yakt/cmd/internal/connect/brokerclient"
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 const (
@@ -57,13 +57,13 @@ type Checker struct {
 // brokerState has the results of the checks of one broker. They outlast its processes, since a log matters most while it is down.
 type brokerState struct {
 	// access is nil while nothing is confirmed.
-	access *query.LogAccess
+	access *report.LogAccess
 	// failure is the error in access, or nil.
 	failure error
 	// failingSince is the start of the first failed check since the last success or fencing, or zero.
 	failingSince time.Time
 	// client is the last known identity at the broker.
-	client query.BrokerClient
+	client report.BrokerClient
 	// cursor is the name of the topic with which the next sample begins.
 	cursor string
 
@@ -88,11 +88,11 @@ type inputs struct {
 }
 
 // Results returns the access to each broker about which something is confirmed.
-func (c *Checker) Results() map[int32]query.LogAccess {
+func (c *Checker) Results() map[int32]report.LogAccess {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	results := map[int32]query.LogAccess{}
+	results := map[int32]report.LogAccess{}
 	for id, state := range c.brokers {
 		if state.access != nil {
 			results[id] = *state.access
@@ -157,7 +157,7 @@ func (c *Checker) pollBroker(ctx context.Context, img *image.Image, b *image.Bro
 		c.brokers[b.ID] = state
 	}
 	if err := c.Client.CanAsk(b); err != nil {
-		state.access, state.failure = &query.LogAccess{Error: err.Error()}, err
+		state.access, state.failure = &report.LogAccess{Error: err.Error()}, err
 		return
 	}
 	if b.Fenced {
@@ -246,7 +246,7 @@ func (s *brokerState) noteResult(r result, began time.Time) {
 	case isSilence(r.err):
 		s.access, s.failure = nil, nil // The broker may hang, which says nothing about the access.
 	default:
-		s.access, s.failure = &query.LogAccess{Error: r.err.Error()}, r.err
+		s.access, s.failure = &report.LogAccess{Error: r.err.Error()}, r.err
 	}
 }
 

@@ -23,13 +23,13 @@ import (
 	"yakt/cmd/internal/connect/security"
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/integration/harness"
 	"yakt/records"
 	"yakt/wire"
 )
 
-var controllerClient = query.BrokerClient{Principal: "User:controller", Host: "10.0.0.1"}
+var controllerClient = report.BrokerClient{Principal: "User:controller", Host: "10.0.0.1"}
 
 // world has a checker, and the broker 101 that it checks. The fields below mu are the broker's.
 type world struct {
@@ -128,7 +128,7 @@ func (w *world) createTopics(prefix string, count int) {
 }
 
 // pass lets some time go by, and returns the result for the broker then.
-func (w *world) pass(d time.Duration) (result query.LogAccess, isChecked bool) {
+func (w *world) pass(d time.Duration) (result report.LogAccess, isChecked bool) {
 	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(time.Second) {
 		w.Poll(w.t.Context(), w.img, w.now)
 		w.Wait()
@@ -137,7 +137,7 @@ func (w *world) pass(d time.Duration) (result query.LogAccess, isChecked bool) {
 	return result, isChecked
 }
 
-func (w *world) expect(after time.Duration, open, restricted query.Permission) {
+func (w *world) expect(after time.Duration, open, restricted report.Permission) {
 	w.t.Helper()
 	if got, isChecked := w.pass(after); !isChecked || got.Error != "" || got.Open != open || got.Restricted != restricted {
 		w.t.Fatalf("got %+v, want %q for open topics and %q for restricted ones", got, open, restricted)
@@ -172,7 +172,7 @@ func (w *world) Begin(_ context.Context, _ wire.Caller, req kmsg.Request) (func(
 			return func() (kmsg.Response, error) { return nil, errors.New("no controller") }, true
 		}
 		text, _ := json.Marshal(controllerClient)
-		resp.UnknownTags.Set(query.ClientTag, text)
+		resp.UnknownTags.Set(report.ClientTag, text)
 	case *kmsg.MetadataResponse:
 		if req.(*kmsg.MetadataRequest).AllowAutoTopicCreation {
 			w.t.Error("the check can create topics")
@@ -200,13 +200,13 @@ func TestTheBrokersSettingsDecideAndNotTheControllers(t *testing.T) {
 	superUser, open, closed := authorizer("User:controller", ""), authorizer("", "true"), authorizer("", "")
 	for name, tc := range map[string]struct {
 		ofController, ofBroker *access.Authorizer
-		open, restricted       query.Permission
+		open, restricted       report.Permission
 	}{
-		"open by default":                {closed, open, query.Allowed, query.Denied},
-		"closed by default":              {open, closed, query.Denied, query.Denied},
-		"super user only at the broker":  {closed, superUser, query.Allowed, query.Allowed},
-		"super user only at controllers": {superUser, open, query.Allowed, query.Denied},
-		"broker without an authorizer":   {closed, nil, query.Allowed, query.Allowed},
+		"open by default":                {closed, open, report.Allowed, report.Denied},
+		"closed by default":              {open, closed, report.Denied, report.Denied},
+		"super user only at the broker":  {closed, superUser, report.Allowed, report.Allowed},
+		"super user only at controllers": {superUser, open, report.Allowed, report.Denied},
+		"broker without an authorizer":   {closed, nil, report.Allowed, report.Allowed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, tc.ofController, tc.ofBroker)
@@ -221,16 +221,16 @@ func TestTheBrokersSettingsDecideAndNotTheControllers(t *testing.T) {
 
 func TestFirstACLIsAssumedToRestrictUnlessTheControllerIsASuperUser(t *testing.T) {
 	w := newWorld(t, authorizer("", "true"), authorizer("", "true"))
-	w.expect(time.Second, query.Allowed, query.Denied)
+	w.expect(time.Second, report.Allowed, report.Denied)
 
 	w = newWorld(t, authorizer("User:controller", ""), authorizer("User:controller", ""))
-	w.expect(time.Second, query.Allowed, "")
+	w.expect(time.Second, report.Allowed, "")
 	w.allow("User:app", "payments")
-	w.expect(15*time.Second, query.Allowed, query.Allowed)
+	w.expect(15*time.Second, report.Allowed, report.Allowed)
 
 	// Another probe needs no new wait.
 	w.allow("User:app", "orders")
-	w.expect(time.Second, query.Allowed, query.Allowed)
+	w.expect(time.Second, report.Allowed, report.Allowed)
 }
 
 func TestBrokerThatLagsIsNotTakenForOneThatIgnoresACLs(t *testing.T) {
@@ -238,9 +238,9 @@ func TestBrokerThatLagsIsNotTakenForOneThatIgnoresACLs(t *testing.T) {
 	w.pass(time.Second)
 	w.change(func() { w.lags = true })
 	w.allow("User:app", "payments")
-	w.expect(2*time.Second, query.Allowed, query.Denied)
+	w.expect(2*time.Second, report.Allowed, report.Denied)
 	w.change(func() { w.applied = w.img })
-	w.expect(2*checkInterval, query.Allowed, query.Denied)
+	w.expect(2*checkInterval, report.Allowed, report.Denied)
 }
 
 func TestHealthyBrokerGetsOneHarmlessCheckAMinuteAndLogsNoDenial(t *testing.T) {
@@ -299,26 +299,26 @@ func TestRestrictedTopicsAreUnconfirmedUntilTheIdentityIsKnown(t *testing.T) {
 	w := newWorld(t, authorizer("", "true"), authorizer("", "true"))
 	w.allow("User:*", "payments")
 	w.change(func() { w.hasNoController = true })
-	w.expect(time.Second, query.Allowed, "")
-	if class := w.Results()[101].Client.ClassOf(w.img, "payments"); class != query.RestrictedTopic {
+	w.expect(time.Second, report.Allowed, "")
+	if class := w.Results()[101].Client.ClassOf(w.img, "payments"); class != report.RestrictedTopic {
 		t.Errorf("an unknown client has the class %d", class)
 	}
 
 	w.change(func() { w.hasNoController = false })
-	w.expect(2*time.Second, query.Allowed, query.Denied)
+	w.expect(2*time.Second, report.Allowed, report.Denied)
 	w.change(func() { w.hasNoController = true })
-	w.expect(2*checkInterval, query.Allowed, query.Denied)
+	w.expect(2*checkInterval, report.Allowed, report.Denied)
 }
 
 func TestClosedPortCountsOnlyWhileTheBrokerStaysUnfenced(t *testing.T) {
 	w := newWorld(t, nil, nil)
-	w.expect(time.Second, query.Allowed, "")
+	w.expect(time.Second, report.Allowed, "")
 	w.port.Close()
 	w.register(true)
-	w.expect(2*checkInterval, query.Allowed, "")
+	w.expect(2*checkInterval, report.Allowed, "")
 
 	w.register(false)
-	w.expect(reportAfter, query.Allowed, "")
+	w.expect(reportAfter, report.Allowed, "")
 	if got, _ := w.pass(reportAfter); !strings.Contains(got.Error, "its listener A") {
 		t.Errorf("a lasting failure gives %+v", got)
 	}
@@ -361,12 +361,12 @@ func TestQueriesMoveToTheListenerThatWorks(t *testing.T) {
 	w.register(false)
 	b, _ := w.img.Broker(101)
 
-	w.expect(time.Second, query.Allowed, "")
+	w.expect(time.Second, report.Allowed, "")
 	if route := w.Client.Routes(b)[0]; route != "" {
 		t.Errorf("while PLAINTEXT works, queries take the route %q", route)
 	}
 	w.port.Close()
-	w.expect(2*checkInterval, query.Allowed, "")
+	w.expect(2*checkInterval, report.Allowed, "")
 	if route := w.Client.Routes(b)[0]; route != "B" {
 		t.Errorf("with a closed port, queries take the route %q", route)
 	}

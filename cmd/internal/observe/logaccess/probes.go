@@ -7,7 +7,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // probes has the name of an open topic and of a restricted one. Neither need exist. A name is empty if its class can have no topic.
@@ -19,15 +19,15 @@ type probes struct {
 type probeCache struct {
 	mu       sync.Mutex
 	acls     image.ACLState
-	byClient map[query.BrokerClient]probes
+	byClient map[report.BrokerClient]probes
 }
 
-func (c *probeCache) of(img *image.Image, client query.BrokerClient) probes {
+func (c *probeCache) of(img *image.Image, client report.BrokerClient) probes {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	if c.byClient == nil || c.acls != img.ACLState() {
-		c.acls, c.byClient = img.ACLState(), map[query.BrokerClient]probes{}
+		c.acls, c.byClient = img.ACLState(), map[report.BrokerClient]probes{}
 	}
 	found, isCached := c.byClient[client]
 	if !isCached {
@@ -37,17 +37,17 @@ func (c *probeCache) of(img *image.Image, client query.BrokerClient) probes {
 	return found
 }
 
-func openProbe(img *image.Image, client query.BrokerClient) string {
+func openProbe(img *image.Image, client report.BrokerClient) string {
 	// A prefixed ACL may match one name, as "_" does. Only a wildcard is likely to match them all.
 	for _, prefix := range []string{"", "0", "z", "Z"} {
-		if name := prefix + query.UnnamedTopic; client.ClassOf(img, name) == query.OpenTopic {
+		if name := prefix + report.UnnamedTopic; client.ClassOf(img, name) == report.OpenTopic {
 			return name
 		}
 	}
 	return ""
 }
 
-func restrictedProbe(img *image.Image, client query.BrokerClient) string {
+func restrictedProbe(img *image.Image, client report.BrokerClient) string {
 	if client.Principal == "" || client.IsGrantedAllTopics(img) {
 		return ""
 	}
@@ -58,11 +58,11 @@ func restrictedProbe(img *image.Image, client query.BrokerClient) string {
 
 		name := acl.ResourceName
 		if acl.PatternType == image.ACLPrefixed {
-			name += query.UnnamedTopic
+			name += report.UnnamedTopic
 		} else if name == "*" {
-			name = query.UnnamedTopic
+			name = report.UnnamedTopic
 		}
-		if client.ClassOf(img, name) == query.RestrictedTopic {
+		if client.ClassOf(img, name) == report.RestrictedTopic {
 			return name
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -112,7 +112,7 @@ func (s *scrape) addMetadata(img *image.Image) {
 // meant to lead as little as possible, so its partitions only count while they have no leader at all.
 func countUnpreferred(img *image.Image) int {
 	count := img.NumUnpreferred()
-	demoted := query.Demoted(img)
+	demoted := report.Demoted(img)
 	if len(demoted) == 0 {
 		return count
 	}

@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"yakt/cmd/internal/version"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // addYakt adds all of YAKt's own metrics for a node that serves.
@@ -85,8 +85,8 @@ func (s *scrape) addGoals() {
 	}
 
 	// Each kind has a series, even if no goal is of that kind.
-	goalsByKind := map[query.GoalKind]float64{
-		query.GoalRelieve: 0, query.GoalDrain: 0, query.GoalDemote: 0, query.GoalRebalance: 0, query.GoalReplicas: 0,
+	goalsByKind := map[report.GoalKind]float64{
+		report.GoalRelieve: 0, report.GoalDrain: 0, report.GoalDemote: 0, report.GoalRebalance: 0, report.GoalReplicas: 0,
 	}
 	for _, goal := range progress.Goals {
 		goalsByKind[goal.Kind]++
@@ -95,8 +95,8 @@ func (s *scrape) addGoals() {
 		s.gauge("yakt_balancer_goals", "Stored goals of the balancer.", count, "kind", string(kind))
 	}
 
-	states := []query.GoalState{
-		query.GoalsReached, query.GoalsPlanning, query.GoalsMoving, query.GoalsBlocked, query.GoalsPaused,
+	states := []report.GoalState{
+		report.GoalsReached, report.GoalsPlanning, report.GoalsMoving, report.GoalsBlocked, report.GoalsPaused,
 	}
 	for _, state := range states {
 		s.flag("yakt_balancer_state", "1 for the current state of the balancer, and 0 for the others. "+
@@ -105,7 +105,7 @@ func (s *scrape) addGoals() {
 	}
 
 	s.gauge("yakt_balancer_remaining_moves", "Replicas that the balancer still has to move.", float64(progress.MovesLeft))
-	bytesKnown := progress.Sized || progress.State == query.GoalsReached
+	bytesKnown := progress.Sized || progress.State == report.GoalsReached
 	if bytesKnown {
 		s.gauge("yakt_balancer_remaining_bytes",
 			"Bytes that the balancer still has to move. Absent while replica sizes are unknown.",

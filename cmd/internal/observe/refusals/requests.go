@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi"
 	"yakt/wire"
 )
@@ -173,19 +174,19 @@ func (r *Recorder) explain(from wire.Caller, key requestKey, code int16) string 
 
 // RefusedBrokers returns the brokers whose requests this node keeps refusing, unless their id has registered since.
 // It leaves out the waiting brokers, which know lost records: a restart is the wrong remedy for those.
-func (r *Recorder) RefusedBrokers(waiting []int32) []query.RefusedBroker {
+func (r *Recorder) RefusedBrokers(waiting []int32) []report.RefusedBroker {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	img := r.image()
-	var all []query.RefusedBroker
+	var all []report.RefusedBroker
 	for _, s := range r.requests.current() {
 		b, registered := img.Broker(s.key.broker)
 		registeredSince := registered && b.Epoch >= s.latest.offset
 		if registeredSince || slices.Contains(waiting, s.key.broker) {
 			continue
 		}
-		all = append(all, query.RefusedBroker{ID: s.key.broker, Host: s.key.host, Reason: s.latest.reason, Time: s.lastAt})
+		all = append(all, report.RefusedBroker{ID: s.key.broker, Host: s.key.host, Reason: s.latest.reason, Time: s.lastAt})
 	}
 	return all
 }

@@ -12,7 +12,7 @@ import (
 
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi"
 	"yakt/records"
 	"yakt/wire/minrate"
@@ -218,8 +218,8 @@ func (s Survey) IsOutdated(m client.Member) bool {
 
 // Fetches judges the brokers by how far they have fetched the log, for a leader that tells nothing else about them. It leaves
 // out those whose position is unknown. A combined node is listed only as a voter, so the voters that have answered count too.
-func (s Survey) Fetches() map[int32]query.Condition {
-	conditions := map[int32]query.Condition{}
+func (s Survey) Fetches() map[int32]report.Condition {
+	conditions := map[int32]report.Condition{}
 	if s.Quorum == nil {
 		return conditions
 	}
@@ -228,9 +228,9 @@ func (s Survey) Fetches() map[int32]query.Condition {
 		case m.Lag < 0, s.IsOutdated(m):
 		case m.Votes && !s.Replies[m.ID].Member.Reachable:
 		case m.Leads || m.HadWholeLog():
-			conditions[m.ID] = query.Serving
+			conditions[m.ID] = report.Serving
 		default: // An id is listed once for each of its recent directories, and the better entry counts.
-			conditions[m.ID] = cmp.Or(conditions[m.ID], query.Lagging)
+			conditions[m.ID] = cmp.Or(conditions[m.ID], report.Lagging)
 		}
 	}
 	return conditions

@@ -15,7 +15,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -217,7 +217,7 @@ func (c *comparison) storesWaitingAssignments(r *records.Config) bool {
 
 // isOwnState reports whether a record has state of YAKt that only looks like a config.
 func isOwnState(img *image.Image, r *records.Config) bool {
-	_, own := query.GoalOf(img, r)
+	_, own := report.GoalOf(img, r)
 	return own
 }
 

@@ -23,7 +23,7 @@ import (
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 const (
@@ -61,7 +61,7 @@ type Engine struct {
 
 	// previews has the outcome of the recent previews. A preview lists the replicas of all brokers, so it is not
 	// repeated in each pass.
-	previews map[subject]query.Intent
+	previews map[subject]report.Intent
 	// previewsSince is when previews was last emptied.
 	previewsSince time.Time
 	// previewPolicies has the policies under which the previews were made.
@@ -99,14 +99,14 @@ type Decision struct {
 	// Goals is the state as the policies want it. If it differs from the image, the caller should store it.
 	Goals goals.State
 	// Intents has the repairs and reliefs that have yet to begin or cannot go on, with what they wait for.
-	Intents []query.Intent
+	Intents []report.Intent
 }
 
 // Facts is what a pass decides on.
 type Facts struct {
 	Cluster *workplan.Cluster
 	// Disks has all disks that the brokers have reported.
-	Disks []query.Disk
+	Disks []report.Disk
 	// Sizes returns the brokers' present sizes. It may wait for them, so only a preview calls it.
 	Sizes func() *brokerinfo.Sizes
 	// Work is the balancer's latest result of Plan.
@@ -170,7 +170,7 @@ type pass struct {
 	// state begins as that of the image, and becomes Decision.Goals.
 	state goals.State
 	// intents becomes Decision.Intents.
-	intents []query.Intent
+	intents []report.Intent
 }
 
 // scan looks at all partitions, with the brokers' present sizes.
@@ -180,15 +180,15 @@ func (p *pass) scan() *workplan.Scan { return p.Cluster.Scan(p.state, p.Sizes())
 const stuckPrefix = "The move of a partition is stuck, or very slow. "
 
 // heldBack returns an intent that does not begin by waiting alone. Operators get a warning with its reason.
-func heldBack(intent query.Intent, reason string) query.Intent {
+func heldBack(intent report.Intent, reason string) report.Intent {
 	intent.Reason = reason
 	intent.Held = true
 	return intent
 }
 
 // showIfWaiting adds an intent to the decision, unless it has no reason or its broker has one of that policy already.
-func (p *pass) showIfWaiting(intent query.Intent) {
-	saysSame := func(other query.Intent) bool {
+func (p *pass) showIfWaiting(intent report.Intent) {
+	saysSame := func(other report.Intent) bool {
 		return other.Broker == intent.Broker && other.Policy == intent.Policy && other.Held == intent.Held
 	}
 	if intent.Reason != "" && !slices.ContainsFunc(p.intents, saysSame) {

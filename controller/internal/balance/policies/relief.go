@@ -15,7 +15,7 @@ import (
 
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/collections"
 	"yakt/records/text/printed"
 )
@@ -74,7 +74,7 @@ func (p *pass) causeIsGone(broker int32, relief goals.Relief, margin int) bool {
 	if !registered || threshold(p.state) == 0 {
 		return true
 	}
-	return slices.ContainsFunc(p.Disks, func(d query.Disk) bool {
+	return slices.ContainsFunc(p.Disks, func(d report.Disk) bool {
 		return d.Broker == broker && d.Path == relief.Dir && d.Percent < threshold(p.state)-margin
 	})
 }
@@ -122,13 +122,13 @@ func (p *pass) considerReliefs() {
 	}
 }
 
-func reliefOf(broker int32) query.Intent {
-	return query.Intent{Policy: goals.RelieveAbove.String(), Broker: broker}
+func reliefOf(broker int32) report.Intent {
+	return report.Intent{Policy: goals.RelieveAbove.String(), Broker: broker}
 }
 
 // duringHold returns the intent for a full disk while no relief may begin. If its relief has just ended, the disk is only
 // full until the old replicas are deleted. No hold delays that, so it is no cause for a warning.
-func (p *pass) duringHold(disk diskID, hold string) query.Intent {
+func (p *pass) duringHold(disk diskID, hold string) report.Intent {
 	intent := reliefOf(disk.broker)
 	last, hasEnded := p.state.Relieved[disk.broker]
 	sinceRelief := p.Cluster.Now.Sub(p.engine.latest(p.engine.lastRelief, disk.broker)).Abs()
@@ -188,7 +188,7 @@ func (p *pass) previewReliefs(full []diskID) {
 
 // previewRelief sets the goal to relieve a disk, if it needs that and it can help. The result has a reason only if there
 // is a wait to tell operators of.
-func (p *pass) previewRelief(placer *placer, disk *contents, all []*contents) query.Intent {
+func (p *pass) previewRelief(placer *placer, disk *contents, all []*contents) report.Intent {
 	intent := reliefOf(disk.broker)
 	usage, wait := p.usageToRelieve(disk, p.project(placer, disk, all))
 	running, runs := p.state.Relieve[disk.broker]
@@ -223,7 +223,7 @@ func (p *pass) previewRelief(placer *placer, disk *contents, all []*contents) qu
 
 // usageToRelieve returns the bytes on a disk that a relief has to reckon with. If the disk is only below the threshold by
 // what is about to go away, the intent says so. No such wait is renewed without end.
-func (p *pass) usageToRelieve(disk *contents, expected projection) (usage int64, wait query.Intent) {
+func (p *pass) usageToRelieve(disk *contents, expected projection) (usage int64, wait report.Intent) {
 	full := disk.dir.BytesAt(threshold(p.state))
 	_, relieves := p.state.Relieve[disk.broker]
 
@@ -277,7 +277,7 @@ func (e *Engine) timeWaited(disk diskID, kind waitKind, now time.Time) time.Dura
 
 // judgeLastRelief checks that the last relief of a disk has freed its space. The result has a reason if no other may begin,
 // because further reliefs to the same brokers might empty the broker for nothing. Setting the policy forgets the last one.
-func (p *pass) judgeLastRelief(disk *contents) query.Intent {
+func (p *pass) judgeLastRelief(disk *contents) report.Intent {
 	e := p.engine
 	now := p.Cluster.Now
 	intent := reliefOf(disk.broker)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/collections"
 	"yakt/records/text/printed"
 )
@@ -58,7 +58,7 @@ func (p *pass) considerRepairs() {
 			continue
 		}
 
-		intent := query.Intent{Policy: goals.RepairAfter.String(), Broker: broker}
+		intent := report.Intent{Policy: goals.RepairAfter.String(), Broker: broker}
 		intent = p.considerRepair(intent, p.engine.countdowns[broker])
 		if intent.Reason != "" || intent.Seconds > 0 {
 			p.intents = append(p.intents, intent)
@@ -68,7 +68,7 @@ func (p *pass) considerRepairs() {
 
 // considerRepair begins the repair of a broker that does not serve, if it is due. It returns the intent with what the
 // repair waits for: a reason, or the rest of its countdown.
-func (p *pass) considerRepair(intent query.Intent, count countdown) query.Intent {
+func (p *pass) considerRepair(intent report.Intent, count countdown) report.Intent {
 	broker := intent.Broker
 	if reason := whyNoAutomaticMove(p.Cluster, p.state, broker, nil); reason != "" {
 		return heldBack(intent, reason)
@@ -123,7 +123,7 @@ func (p *pass) whyRepairIsUnfinished(broker int32) string {
 
 // previewRepair plans the repair of an intent's broker, and sets its goal if it is due. It also does so if no partition can
 // move at present, because the progress of the goal names them.
-func (p *pass) previewRepair(intent query.Intent, isDue bool) query.Intent {
+func (p *pass) previewRepair(intent report.Intent, isDue bool) report.Intent {
 	broker := intent.Broker
 	v := p.scan()
 	if reason := whyNoAutomaticMove(p.Cluster, p.state, broker, v); reason != "" {

@@ -26,7 +26,7 @@ import (
 	"yakt/controller/internal/balance/planner"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/collections"
 )
 
@@ -35,7 +35,7 @@ type Cluster struct {
 	Image *image.Image
 	Now   time.Time
 	// Accounts has the condition of each registered broker. It is nil if this node is no longer the active controller.
-	Accounts map[int32]query.Account
+	Accounts map[int32]report.Account
 	// MinISR is the min.insync.replicas of the controller's properties.
 	MinISR int
 	// Configs has the brokers' static configs. It is nil if this controller asks for none.
@@ -137,7 +137,7 @@ func (c *Cluster) Brokers(s goals.State) (all []planner.Broker) {
 			someHaveProcess = true
 		}
 	}
-	someLackRack := query.WithoutRack(c.Image, s.Drain) != nil
+	someLackRack := report.WithoutRack(c.Image, s.Drain) != nil
 
 	for b := range c.Image.Brokers() {
 		// A broker that was registered over HTTP copies nothing, so it gets replicas only if all brokers are like that.

@@ -10,22 +10,22 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/collections"
 )
 
 // Forecast says what some reassignments would do. It skips the partitions that are gone, and calls askSizes only if a real
 // broker gets a new replica, or goes on copying one.
-func (c *Cluster) Forecast(orders []query.PartitionOrder, askSizes func() *brokerinfo.Sizes) query.Forecast {
+func (c *Cluster) Forecast(orders []report.PartitionOrder, askSizes func() *brokerinfo.Sizes) report.Forecast {
 	f := forecaster{
 		cluster:  c,
 		state:    goals.Read(c.Image),
-		racks:    query.RacksOf(c.Image),
+		racks:    report.RacksOf(c.Image),
 		askSizes: askSizes,
 		intakes:  map[int32]intake{},
 	}
 
-	var forecast query.Forecast
+	var forecast report.Forecast
 	for _, order := range orders {
 		t, exists := c.Image.TopicByName(order.Topic)
 		if !exists {
@@ -46,7 +46,7 @@ func (c *Cluster) Forecast(orders []query.PartitionOrder, askSizes func() *broke
 type forecaster struct {
 	cluster  *Cluster
 	state    goals.State
-	racks    query.Racks
+	racks    report.Racks
 	askSizes func() *brokerinfo.Sizes
 	// scan is nil until sizes are needed.
 	scan *Scan
@@ -62,11 +62,11 @@ type intake struct {
 }
 
 // addMove describes one reassignment, and adds its new replicas to the intakes.
-func (f *forecaster) addMove(order query.PartitionOrder, t *image.Topic, p *image.Partition) query.MoveForecast {
+func (f *forecaster) addMove(order report.PartitionOrder, t *image.Topic, p *image.Partition) report.MoveForecast {
 	c := f.cluster
 	at := image.PartitionKey{Topic: t.ID, ID: order.Partition}
 	task := Task{PartitionKey: at, From: settledReplicas(f.state, at, p), To: order.Replicas}
-	move := query.MoveForecast{
+	move := report.MoveForecast{
 		PartitionOrder: order,
 		Settled:        task.From,
 		Factor:         len(p.Replicas) - len(p.Removing),
@@ -129,17 +129,17 @@ func (f *forecaster) balancerMayOverride(t *image.Topic, task Task) bool {
 }
 
 // describeReceiver compares the intake of a broker with its disks.
-func (f *forecaster) describeReceiver(broker int32) query.ReceiverForecast {
+func (f *forecaster) describeReceiver(broker int32) report.ReceiverForecast {
 	in := f.intakes[broker]
 	if in.replicas == 0 {
-		return query.ReceiverForecast{Broker: broker}
+		return report.ReceiverForecast{Broker: broker}
 	}
 	return f.compareWithDisks(broker, in)
 }
 
 // compareWithDisks judges an intake together with the copies that are under way.
-func (f *forecaster) compareWithDisks(broker int32, in intake) query.ReceiverForecast {
-	receiver := query.ReceiverForecast{Broker: broker}
+func (f *forecaster) compareWithDisks(broker int32, in intake) report.ReceiverForecast {
+	receiver := report.ReceiverForecast{Broker: broker}
 	sizes := f.sizes()
 	room, known := sizes.Room(broker, f.state.DiskLimit())
 	if !known {

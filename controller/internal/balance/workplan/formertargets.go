@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/collections"
 )
 
@@ -55,7 +55,7 @@ func cancellable(formerTargets []int32, p *image.Partition) []int32 {
 
 // describeFormerTargets compares what the former targets of some moves have yet to copy with their disks. It skips the brokers that
 // get a new replica too, because the check of those counts all their copies.
-func (f *forecaster) describeFormerTargets(moves []query.MoveForecast) (described []query.ReceiverForecast) {
+func (f *forecaster) describeFormerTargets(moves []report.MoveForecast) (described []report.ReceiverForecast) {
 	var brokers []int32
 	for _, move := range moves {
 		brokers = append(brokers, move.FormerTargets...)

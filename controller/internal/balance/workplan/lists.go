@@ -9,21 +9,21 @@ import (
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 const (
-	// maxNamedPartitions is the number of partitions that a query.NamedPartitions names. It only counts the others.
+	// maxNamedPartitions is the number of partitions that a report.NamedPartitions names. It only counts the others.
 	maxNamedPartitions = 100
 	// maxNamesInText is the number of names in one sentence.
 	maxNamesInText = 10
 )
 
 // AddNamed counts a partition in a list, and names it with a reason if the list has room.
-func AddNamed(list *query.NamedPartitions, t *image.Topic, id int32, reason string) {
+func AddNamed(list *report.NamedPartitions, t *image.Topic, id int32, reason string) {
 	list.Count++
 	if len(list.First) < maxNamedPartitions {
-		list.First = append(list.First, query.NamedPartition{Topic: t.Name, Partition: id, Reason: reason})
+		list.First = append(list.First, report.NamedPartition{Topic: t.Name, Partition: id, Reason: reason})
 	}
 }
 

@@ -7,18 +7,18 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/collections"
 )
 
 // Loads returns what each broker holds now, and what it holds after the running moves and some tasks. It also counts
 // the partitions that get another leader.
-func (c *Cluster) Loads(s goals.State, sizes *brokerinfo.Sizes, tasks []Task) (loads []query.BrokerLoad, leaderChanges int) {
+func (c *Cluster) Loads(s goals.State, sizes *brokerinfo.Sizes, tasks []Task) (loads []report.BrokerLoad, leaderChanges int) {
 	brokers := c.Brokers(s)
-	loads = make([]query.BrokerLoad, len(brokers))
-	loadOf := map[int32]*query.BrokerLoad{}
+	loads = make([]report.BrokerLoad, len(brokers))
+	loadOf := map[int32]*report.BrokerLoad{}
 	for i, b := range brokers {
-		loads[i] = query.BrokerLoad{Broker: b.ID, Rack: b.Rack}
+		loads[i] = report.BrokerLoad{Broker: b.ID, Rack: b.Rack}
 		loadOf[b.ID] = &loads[i]
 	}
 
@@ -63,7 +63,7 @@ func (c *Cluster) Loads(s goals.State, sizes *brokerinfo.Sizes, tasks []Task) (l
 	return loads, leaderChanges
 }
 
-func addReplica(load *query.Load, bytes int64, leads bool) {
+func addReplica(load *report.Load, bytes int64, leads bool) {
 	load.Replicas++
 	load.Bytes += bytes
 	if leads {

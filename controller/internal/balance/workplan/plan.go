@@ -13,7 +13,7 @@ import (
 	"yakt/controller/internal/balance/planner"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -214,7 +214,7 @@ func (c *Cluster) whyRebalanceWaits(s goals.State, brokers []planner.Broker) str
 	if !s.Rebalance {
 		return ""
 	}
-	if ids := query.WithoutRack(c.Image, s.Drain); ids != nil {
+	if ids := report.WithoutRack(c.Image, s.Drain); ids != nil {
 		return RacklessNote(ids)
 	}
 
@@ -339,10 +339,10 @@ func (c *Cluster) plannerTopic(s goals.State, v *Scan, t *image.Topic) planner.T
 
 // BlockedPartitions names the partitions that wait for the reassignment of somebody else, and those that a plan
 // cannot help. The plan may be older than the image.
-func (c *Cluster) BlockedPartitions(v *Scan, plan Plan) query.NamedPartitions {
-	list := query.NamedPartitions{
+func (c *Cluster) BlockedPartitions(v *Scan, plan Plan) report.NamedPartitions {
+	list := report.NamedPartitions{
 		Count: v.awaitsForeign.Count,
-		First: append([]query.NamedPartition{}, v.awaitsForeign.First...), // never nil, for JSON
+		First: append([]report.NamedPartition{}, v.awaitsForeign.First...), // never nil, for JSON
 	}
 	for _, blocked := range plan.Blocked {
 		t, _ := c.Partition(blocked.PartitionKey)

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/collections"
 )
 
@@ -106,7 +106,7 @@ func (c *Cluster) losesRack(task Task) bool {
 
 // racklessTargets returns the brokers that get a replica, and have no rack although others have one. They are sorted.
 func (c *Cluster) racklessTargets(s goals.State, tasks []Task) []int32 {
-	rackless := query.WithoutRack(c.Image, s.Drain)
+	rackless := report.WithoutRack(c.Image, s.Drain)
 	if rackless == nil {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -64,7 +64,7 @@ type Scan struct {
 	// ForeignReassignments counts the running reassignments that are not the balancer's.
 	ForeignReassignments int
 	// awaitsForeign names the partitions of those reassignments that a drain or a replication factor concerns.
-	awaitsForeign query.NamedPartitions
+	awaitsForeign report.NamedPartitions
 	// BlockedTopics has the topics of awaitsForeign. The balancer adds those in which its plan cannot help a partition.
 	BlockedTopics map[records.UUID]bool
 	// ForeignThrottles counts the topics whose lists of throttled followers have entries of others. It is counted only

@@ -14,7 +14,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/scheduler"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -51,7 +51,7 @@ type collection struct {
 	// answered has the brokers whose request has ended, even with an error.
 	answered map[int32]bool
 	// summarized caches the result of summary. It is nil until that is needed, and after each further answer.
-	summarized *query.Sizes
+	summarized *report.Sizes
 }
 
 // Sizes returns the latest sizes, which are never nil. If they are too old or from other brokers than are live now,

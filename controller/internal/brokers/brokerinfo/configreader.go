@@ -14,7 +14,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/scheduler"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/wire/minrate"
 )
 
@@ -46,7 +46,7 @@ type configsRequest struct {
 }
 
 // Read asks some brokers at once, and waits at most readerWait for them. It leaves out those that are fenced, or have no process.
-func (r *ConfigReader) Read(ctx context.Context, runner Runner, img *image.Image, brokers []int32) query.ConfigAnswers {
+func (r *ConfigReader) Read(ctx context.Context, runner Runner, img *image.Image, brokers []int32) report.ConfigAnswers {
 	r.forgetExpired()
 	requests := map[int32]*configsRequest{}
 	for _, id := range brokers {
@@ -61,7 +61,7 @@ func (r *ConfigReader) Read(ctx context.Context, runner Runner, img *image.Image
 		requests[id] = request
 	}
 
-	answers := query.ConfigAnswers{Configs: map[int32][]kmsg.DescribeConfigsResponseResourceConfig{}, Failures: map[int32]string{}}
+	answers := report.ConfigAnswers{Configs: map[int32][]kmsg.DescribeConfigsResponseResourceConfig{}, Failures: map[int32]string{}}
 	for id, request := range requests {
 		ended := awaitUntil(ctx, request.done, request.readersWaitUntil)
 		switch {

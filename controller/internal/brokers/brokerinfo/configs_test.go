@@ -14,7 +14,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -90,7 +90,7 @@ func (w *watchedBroker) start() {
 }
 
 // expect lets some time pass. At its end, or throughout if always is set, the report must meet a condition.
-func (w *watchedBroker) expect(when string, d time.Duration, always bool, condition func(query.BrokerMinISR) bool) {
+func (w *watchedBroker) expect(when string, d time.Duration, always bool, condition func(report.BrokerMinISR) bool) {
 	w.t.Helper()
 	for left := d; left > 0; left -= time.Second {
 		time.Sleep(time.Second)
@@ -105,9 +105,9 @@ func (w *watchedBroker) expect(when string, d time.Duration, always bool, condit
 
 const throughout, atTheEnd = true, false
 
-func isFine(m query.BrokerMinISR) bool       { return !m.TooLow && m.Unreadable == "" }
-func isTooLow(m query.BrokerMinISR) bool     { return m.TooLow && m.Unreadable == "" }
-func isUnreadable(m query.BrokerMinISR) bool { return !m.TooLow && m.Unreadable != "" }
+func isFine(m report.BrokerMinISR) bool       { return !m.TooLow && m.Unreadable == "" }
+func isTooLow(m report.BrokerMinISR) bool     { return m.TooLow && m.Unreadable == "" }
+func isUnreadable(m report.BrokerMinISR) bool { return !m.TooLow && m.Unreadable != "" }
 
 func TestLowerMinISRIsReportedOnlyAfterTheBrokerHadTime(t *testing.T) {
 	watchBroker(t, func(w *watchedBroker) {
@@ -190,7 +190,7 @@ func TestAllUsersOfTheCacheShareOneRequest(t *testing.T) {
 		b, _ := w.img.Broker(101)
 		_, _, hasDefaults := w.cache.Defaults(w.t.Context(), w.img, time.Now())
 		static, _ := w.cache.fetch(w.t.Context(), b, time.Now())
-		w.expect("the health checks", time.Second, atTheEnd, func(m query.BrokerMinISR) bool { return m.Applied == 2 })
+		w.expect("the health checks", time.Second, atTheEnd, func(m report.BrokerMinISR) bool { return m.Applied == 2 })
 		if !hasDefaults || static.StaticMinISR != 1 || w.requests != 1 {
 			w.t.Errorf("defaults: %t, static value: %+v, requests: %d", hasDefaults, static, w.requests)
 		}

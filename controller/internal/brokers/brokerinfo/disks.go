@@ -16,7 +16,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/scheduler"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/collections"
 )
 
@@ -230,7 +230,7 @@ func (d *brokerDisks) noteAnswer(broker int32, now time.Time, dirs []kmsg.Descri
 		if earlier >= 0 {
 			disks[i] = d.disks[earlier]
 		} else {
-			disks[i].status = query.Disk{Broker: broker, Path: dir.Dir}
+			disks[i].status = report.Disk{Broker: broker, Path: dir.Dir}
 		}
 		disks[i].update(now, &dir)
 	}
@@ -246,7 +246,7 @@ func mayHaveAmpleRoom(total, free int64, threshold int) bool {
 }
 
 // hasAmpleRoom reports whether a disk is above the threshold only because of other files than the broker's replicas.
-func (d *brokerDisks) hasAmpleRoom(disk *query.Disk, threshold int) bool {
+func (d *brokerDisks) hasAmpleRoom(disk *report.Disk, threshold int) bool {
 	replicaBytes, listed := d.replicaBytes[disk.Path]
 	if !listed || !mayHaveAmpleRoom(disk.TotalBytes, disk.FreeBytes, threshold) {
 		return false
@@ -281,7 +281,7 @@ func (m *DiskMonitor) markFilling(threshold int) {
 
 // Report judges all disks by a threshold, which also renews Filling, and returns them. unchecked has the error of
 // each broker that has repeatedly failed to tell its disks.
-func (m *DiskMonitor) Report(threshold int) (all []query.Disk, unchecked map[int32]string) {
+func (m *DiskMonitor) Report(threshold int) (all []report.Disk, unchecked map[int32]string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.markFilling(threshold)

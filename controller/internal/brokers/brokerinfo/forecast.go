@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 const (
@@ -31,7 +31,7 @@ const (
 // trackedDisk is the file system of a log directory, with its recent past.
 type trackedDisk struct {
 	// status is what operators see of the disk.
-	status query.Disk
+	status report.Disk
 	// peak is the most bytes that were in use, and peakAt is when that was reached.
 	peak   int64
 	peakAt time.Time

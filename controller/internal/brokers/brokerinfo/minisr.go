@@ -19,7 +19,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/minisr"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 const (
@@ -87,18 +87,18 @@ func (c *Configs) appliesLessThan(minISR int) bool {
 }
 
 // MinISRs compares the stored min.insync.replicas with the configs of each broker that has been asked.
-func (c *ConfigCache) MinISRs(img *image.Image) map[int32]query.BrokerMinISR {
+func (c *ConfigCache) MinISRs(img *image.Image) map[int32]report.BrokerMinISR {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	all := map[int32]query.BrokerMinISR{}
+	all := map[int32]report.BrokerMinISR{}
 	for b := range img.Brokers() {
 		e := c.entries[process{b.ID, b.Epoch}]
 		if e == nil {
 			continue
 		}
 
-		result := query.BrokerMinISR{Stored: minisr.OfBroker(img, b.ID)}
+		result := report.BrokerMinISR{Stored: minisr.OfBroker(img, b.ID)}
 		if e.configs != nil {
 			result.Static = e.configs.StaticMinISR
 			result.Applied = e.configs.AppliedMinISR

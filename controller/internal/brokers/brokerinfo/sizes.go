@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -247,11 +247,11 @@ func (s *Sizes) Directory(broker int32, path string) (_ Directory, ok bool) {
 }
 
 // Disks returns the log directories whose size is known, as DiskMonitor reports them but without its judgements.
-func (s *Sizes) Disks() (all []query.Disk) {
+func (s *Sizes) Disks() (all []report.Disk) {
 	for _, broker := range s.asked {
 		for _, d := range s.allDirs[broker] {
 			if d.hasSize() {
-				all = append(all, query.Disk{Broker: broker, Path: d.Path, TotalBytes: d.Total, FreeBytes: d.Free, Percent: d.Percent()})
+				all = append(all, report.Disk{Broker: broker, Path: d.Path, TotalBytes: d.Total, FreeBytes: d.Free, Percent: d.Percent()})
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/scheduler"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -34,10 +34,10 @@ var noAnswerInTime = fmt.Sprintf("it has not answered within %v", readerWait)
 
 // Summary returns recent sizes, and collects them if necessary. It waits at most readerWait for each of maxCollections. If
 // topic is not nil, the sizes are from after its creation. It ignores q.MaxAge and q.Wait.
-func (c *Collector) Summary(ctx context.Context, q SizesQuery, topic *image.Topic) *query.Sizes {
+func (c *Collector) Summary(ctx context.Context, q SizesQuery, topic *image.Topic) *report.Sizes {
 	brokers := c.brokersToAsk(q)
 	if len(brokers) == 0 {
-		return new(query.Sizes)
+		return new(report.Sizes)
 	}
 	if latest := c.latestCollection(); latest != nil && latest.suits(q.Now, brokers, topic) {
 		return latest.summary()
@@ -95,11 +95,11 @@ func (c *collection) suits(now time.Time, brokers []int32, topic *image.Topic) b
 	if len(sizes.Partitions) < topic.NumPartitions() {
 		return false
 	}
-	return sizes.Total.AllReplicas != query.UnknownBytes || c.satisfies(now, incompleteMaxAge, brokers)
+	return sizes.Total.AllReplicas != report.UnknownBytes || c.satisfies(now, incompleteMaxAge, brokers)
 }
 
 // summary returns the figures of the answers so far. Callers get the same pointer until another broker answers.
-func (c *collection) summary() *query.Sizes {
+func (c *collection) summary() *report.Sizes {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.summarized != nil {
@@ -107,7 +107,7 @@ func (c *collection) summary() *query.Sizes {
 	}
 
 	s := c.sizes
-	summary := &query.Sizes{CollectedAt: s.collectedAt, Brokers: map[int32]int64{}, Failures: map[int32]string{}}
+	summary := &report.Sizes{CollectedAt: s.collectedAt, Brokers: map[int32]int64{}, Failures: map[int32]string{}}
 	for _, broker := range s.asked {
 		switch {
 		case s.failures[broker] != nil:
@@ -136,18 +136,18 @@ func (s *Sizes) bytesHeldBy(broker int32) (bytes int64) {
 
 // addBytes returns the sum of two sizes, which is unknown if either is.
 func addBytes(a, b int64) int64 {
-	if a == query.UnknownBytes || b == query.UnknownBytes {
-		return query.UnknownBytes
+	if a == report.UnknownBytes || b == report.UnknownBytes {
+		return report.UnknownBytes
 	}
 	return min(a+b, maxBytes)
 }
 
 // summarizeTopics returns the sizes of all topics. recent has images from shortly before the collection.
-func (s *Sizes) summarizeTopics(recent []observedImage) map[records.UUID]query.TopicSizes {
-	all := make(map[records.UUID]query.TopicSizes, s.image.NumTopics())
+func (s *Sizes) summarizeTopics(recent []observedImage) map[records.UUID]report.TopicSizes {
+	all := make(map[records.UUID]report.TopicSizes, s.image.NumTopics())
 	for t := range s.image.Topics() {
 		recreated := wasJustRecreated(t, recent)
-		topic := query.TopicSizes{Name: t.Name, Partitions: make([]query.Size, t.NumPartitions())}
+		topic := report.TopicSizes{Name: t.Name, Partitions: make([]report.Size, t.NumPartitions())}
 		for id, p := range t.Partitions() {
 			size := s.summarizePartition(image.PartitionKey{Topic: t.ID, ID: id}, &p, recreated)
 			topic.Partitions[id] = size
@@ -160,30 +160,30 @@ func (s *Sizes) summarizeTopics(recent []observedImage) map[records.UUID]query.T
 }
 
 // summarizePartition returns the size of a partition. recreated says that its topic has just replaced one of the same name.
-func (s *Sizes) summarizePartition(at image.PartitionKey, p *image.Partition, recreated bool) query.Size {
-	size := query.Size{OneCopy: query.UnknownBytes}
-	ofLeader := int64(query.UnknownBytes)
+func (s *Sizes) summarizePartition(at image.PartitionKey, p *image.Partition, recreated bool) report.Size {
+	size := report.Size{OneCopy: report.UnknownBytes}
+	ofLeader := int64(report.UnknownBytes)
 	for _, broker := range p.Replicas {
-		report, reported := s.report(at, broker)
+		replica, reported := s.report(at, broker)
 
 		// DescribeLogDirs names topics without their ids. A broker that has yet to apply the deletion reports the old log.
-		mayBeOldLog := recreated && report.size > 0
+		mayBeOldLog := recreated && replica.size > 0
 		if !reported || mayBeOldLog {
-			size.AllReplicas = query.UnknownBytes
+			size.AllReplicas = report.UnknownBytes
 			continue
 		}
 
-		size.AllReplicas = addBytes(size.AllReplicas, report.size)
+		size.AllReplicas = addBytes(size.AllReplicas, replica.size)
 		if broker == p.Leader {
-			ofLeader = report.size
+			ofLeader = replica.size
 		}
 		// A replica outside the ISR may hold only a part of the partition.
 		if slices.Contains(p.ISR, broker) {
-			size.OneCopy = max(size.OneCopy, report.size)
+			size.OneCopy = max(size.OneCopy, replica.size)
 		}
 	}
 
-	if ofLeader != query.UnknownBytes {
+	if ofLeader != report.UnknownBytes {
 		size.OneCopy = ofLeader
 	}
 	return size

@@ -13,11 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
-const unknown = query.UnknownBytes
+const unknown = report.UnknownBytes
 
 // sizedCluster has the brokers 1 to 3, and the topic t with one partition that broker 1 leads. Broker 3 is out of sync.
 type sizedCluster struct {
@@ -70,18 +70,18 @@ func (c *sizedCluster) DescribeReplicas(ctx context.Context, b *image.Broker) (*
 	return resp, c.spoil(ctx, b.ID, resp)
 }
 
-func (c *sizedCluster) summary(topic *image.Topic) *query.Sizes {
+func (c *sizedCluster) summary(topic *image.Topic) *report.Sizes {
 	q := SizesQuery{Image: c.img, Now: time.Now(), Live: func(int32) bool { return true }}
 	return c.collector.Summary(c.t.Context(), q, topic)
 }
 
 // want checks the size of t, as the reader of that one topic gets it.
-func (c *sizedCluster) want(oneCopy, allReplicas int64) *query.Sizes {
+func (c *sizedCluster) want(oneCopy, allReplicas int64) *report.Sizes {
 	c.t.Helper()
 	topic, _ := c.img.TopicByName("t")
 	sizes := c.summary(topic)
 	got, measured := sizes.Topics[topic.ID]
-	if want := (query.Size{OneCopy: oneCopy, AllReplicas: allReplicas}); !measured || got.Total != want {
+	if want := (report.Size{OneCopy: oneCopy, AllReplicas: allReplicas}); !measured || got.Total != want {
 		c.t.Errorf("the size is %+v, want %+v", got, want)
 	}
 	return sizes
@@ -182,7 +182,7 @@ func TestConfigsAreSharedUntilAStoredOneChanges(t *testing.T) {
 				return nil, ctx.Err()
 			},
 		}
-		wantRequests := func(n int32, brokers ...int32) query.ConfigAnswers {
+		wantRequests := func(n int32, brokers ...int32) report.ConfigAnswers {
 			c.t.Helper()
 			answers := reader.Read(c.t.Context(), c, c.img, brokers)
 			if got := c.requests.Swap(0); got != n {

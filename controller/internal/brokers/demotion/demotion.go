@@ -20,7 +20,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -29,7 +29,7 @@ const Interval = 2 * time.Second
 
 // Liveness has what the brokers' heartbeats show.
 type Liveness interface {
-	Describe(b *image.Broker, now time.Time) query.Account
+	Describe(b *image.Broker, now time.Time) report.Account
 	// MetadataOffset returns the last offset that a broker has applied in an epoch.
 	MetadataOffset(id int32, epoch int64) int64
 }
@@ -39,7 +39,7 @@ type Policy struct {
 	liveness Liveness
 	// links and sick are the results of the latest round. They are replaced, and never changed.
 	links atomic.Pointer[links]
-	sick  atomic.Pointer[[]query.SickBroker]
+	sick  atomic.Pointer[[]report.SickBroker]
 
 	// Only Round uses the fields below.
 
@@ -58,7 +58,7 @@ type Policy struct {
 func New(liveness Liveness, collector *brokerinfo.Collector) *Policy {
 	p := &Policy{liveness: liveness, watcher: linkWatcher{collector: collector}}
 	p.links.Store(new(links))
-	p.sick.Store(new([]query.SickBroker))
+	p.sick.Store(new([]report.SickBroker))
 	return p
 }
 
@@ -135,7 +135,7 @@ func (c *cluster) mayDemoteStalled(broker int32) bool {
 // forgetObservations drops what the policy has observed before it was turned off.
 func (p *Policy) forgetObservations() {
 	p.links.Store(new(links))
-	p.sick.Store(new([]query.SickBroker))
+	p.sick.Store(new([]report.SickBroker))
 	p.watcher = linkWatcher{collector: p.watcher.collector}
 	p.stalls = nil
 	p.healthyFor = 0

@@ -13,7 +13,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -45,7 +45,7 @@ func TestDemotionEndsNoWritesThatStillSucceed(t *testing.T) {
 		"only its metadata is stuck": func(w *world) { w.setAnswers(1, true) },
 		"a disk hangs under a follower": func(w *world) {
 			w.setAnswers(1, true)
-			w.conditions[1] = query.Hung
+			w.conditions[1] = report.Hung
 		},
 		"it has only consumers": func(w *world) {
 			w.setAnswers(1, true)
@@ -91,7 +91,7 @@ func TestDemotedBrokerThatAnswersAgainKeepsItsRemainingLeaders(t *testing.T) {
 func TestBrokerThatOnlyRefusesNewClientsIsNotDemoted(t *testing.T) {
 	w := threeBrokers(t)
 	w.isIdle = func(int32, *image.Partition) bool { return true }
-	w.conditions[1] = query.Unresponsive
+	w.conditions[1] = report.Unresponsive
 	w.run(3 * demoteAfter)
 	w.expectDemoted(goals.None)
 }
@@ -105,7 +105,7 @@ func TestMemberThatMayBeDeadNeitherLeadsNorCounts(t *testing.T) {
 		change = w.round()
 	}
 
-	w.conditions[2] = query.Silent // after the decision, and before the writer runs it
+	w.conditions[2] = report.Silent // after the decision, and before the writer runs it
 	w.step(change)
 	w.expectPartition(0, 3, 1, 2, 3)
 	w.expectPartition(1, 3, 1, 2, 3)
@@ -177,9 +177,9 @@ func TestDemotedBrokerIsNotPreferred(t *testing.T) {
 
 // returnLeaders runs one round of the automatic preferred leader elections, in which their timer fires.
 func (w *world) returnLeaders() {
-	cluster := balance.Cluster{Image: w.img, Now: w.now, Accounts: map[int32]query.Account{}}
+	cluster := balance.Cluster{Image: w.img, Now: w.now, Accounts: map[int32]report.Account{}}
 	for b := range w.img.Brokers() {
-		cluster.Accounts[b.ID] = query.Account{Condition: query.Serving}
+		cluster.Accounts[b.ID] = report.Account{Condition: report.Serving}
 	}
 	returner := balance.New(w.img, w.now, time.Minute).NewLeaderReturner(w.img, &w.settings)
 	if elections := returner.Round(cluster, &brokerinfo.Collector{Client: w, Runner: w}); elections != nil {
@@ -208,7 +208,7 @@ var otherFaults = map[string]func(*world) string{
 		return "Broker 4 is not known to be healthy"
 	},
 	"a second broker is silent": func(w *world) string {
-		w.conditions[4] = query.Silent
+		w.conditions[4] = report.Silent
 		return "Broker 4 is not known to be healthy"
 	},
 	"the network between the others is broken": func(w *world) string {
@@ -273,8 +273,8 @@ func TestStoppedAndStoppingBrokersDoNotPreventADemotion(t *testing.T) {
 	w := fiveBrokers(t)
 	w.step(func(v *plan.View) plan.Result { return plan.FenceBroker(v, 4) })
 	w.stall(4)
-	w.conditions[4] = query.Fenced
-	w.conditions[5] = query.Stopping
+	w.conditions[4] = report.Fenced
+	w.conditions[5] = report.Stopping
 
 	w.stall(1)
 	w.run(2 * demoteAfter)
@@ -309,8 +309,8 @@ func TestBrokerWithManyReplicasMayPauseForLonger(t *testing.T) {
 
 func TestHungBrokerIsDemotedAlthoughItAppliesMetadata(t *testing.T) {
 	w := threeBrokers(t)
-	w.conditions[1] = query.Hung
-	w.conditions[2] = query.Hung
+	w.conditions[1] = report.Hung
+	w.conditions[2] = report.Hung
 	w.run(2 * demoteAfter)
 	w.expectBlocked("Broker 2 is not known to be healthy")
 
@@ -610,14 +610,14 @@ func TestDryRunShowsADemotionWhileThePolicyIsOff(t *testing.T) {
 	w.stall(1)
 	w.run(demoteAfter)
 
-	var trial query.PolicyTrial
-	w.policy.Try(w.img, w.now, query.TrialAssumptions{}, &trial)
+	var trial report.PolicyTrial
+	w.policy.Try(w.img, w.now, report.TrialAssumptions{}, &trial)
 	if len(trial.Goals) != 1 || trial.Goals[0].String() != "demote 1 (by demote.after)" {
 		t.Errorf("the dry run has the goals %v", trial.Goals)
 	}
 
-	trial = query.PolicyTrial{}
-	w.policy.Try(w.img, w.now, query.TrialAssumptions{Set: map[string]string{"demote.after": "off"}}, &trial)
+	trial = report.PolicyTrial{}
+	w.policy.Try(w.img, w.now, report.TrialAssumptions{Set: map[string]string{"demote.after": "off"}}, &trial)
 	if len(trial.Goals) != 0 {
 		t.Errorf("with the value off, the dry run has the goals %v", trial.Goals)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 const (
@@ -112,4 +112,4 @@ func (c *cluster) otherSickBroker(suspect int32) string {
 }
 
 // account returns what the controller knows about a broker.
-func (c *cluster) account(b *image.Broker) query.Account { return c.liveness.Describe(b, c.now) }
+func (c *cluster) account(b *image.Broker) report.Account { return c.liveness.Describe(b, c.now) }

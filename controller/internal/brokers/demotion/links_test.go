@@ -6,14 +6,14 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
 func TestStallCountsOnlyWhileTheOthersAreWell(t *testing.T) {
 	w := threeBrokers(t)
 	w.stall(1)
-	w.conditions[2] = query.Silent
+	w.conditions[2] = report.Silent
 	w.run(2 * demoteAfter)
 
 	delete(w.conditions, 2)

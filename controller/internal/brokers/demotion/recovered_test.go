@@ -6,7 +6,7 @@ import (
 
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -54,7 +54,7 @@ func TestEachRelapseDoublesTheWaitUntilItIsForgotten(t *testing.T) {
 
 func TestDemotionLastsAsLongAsAFault(t *testing.T) {
 	for name, fault := range map[string]func(*world){
-		"it has stalled":                 func(w *world) { w.conditions[1] = query.Lagging },
+		"it has stalled":                 func(w *world) { w.conditions[1] = report.Lagging },
 		"it is down":                     func(w *world) { w.write(&records.BrokerRegistrationChange{BrokerID: 1, Fenced: 1}) },
 		"it is out of an ISR":            func(w *world) { w.proposeISR(0, 2, 3) },
 		"its own followers stay behind":  func(w *world) { w.proposeISR(1, 1) },

@@ -11,7 +11,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records/text/printed"
 )
 
@@ -25,7 +25,7 @@ type suspect struct {
 
 // suspects returns the brokers that look sick, apart from the demoted one.
 func (c *cluster) suspects() (all []suspect) {
-	for _, b := range c.stalledBrokers(query.BriefPause) {
+	for _, b := range c.stalledBrokers(report.BriefPause) {
 		objection := cmp.Or(c.objection(b.ID), c.whyStallIsShared(b), c.whyItMayServe(b.ID))
 		all = append(all, suspect{b.ID, goals.Stalled, objection})
 	}
@@ -58,25 +58,25 @@ func (c *cluster) whyTooLate(leader int32) (reason string) {
 }
 
 // SickBrokers returns what the latest round has found. A demotion may have begun or ended since, so the image says who is demoted.
-func (p *Policy) SickBrokers(img *image.Image) []query.SickBroker {
+func (p *Policy) SickBrokers(img *image.Image) []report.SickBroker {
 	d, isDemoting := goals.DemotionIn(img)
-	isOutdated := func(s query.SickBroker) bool { return s.Demoted != (isDemoting && s.Broker == d.Broker) }
+	isOutdated := func(s report.SickBroker) bool { return s.Demoted != (isDemoting && s.Broker == d.Broker) }
 	all := slices.DeleteFunc(slices.Clone(*p.sick.Load()), isOutdated)
 
 	isListed := len(all) > 0 && all[0].Demoted
 	if isDemoting && !isListed {
-		all = slices.Insert(all, 0, query.SickBroker{Broker: d.Broker, Demoted: true, Detail: d.Cause.Symptom()})
+		all = slices.Insert(all, 0, report.SickBroker{Broker: d.Broker, Demoted: true, Detail: d.Cause.Symptom()})
 	}
 	return all
 }
 
 // describe returns the demoted broker, and then the suspects.
-func (p *Policy) describe(c *cluster, found findings) (all []query.SickBroker) {
+func (p *Policy) describe(c *cluster, found findings) (all []report.SickBroker) {
 	if c.isDemoting {
-		all = append(all, query.SickBroker{Broker: c.demotion.Broker, Demoted: true, Detail: p.describeDemotion(c, found.whyUnhealthy)})
+		all = append(all, report.SickBroker{Broker: c.demotion.Broker, Demoted: true, Detail: p.describeDemotion(c, found.whyUnhealthy)})
 	}
 	for _, s := range found.suspects {
-		all = append(all, query.SickBroker{Broker: s.broker, Blocked: s.objection != "", Detail: p.describeSuspect(c, s)})
+		all = append(all, report.SickBroker{Broker: s.broker, Blocked: s.objection != "", Detail: p.describeSuspect(c, s)})
 	}
 	return all
 }
@@ -110,7 +110,7 @@ func roughly(d time.Duration) string {
 }
 
 // Try adds to a dry run what the policy would do, if it were on and had waited long enough.
-func (p *Policy) Try(img *image.Image, now time.Time, assumed query.TrialAssumptions, trial *query.PolicyTrial) {
+func (p *Policy) Try(img *image.Image, now time.Time, assumed report.TrialAssumptions, trial *report.PolicyTrial) {
 	name := goals.DemoteAfter.String()
 	value, isNamed := assumed.Set[name]
 	if isNamed && strings.EqualFold(strings.TrimSpace(value), "off") {
@@ -119,7 +119,7 @@ func (p *Policy) Try(img *image.Image, now time.Time, assumed query.TrialAssumpt
 
 	c := p.cluster(img, now)
 	addGoal := func(broker int32) {
-		trial.Goals = append(trial.Goals, query.Goal{Kind: query.GoalDemote, Broker: &broker, Policy: name})
+		trial.Goals = append(trial.Goals, report.Goal{Kind: report.GoalDemote, Broker: &broker, Policy: name})
 	}
 
 	if c.isDemoting {
@@ -130,7 +130,7 @@ func (p *Policy) Try(img *image.Image, now time.Time, assumed query.TrialAssumpt
 		if s.objection == "" {
 			addGoal(s.broker)
 		} else {
-			trial.Waits = append(trial.Waits, query.Intent{Policy: name, Broker: s.broker, Reason: s.objection, Held: true})
+			trial.Waits = append(trial.Waits, report.Intent{Policy: name, Broker: s.broker, Reason: s.objection, Held: true})
 		}
 	}
 	if c.demoteAfter == 0 && (isNamed || len(suspects) > 0) {

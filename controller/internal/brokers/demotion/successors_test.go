@@ -7,7 +7,7 @@ import (
 
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -40,7 +40,7 @@ func TestSuccessorIsInSyncAndAbleToLead(t *testing.T) {
 
 func TestHandoverLetsOtherISRsShrink(t *testing.T) {
 	for name, change := range map[string]func(*world){
-		"the followers may be dead": func(w *world) { w.conditions[2], w.conditions[3] = query.Silent, query.Silent },
+		"the followers may be dead": func(w *world) { w.conditions[2], w.conditions[3] = report.Silent, report.Silent },
 		"writes are refused anyway": func(w *world) {
 			w.settings.MinISR = 3
 			w.write(&records.Partition{TopicID: topicID, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, Leader: 1})

@@ -14,7 +14,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -45,7 +45,7 @@ type world struct {
 	muteBroker int32
 
 	stalls     map[int32]worldStall
-	conditions map[int32]query.Condition
+	conditions map[int32]report.Condition
 	// atConnectionLimit says that a broker which answers the controller nothing still serves its older connections.
 	atConnectionLimit bool
 	// longestPause is the stall that a large change can explain.
@@ -65,7 +65,7 @@ func newWorld(t *testing.T, partitions ...[]int32) *world {
 		t: t, img: new(image.Image), now: time.Unix(1e9, 0), settings: plan.Settings{MinISR: 2},
 		ends: map[brokerinfo.Replica]int64{}, cut: map[link]bool{}, slow: map[link]bool{},
 		isIdle: func(int32, *image.Partition) bool { return false },
-		stalls: map[int32]worldStall{}, conditions: map[int32]query.Condition{},
+		stalls: map[int32]worldStall{}, conditions: map[int32]report.Condition{},
 	}
 	recs := []records.Record{&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: 16}}
 	for id := int32(1); id <= 5; id++ {
@@ -112,7 +112,7 @@ func (w *world) setConfig(resourceType int8, name, key, value string) {
 func (w *world) step(change Change) plan.Result {
 	result := change(&plan.View{
 		Image: w.img, Now: w.now, NextOffset: w.img.EndOffset(), Settings: &w.settings,
-		Impaired:     func(id int32) bool { return w.conditions[id] == query.Silent || w.conditions[id] == query.Lagging },
+		Impaired:     func(id int32) bool { return w.conditions[id] == report.Silent || w.conditions[id] == report.Lagging },
 		StaticMinISR: func(int32) int { return w.staticMinISR },
 		LeaderUnreachable: func(head *image.Image, leader int32, followers []int32) bool {
 			return w.policy.LeaderUnreachable(head, w.now, leader, followers)
@@ -178,7 +178,7 @@ func (w *world) answersNothing(broker int32) bool {
 	if s, stalled := w.stalls[broker]; stalled {
 		return !s.answers
 	}
-	return w.conditions[broker] == query.Hung || w.conditions[broker] == query.Unresponsive
+	return w.conditions[broker] == report.Hung || w.conditions[broker] == report.Unresponsive
 }
 
 // isolate keeps all followers from reaching a leader.
@@ -235,8 +235,8 @@ func (w *world) demoted() int32 {
 
 // The methods below implement Liveness.
 
-func (w *world) Describe(b *image.Broker, now time.Time) query.Account {
-	account := query.Account{Condition: query.Serving, AnswersNothing: w.answersNothing(b.ID)}
+func (w *world) Describe(b *image.Broker, now time.Time) report.Account {
+	account := report.Account{Condition: report.Serving, AnswersNothing: w.answersNothing(b.ID)}
 	if condition, set := w.conditions[b.ID]; set {
 		account.Condition = condition
 	}

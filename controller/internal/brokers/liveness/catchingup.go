@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -41,8 +41,8 @@ type catchUpWait struct {
 type catchUpRule struct {
 	img       *image.Image
 	prospects map[int32]prospect
-	faults    query.BrokerFaults
-	marginOf  func(*image.Topic, *image.Partition) query.Margin
+	faults    report.BrokerFaults
+	marginOf  func(*image.Topic, *image.Partition) report.Margin
 	// isolated has the answers of isIsolated.
 	isolated map[int32]bool
 }
@@ -51,11 +51,11 @@ type catchUpRule struct {
 // broker counts as starting until this node has been active for long enough to have heard it.
 func (t *Tracker) newCatchUpRule(img *image.Image, dead []int32, awaitsUnheard bool, now time.Time) *catchUpRule {
 	rule := &catchUpRule{img: img, prospects: map[int32]prospect{}, isolated: map[int32]bool{}}
-	accounts := map[int32]query.Account{}
+	accounts := map[int32]report.Account{}
 	for b := range img.Brokers() {
 		account := t.Describe(b, now)
 		if slices.Contains(dead, b.ID) {
-			account = query.Account{Condition: query.Crashed}
+			account = report.Account{Condition: report.Crashed}
 		} else if awaitsUnheard && t.mayStartUnheard(b, now) {
 			account.Present = true
 		}
@@ -64,7 +64,7 @@ func (t *Tracker) newCatchUpRule(img *image.Image, dead []int32, awaitsUnheard b
 	}
 
 	staticMinISR := func(broker int32) int { return t.cfg.StaticMinISR(img, broker) }
-	rule.faults = query.FaultsOf(accounts, query.Account.Impaired, staticMinISR)
+	rule.faults = report.FaultsOf(accounts, report.Account.Impaired, staticMinISR)
 	rule.marginOf = rule.faults.Margins(img)
 	return rule
 }
@@ -80,7 +80,7 @@ func (t *Tracker) mayStartUnheard(b *image.Broker, now time.Time) bool {
 	return t.latestSessionOf(b) == nil && now.Sub(t.activatedAt) < t.startingTimeout()
 }
 
-func prospectOf(account query.Account) prospect {
+func prospectOf(account report.Account) prospect {
 	switch {
 	case !account.MayCatchUp():
 		return away
@@ -183,9 +183,9 @@ func (r *catchUpRule) awaitedBy(t *image.Topic, p *image.Partition, leaving int3
 	}
 
 	switch harm {
-	case query.GoesOffline, query.MayFallBelowMinISR:
+	case report.GoesOffline, report.MayFallBelowMinISR:
 		return awaited, returning > 0
-	case query.FallsBelowMinISR:
+	case report.FallsBelowMinISR:
 		remaining := serving - 1
 		return awaited, remaining+returning >= margin.Needed
 	}

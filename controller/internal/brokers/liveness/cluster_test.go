@@ -18,7 +18,7 @@ import (
 	"yakt/controller/internal/observers"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -315,7 +315,7 @@ func (b *broker) beginShutdown() {
 	b.write(&records.BrokerRegistrationChange{BrokerID: b.id, BrokerEpoch: b.registered().Epoch, InControlledShutdown: 1})
 }
 
-func (b *broker) condition() query.Condition { return b.Describe(b.registered(), b.now).Condition }
+func (b *broker) condition() report.Condition { return b.Describe(b.registered(), b.now).Condition }
 
 // fencedAfter returns the time until the broker is fenced, while some others run. It gives up after two minutes.
 func (b *broker) fencedAfter(alive ...*broker) (d time.Duration) {

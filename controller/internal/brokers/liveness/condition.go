@@ -9,18 +9,18 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokergate"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // restartPeriod is for how long a broker counts as restarted after it was unfenced.
 const restartPeriod = 10 * time.Minute
 
 // Describe returns the account of a broker, by which all features judge it. It means something only on the active controller.
-func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
+func (t *Tracker) Describe(b *image.Broker, now time.Time) report.Account {
 	replicas, _ := t.writer.Image().NumReplicas(b.ID)
 	fencedFetch := t.fetchWhileStarting(b)
 	queries := t.queriesTo(b)
-	account := query.Account{
+	account := report.Account{
 		Fault:          t.faultOf(b, queries, now),
 		AnswersNothing: queries.Unresponsive,
 		Fetching:       t.keepsFetching(fencedFetch, now),
@@ -36,7 +36,7 @@ func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
 
 	account.Condition = t.conditionOf(b, account.Fault, now)
 	if account.Condition.Serves() && queries.Pending {
-		account.Condition = query.QueryPending
+		account.Condition = report.QueryPending
 	}
 	account.Present = t.isPresent(b, fencedFetch, now)
 	account.MayBeStarting = t.mayBeStarting(b, account.Fault, now)
@@ -60,7 +60,7 @@ func (t *Tracker) queriesTo(b *image.Broker) brokergate.Evidence {
 }
 
 // faultOf returns the worst fault of a broker's process, or "".
-func (t *Tracker) faultOf(b *image.Broker, queries brokergate.Evidence, now time.Time) query.Condition {
+func (t *Tracker) faultOf(b *image.Broker, queries brokergate.Evidence, now time.Time) report.Condition {
 	knowsLostRecords := t.cfg.Observers.IsWaiting(b.ID, now)
 
 	t.mu.Lock()
@@ -69,82 +69,82 @@ func (t *Tracker) faultOf(b *image.Broker, queries brokergate.Evidence, now time
 	s := t.sessionOf(b.ID, b.Epoch)
 	switch {
 	case t.processOf(b.ID, b.Epoch).hasCrashed():
-		return query.Crashed
+		return report.Crashed
 	case knowsLostRecords:
-		return query.KnowsLostRecords
+		return report.KnowsLostRecords
 	case queries.Hung:
-		return query.Hung
+		return report.Hung
 	case queries.Unresponsive:
-		return query.Unresponsive
+		return report.Unresponsive
 	case s != nil && s.activity.lagging:
-		return query.Lagging
+		return report.Lagging
 	case queries.Suspended:
-		return query.QueriesSuspended
+		return report.QueriesSuspended
 	}
 	return ""
 }
 
 // conditionOf says whether a broker serves, from its registration and from the evidence. The caller holds mu.
-func (t *Tracker) conditionOf(b *image.Broker, fault query.Condition, now time.Time) query.Condition {
+func (t *Tracker) conditionOf(b *image.Broker, fault report.Condition, now time.Time) report.Condition {
 	// A broker that was registered over HTTP has no process to watch. It serves while it is unfenced.
-	observed := query.Serving
+	observed := report.Serving
 	if !b.Manual() {
 		observed = t.observedCondition(b, fault, now)
 	}
 
 	if b.Fenced {
 		// These two say more than "fenced": the broker runs, and sends heartbeats.
-		if observed == query.Starting || observed == query.Lagging {
+		if observed == report.Starting || observed == report.Lagging {
 			return observed
 		}
-		return query.Fenced
+		return report.Fenced
 	}
 	if b.InControlledShutdown {
-		return query.Stopping
+		return report.Stopping
 	}
 	return observed
 }
 
 // observedCondition returns what the evidence shows about a broker, even if the image has it as fenced or stopping.
 // The first case that applies wins, so a broker serves only if nothing speaks against that. The caller holds mu.
-func (t *Tracker) observedCondition(b *image.Broker, fault query.Condition, now time.Time) query.Condition {
+func (t *Tracker) observedCondition(b *image.Broker, fault report.Condition, now time.Time) report.Condition {
 	s := t.sessionOf(b.ID, b.Epoch)
 	switch {
-	case fault == query.Crashed || fault == query.KnowsLostRecords: // These hold without heartbeats.
+	case fault == report.Crashed || fault == report.KnowsLostRecords: // These hold without heartbeats.
 		return fault
 	case !s.begun():
-		return query.Unheard
+		return report.Unheard
 	case t.silent(s, now):
-		return query.Silent
+		return report.Silent
 	case s.isLeaving(b):
-		return query.Stopping
+		return report.Stopping
 	case fault != "":
 		return fault
 	case s.activity.disconnected():
-		return query.Disconnected
+		return report.Disconnected
 	case s.activity.heartbeatSeen && b.Fenced:
-		return query.Starting
+		return report.Starting
 	case !s.activity.followsLog:
 		// A new active controller gives each unfenced broker a session, so a session alone is no evidence.
-		return query.Unheard
+		return report.Unheard
 	}
-	return query.Serving
+	return report.Serving
 }
 
-// mayBeStarting returns query.Account.MayBeStarting. A failover or a stall of this node interrupts the heartbeats of a
+// mayBeStarting returns report.Account.MayBeStarting. A failover or a stall of this node interrupts the heartbeats of a
 // broker that recovers its logs. If it counted as down then, an unclean election would truncate the records that only
 // it has. The caller holds mu.
-func (t *Tracker) mayBeStarting(b *image.Broker, fault query.Condition, now time.Time) bool {
+func (t *Tracker) mayBeStarting(b *image.Broker, fault report.Condition, now time.Time) bool {
 	if !b.Fenced || b.Manual() || b.InControlledShutdown {
 		return false
 	}
 	if s := t.latestSessionOf(b); s != nil && s.activity.heartbeatSeen {
-		return t.observedCondition(b, fault, now) == query.Disconnected // It turns silent unless it connects again.
+		return t.observedCondition(b, fault, now) == report.Disconnected // It turns silent unless it connects again.
 	}
 	return now.Sub(t.activatedAt) < t.cfg.SessionTimeout // An unfenced broker gets the same time to find this node.
 }
 
-// isPresent returns query.Account.Present. The caller holds mu.
+// isPresent returns report.Account.Present. The caller holds mu.
 func (t *Tracker) isPresent(b *image.Broker, fencedFetch lastFetch, now time.Time) bool {
 	s := t.latestSessionOf(b)
 	heard := s != nil && s.activity.heartbeatSeen
@@ -161,7 +161,7 @@ func (t *Tracker) isPresent(b *image.Broker, fencedFetch lastFetch, now time.Tim
 }
 
 // startingTimeout returns for how long a broker that is starting may send neither a heartbeat nor a Fetch.
-func (t *Tracker) startingTimeout() time.Duration { return max(query.LongPause, t.cfg.SessionTimeout) }
+func (t *Tracker) startingTimeout() time.Duration { return max(report.LongPause, t.cfg.SessionTimeout) }
 
 // impaired reports whether a broker would be a bad leader. Plans call it as plan.View.Impaired.
 func (t *Tracker) impaired(head *image.Image, id int32, now time.Time) bool {

@@ -12,7 +12,7 @@ import (
 	"yakt/controller/internal/observers"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -38,74 +38,74 @@ func TestConditionFollowsTheEvidence(t *testing.T) {
 	fetches := func(b *broker, d time.Duration) { b.every(tick, d, b.fetch) }
 	for name, test := range map[string]struct {
 		story func(*broker)
-		want  query.Condition
+		want  report.Condition
 	}{
-		"no heartbeat yet":         {func(b *broker) {}, query.Unheard},
-		"no session yet":           {func(b *broker) { b.register(1, nil) }, query.Unheard},
-		"a heartbeat":              {func(b *broker) { b.beat(nil) }, query.Serving},
-		"a heartbeat at a standby": {func(b *broker) { b.standby = true; b.beat(nil) }, query.Unheard},
-		"behind from the start":    {func(b *broker) { b.lag(time.Second) }, query.Unheard},
-		"a short silence":          {func(b *broker) { b.beat(nil); b.pass(limit) }, query.Serving},
-		"a longer silence":         {func(b *broker) { b.beat(nil); b.pass(limit + tick) }, query.Silent},
-		"silent, but it fetches":   {func(b *broker) { b.beat(nil); fetches(b, testSession-tick) }, query.Serving},
-		"so for a whole session":   {func(b *broker) { b.beat(nil); b.fillWriter(); fetches(b, testSession) }, query.Silent},
-		"its own rare interval":    {func(b *broker) { beatsRarely(b); b.pass(7500 * time.Millisecond) }, query.Serving},
-		"beyond that interval":     {func(b *broker) { beatsRarely(b); b.pass(7600 * time.Millisecond) }, query.Silent},
-		"rare, and no more Fetch":  {func(b *broker) { beatsRarely(b); b.fetch(); b.pass(limit + tick) }, query.Silent},
-		"overdue, but it fetches":  {func(b *broker) { b.pass(time.Second, b); fetches(b, limit+tick) }, query.Silent},
+		"no heartbeat yet":         {func(b *broker) {}, report.Unheard},
+		"no session yet":           {func(b *broker) { b.register(1, nil) }, report.Unheard},
+		"a heartbeat":              {func(b *broker) { b.beat(nil) }, report.Serving},
+		"a heartbeat at a standby": {func(b *broker) { b.standby = true; b.beat(nil) }, report.Unheard},
+		"behind from the start":    {func(b *broker) { b.lag(time.Second) }, report.Unheard},
+		"a short silence":          {func(b *broker) { b.beat(nil); b.pass(limit) }, report.Serving},
+		"a longer silence":         {func(b *broker) { b.beat(nil); b.pass(limit + tick) }, report.Silent},
+		"silent, but it fetches":   {func(b *broker) { b.beat(nil); fetches(b, testSession-tick) }, report.Serving},
+		"so for a whole session":   {func(b *broker) { b.beat(nil); b.fillWriter(); fetches(b, testSession) }, report.Silent},
+		"its own rare interval":    {func(b *broker) { beatsRarely(b); b.pass(7500 * time.Millisecond) }, report.Serving},
+		"beyond that interval":     {func(b *broker) { beatsRarely(b); b.pass(7600 * time.Millisecond) }, report.Silent},
+		"rare, and no more Fetch":  {func(b *broker) { beatsRarely(b); b.fetch(); b.pass(limit + tick) }, report.Silent},
+		"overdue, but it fetches":  {func(b *broker) { b.pass(time.Second, b); fetches(b, limit+tick) }, report.Silent},
 		"slow, but within the limit": {func(b *broker) {
 			b.beat(nil)
 			b.write(&records.NoOp{})
 			b.beat(appliesNothing)
 			b.write(&records.NoOp{})
 			b.beat(func(req *kmsg.BrokerHeartbeatRequest) { req.CurrentMetadataOffset-- })
-		}, query.Serving},
-		"its only connection has ended": {func(b *broker) { b.beat(nil); b.disconnect() }, query.Disconnected},
+		}, report.Serving},
+		"its only connection has ended": {func(b *broker) { b.beat(nil); b.disconnect() }, report.Disconnected},
 		"only that of its heartbeats has ended": {func(b *broker) {
 			b.fetches = b.t.Context()
 			b.pass(time.Second, b)
 			b.disconnect()
-		}, query.Serving},
+		}, report.Serving},
 		"a proxy ends each connection": {func(b *broker) {
 			for range 2 {
 				b.connect()
 				b.beat(nil)
 				b.disconnect()
 			}
-		}, query.Serving},
-		"a short lag":      {func(b *broker) { b.beat(nil); b.lag(limit) }, query.Serving},
-		"a longer lag":     {func(b *broker) { b.beat(nil); b.lag(limit + tick) }, query.Lagging},
-		"it has caught up": {func(b *broker) { b.lag(2 * limit); b.beat(nil) }, query.Serving},
+		}, report.Serving},
+		"a short lag":      {func(b *broker) { b.beat(nil); b.lag(limit) }, report.Serving},
+		"a longer lag":     {func(b *broker) { b.beat(nil); b.lag(limit + tick) }, report.Lagging},
+		"it has caught up": {func(b *broker) { b.lag(2 * limit); b.beat(nil) }, report.Serving},
 		"it is one step behind": {func(b *broker) {
 			b.lag(2 * limit)
 			b.write(&records.NoOp{})
 			b.beat(func(req *kmsg.BrokerHeartbeatRequest) { req.CurrentMetadataOffset-- })
-		}, query.Lagging},
+		}, report.Lagging},
 		"it keeps up, one step behind": {func(b *broker) {
 			b.lag(2 * limit)
 			for range 2 {
 				b.write(&records.NoOp{})
 				b.beat(func(req *kmsg.BrokerHeartbeatRequest) { req.CurrentMetadataOffset-- })
 			}
-		}, query.Serving},
-		"a short gap in Fetches":  {func(b *broker) { b.pass(time.Second, b); b.every(time.Second, limit, func() { b.beat(nil) }) }, query.Serving},
-		"a longer gap in Fetches": {func(b *broker) { b.pass(time.Second, b); b.every(tick, limit+tick, func() { b.beat(nil) }) }, query.Lagging},
+		}, report.Serving},
+		"a short gap in Fetches":  {func(b *broker) { b.pass(time.Second, b); b.every(time.Second, limit, func() { b.beat(nil) }) }, report.Serving},
+		"a longer gap in Fetches": {func(b *broker) { b.pass(time.Second, b); b.every(tick, limit+tick, func() { b.beat(nil) }) }, report.Lagging},
 		"it fetches on a new connection": {func(b *broker) {
 			b.pass(time.Second, b)
 			b.connect()
 			b.pass(2*limit, b)
-		}, query.Serving},
-		"another process fetched first": {func(b *broker) { b.fetch(); b.connect(); b.pass(limit + tick) }, query.Silent},
-		"a Fetch before any heartbeat":  {func(b *broker) { fetches(b, limit+tick) }, query.Silent},
-		"its connections have ended":    {func(b *broker) { b.pass(time.Second, b); b.disconnect() }, query.Disconnected},
-		"it has crashed":                {func(b *broker) { b.pass(time.Second, b); b.crash(); b.fillWriter(); b.pass(2 * tick) }, query.Crashed},
-		"it hangs":                      {func(b *broker) { b.beat(nil); b.hangs = true }, query.Hung},
-		"it asks to stop":               {func(b *broker) { b.beat(wantsShutdown) }, query.Stopping},
-		"it is stopping":                {func(b *broker) { b.beat(nil); b.beginShutdown() }, query.Stopping},
-		"it is fenced":                  {func(b *broker) { b.setFenced(true) }, query.Fenced},
-		"it starts":                     {func(b *broker) { b.setFenced(true); b.beat(nil) }, query.Starting},
-		"it starts, and lags":           {func(b *broker) { b.setFenced(true); b.lag(2 * limit) }, query.Lagging},
-		"it has no process":             {func(b *broker) { b.register(1, withoutProcess); b.pass(2 * testSession) }, query.Serving},
+		}, report.Serving},
+		"another process fetched first": {func(b *broker) { b.fetch(); b.connect(); b.pass(limit + tick) }, report.Silent},
+		"a Fetch before any heartbeat":  {func(b *broker) { fetches(b, limit+tick) }, report.Silent},
+		"its connections have ended":    {func(b *broker) { b.pass(time.Second, b); b.disconnect() }, report.Disconnected},
+		"it has crashed":                {func(b *broker) { b.pass(time.Second, b); b.crash(); b.fillWriter(); b.pass(2 * tick) }, report.Crashed},
+		"it hangs":                      {func(b *broker) { b.beat(nil); b.hangs = true }, report.Hung},
+		"it asks to stop":               {func(b *broker) { b.beat(wantsShutdown) }, report.Stopping},
+		"it is stopping":                {func(b *broker) { b.beat(nil); b.beginShutdown() }, report.Stopping},
+		"it is fenced":                  {func(b *broker) { b.setFenced(true) }, report.Fenced},
+		"it starts":                     {func(b *broker) { b.setFenced(true); b.beat(nil) }, report.Starting},
+		"it starts, and lags":           {func(b *broker) { b.setFenced(true); b.lag(2 * limit) }, report.Lagging},
+		"it has no process":             {func(b *broker) { b.register(1, withoutProcess); b.pass(2 * testSession) }, report.Serving},
 	} {
 		b := newCluster(t, 1).processes[1]
 		test.story(b)
@@ -113,8 +113,8 @@ func TestConditionFollowsTheEvidence(t *testing.T) {
 			t.Errorf("%s: the condition is %v, expected %v", name, got, test.want)
 		}
 
-		healthy := test.want == query.Serving || test.want == query.Unheard
-		outOfElections := test.want == query.Stopping || test.want == query.Fenced || test.want == query.Starting
+		healthy := test.want == report.Serving || test.want == report.Unheard
+		outOfElections := test.want == report.Stopping || test.want == report.Fenced || test.want == report.Starting
 		if view := b.writer.View(b.now); view.Impaired(1) == (healthy || outOfElections) || view.Impaired(9) {
 			t.Errorf("%s: elections avoid the broker: %v", name, view.Impaired(1))
 		}
@@ -128,7 +128,7 @@ func TestBrokerThatKnowsLostRecordsNeitherLeadsNorHoldsUpAShutdown(t *testing.T)
 	c.cfg.Observers = observers.New(observers.Config{SessionTimeout: time.Hour, Waiting: map[int32]records.SnapshotID{1: {}}})
 	c.now = time.Time{}
 
-	if b.condition() != query.KnowsLostRecords || !c.impaired(c.writer.Head(), 1, c.now) {
+	if b.condition() != report.KnowsLostRecords || !c.impaired(c.writer.Head(), 1, c.now) {
 		t.Errorf("the condition is %v", b.condition())
 	}
 	if account := c.Describe(b.registered(), c.now); account.MayCatchUp() || !account.MayNeedRestart() {
@@ -157,7 +157,7 @@ func TestStallOfThisNodeCountsAgainstNoBroker(t *testing.T) {
 		t.Error("unclean elections wait for a broker that has not crashed")
 	}
 	b.beat(appliesNothing)
-	if b.condition() != query.Serving || c.pausedFor(b.registered(), c.now) > 2*time.Second {
+	if b.condition() != report.Serving || c.pausedFor(b.registered(), c.now) > 2*time.Second {
 		t.Errorf("the condition is %v, and the broker stalled for %v", b.condition(), c.pausedFor(b.registered(), c.now))
 	}
 
@@ -167,7 +167,7 @@ func TestStallOfThisNodeCountsAgainstNoBroker(t *testing.T) {
 	b.fetch()
 	stall(c)
 	c.pass(time.Second)
-	if b.beat(nil); b.condition() != query.Serving {
+	if b.beat(nil); b.condition() != report.Serving {
 		t.Errorf("after a Fetch on a new connection, the condition is %v", b.condition())
 	}
 }
@@ -325,7 +325,7 @@ func TestAccountShowsABrokerThatAppliesNothing(t *testing.T) {
 
 	b.hangs = true
 	b.setFenced(true)
-	if account := b.Describe(b.registered(), b.now); account.Fault == query.Hung {
+	if account := b.Describe(b.registered(), b.now); account.Fault == report.Hung {
 		t.Errorf("a fenced broker, which serves no logs, has the account %+v", account)
 	}
 }

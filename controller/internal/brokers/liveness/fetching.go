@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // fencedFetch is the latest Fetch that arrived while a registration was fenced. The zero value means that there was none.
@@ -55,7 +55,7 @@ func (t *Tracker) fetchWhileStarting(b *image.Broker) lastFetch {
 		return lastFetch{}
 	}
 	// A process that is refused fetches too, but it is not the registered one, and waiting for it would not help.
-	if slices.ContainsFunc(t.RefusedBrokers(), func(refused query.RefusedBroker) bool { return refused.ID == b.ID }) {
+	if slices.ContainsFunc(t.RefusedBrokers(), func(refused report.RefusedBroker) bool { return refused.ID == b.ID }) {
 		return lastFetch{}
 	}
 

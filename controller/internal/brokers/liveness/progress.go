@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // standstill is the measurement of one session.
@@ -65,7 +65,7 @@ func (t *Tracker) pausedFor(b *image.Broker, now time.Time) time.Duration {
 // stalledFor is pausedFor, or 0 as long as a mass change of the broker's replicas can explain that.
 func (t *Tracker) stalledFor(b *image.Broker, replicas int, logsChangedAt, now time.Time) time.Duration {
 	stall := t.pausedFor(b, now)
-	longestPause := query.StallThreshold(replicas)
+	longestPause := report.StallThreshold(replicas)
 	if stall < longestPause || now.Sub(logsChangedAt) < longestPause {
 		return 0
 	}

@@ -9,7 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/observers"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // A beatingBroker sends heartbeats to a Tracker on a fake clock.
@@ -123,7 +123,7 @@ func TestMassChangeIsANormalPause(t *testing.T) {
 func TestBrokerIsHungAlthoughItAppliesMetadata(t *testing.T) {
 	_, b, _, _ := serving(t)
 	b.hangs = true
-	if condition := b.condition(); condition != query.Hung {
+	if condition := b.condition(); condition != report.Hung {
 		t.Errorf("the broker is %s", condition)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 const (
@@ -29,7 +29,7 @@ type refusedBrokers struct {
 
 // refusedBroker is one entry of the list.
 type refusedBroker struct {
-	query.RefusedBroker
+	report.RefusedBroker
 	// epoch is the broker epoch that the id had at the time of the refusal, or -1 if it was not registered.
 	epoch int64
 }
@@ -39,7 +39,7 @@ type refusedBroker struct {
 func (t *Tracker) Refuse(id int32, host string, refusal *plan.Refusal) {
 	reason := refusalReason(refusal)
 	entry := refusedBroker{
-		RefusedBroker: query.RefusedBroker{ID: id, Host: host, Reason: reason, Time: t.cfg.Clock()},
+		RefusedBroker: report.RefusedBroker{ID: id, Host: host, Reason: reason, Time: t.cfg.Clock()},
 		epoch:         t.registeredEpoch(id),
 	}
 
@@ -80,11 +80,11 @@ func (t *Tracker) registeredEpoch(id int32) int64 {
 }
 
 // RefusedBrokers returns the brokers that this node has refused lately, unless their id has registered since.
-func (t *Tracker) RefusedBrokers() []query.RefusedBroker {
+func (t *Tracker) RefusedBrokers() []report.RefusedBroker {
 	t.refused.mu.Lock()
 	defer t.refused.mu.Unlock()
 
-	var brokers []query.RefusedBroker
+	var brokers []report.RefusedBroker
 	for _, entry := range t.refused.entries {
 		age := t.cfg.Clock().Sub(entry.Time)
 		if age > RefusalShown {

@@ -6,7 +6,7 @@ import (
 
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -90,7 +90,7 @@ func TestTrackerWorksWithoutItsOptionalFunctions(t *testing.T) {
 			t.Errorf("without %s, the term begins with %d unfenced brokers", name, unfenced)
 		}
 		c.pass(time.Second, b)
-		if condition := b.condition(); condition != query.Serving {
+		if condition := b.condition(); condition != report.Serving {
 			t.Errorf("without %s, the condition is %v", name, condition)
 		}
 		if got := b.fencedAfter(); got != testSession {

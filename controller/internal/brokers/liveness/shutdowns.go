@@ -14,7 +14,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // shutdownRequest is what a session knows about its broker's request to shut down.
@@ -116,7 +116,7 @@ func (s *session) isLeaving(b *image.Broker) bool { return s.activity.wantsShutd
 func (s *session) isDelayed(b *image.Broker) bool { return s.shutdown.delayed && b.Active() }
 
 // describeDelay adds the delay of a broker's shutdown to its account, if it has one. The caller holds mu.
-func (t *Tracker) describeDelay(account *query.Account, b *image.Broker, s *session, now time.Time) {
+func (t *Tracker) describeDelay(account *report.Account, b *image.Broker, s *session, now time.Time) {
 	if !s.isDelayed(b) {
 		return
 	}
@@ -138,7 +138,7 @@ func (t *Tracker) wouldDelay(img *image.Image, dead []int32, now time.Time) (ids
 
 // TryShutdownDelay returns the note of a dry run that says whose shutdown the policy would delay now. There is none if the
 // operator has asked for a run without the policy, or if it is off and would do nothing.
-func (t *Tracker) TryShutdownDelay(img *image.Image, now time.Time, assumed query.TrialAssumptions) (notes []string) {
+func (t *Tracker) TryShutdownDelay(img *image.Image, now time.Time, assumed report.TrialAssumptions) (notes []string) {
 	const policy = goals.MaxShutdownDelay
 	isOn := policy.In(img) > 0
 	if text, isNamed := assumed.Set[policy.String()]; isNamed {

@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -48,7 +48,7 @@ func TestShutdownWaitsOnlyForAReplicaThatCanReturn(t *testing.T) {
 		"its session is over":   {func(a, b *broker) { b.blocked = true; b.pass(testSession, a, b.processes[2]) }, nil, nil},
 		"its fencing waits":     {func(a, b *broker) { b.fillWriter(); b.pass(testSession, a, b.processes[2]) }, nil, nil},
 		"it applies nothing": {func(a, b *broker) {
-			for range query.StallThreshold(1)/tick + 2 {
+			for range report.StallThreshold(1)/tick + 2 {
 				b.pass(tick, a, b.processes[2])
 				b.fetch()
 				b.beat(appliesNothing)
@@ -167,7 +167,7 @@ func TestDelayEndsWithItsTime(t *testing.T) {
 		if account := c.Describe(leader.registered(), c.now); account.ShutdownAwaits != 3 || account.ShutdownDelaySeconds != 60 {
 			t.Errorf("the account is %+v", account)
 		}
-		if condition := leader.condition(); condition != query.Serving {
+		if condition := leader.condition(); condition != report.Serving {
 			t.Errorf("a broker whose shutdown is delayed is %v", condition)
 		}
 
@@ -194,7 +194,7 @@ func TestStoredDelayAwaitsAnUnheardBrokerForAWhileAfterAFailover(t *testing.T) {
 	lagging.setFenced(true)
 	c.write(goals.ShutdownDelay{Epoch: leader.registered().Epoch, At: c.now, Awaited: 3}.Record(1))
 	c.Activate(c.now)
-	for _, step := range []time.Duration{query.LongPause - tick, tick} {
+	for _, step := range []time.Duration{report.LongPause - tick, tick} {
 		c.pass(step, leader, c.processes[2])
 		if _, delayed := c.delayShutdown(c.writer.Head(), leader.registered(), c.now); delayed != (step > tick) {
 			t.Errorf("%v after the failover, delayed is %v", c.now.Sub(c.activatedAt), delayed)
@@ -256,15 +256,15 @@ func TestDryRunSaysWhoseShutdownWouldBeDelayed(t *testing.T) {
 	set := func(value string) map[string]string { return map[string]string{goals.MaxShutdownDelay.String(): value} }
 	for name, test := range map[string]struct {
 		policy  time.Duration
-		assumed query.TrialAssumptions
+		assumed report.TrialAssumptions
 		want    string
 	}{
-		"on":                      {time.Minute, query.TrialAssumptions{}, "would delay a shutdown of broker 1 or 2, while"},
-		"on, with none to await":  {time.Minute, query.TrialAssumptions{Dead: []int32{3}}, "would delay no shutdown"},
-		"assumed to be off":       {time.Minute, query.TrialAssumptions{Set: set("0")}, ""},
-		"off":                     {0, query.TrialAssumptions{}, "if it were on, it would delay a shutdown of broker 1 or 2"},
-		"off, with none to await": {0, query.TrialAssumptions{Dead: []int32{3}}, ""},
-		"assumed to be on":        {0, query.TrialAssumptions{Set: set("1m")}, "would delay a shutdown of broker 1 or 2, while"},
+		"on":                      {time.Minute, report.TrialAssumptions{}, "would delay a shutdown of broker 1 or 2, while"},
+		"on, with none to await":  {time.Minute, report.TrialAssumptions{Dead: []int32{3}}, "would delay no shutdown"},
+		"assumed to be off":       {time.Minute, report.TrialAssumptions{Set: set("0")}, ""},
+		"off":                     {0, report.TrialAssumptions{}, "if it were on, it would delay a shutdown of broker 1 or 2"},
+		"off, with none to await": {0, report.TrialAssumptions{Dead: []int32{3}}, ""},
+		"assumed to be on":        {0, report.TrialAssumptions{Set: set("1m")}, "would delay a shutdown of broker 1 or 2, while"},
 	} {
 		c, _, _ := withLaggingReplica(t)
 		c.write(goals.MaxShutdownDelay.Record(test.policy.Milliseconds()))
@@ -308,8 +308,8 @@ func TestDelayOutlastsAPauseOfTheStartingBroker(t *testing.T) {
 			leader.fetch()
 			test.during(starting)
 		}
-		if waited.Truncate(time.Second) != query.LongPause {
-			t.Errorf("%s: the delay has ended after %v, expected %v", name, waited, query.LongPause)
+		if waited.Truncate(time.Second) != report.LongPause {
+			t.Errorf("%s: the delay has ended after %v, expected %v", name, waited, report.LongPause)
 		}
 	}
 }

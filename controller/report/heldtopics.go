@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file tells packages that cannot import the internal package minisr for which moves the controller lowers min.insync.replicas.
 

@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file has the types of a trial, in which an operator sees what the policies would do without anything being changed.
 // HTTP serves them as they are, and the tags "doc" describe their fields in its OpenAPI document.

@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file shows the policies, and what the active controller watches for them. A policy is a rule by which the controller
 // sets goals or refuses requests. Its stored value is a positive number, or 0 while it is off. HTTP serves the types as they

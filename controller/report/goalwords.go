@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file helps to show goals and their progress to people. It also hides the names of topics that a reader has no
 // permission to know.

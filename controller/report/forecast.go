@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file has the types in which the balancer's checks describe reassignments that an operator has planned.
 

@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file has the types in which a controller reports what it has seen of brokers. The metadata alone can look better
 // than the cluster is, so the health checks rely on these. Package liveness collects the evidence and fills them.

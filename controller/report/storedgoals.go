@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file reads the balancer's goals from an image, for packages that cannot import the internal package goals. The
 // balancer stores its state as configs of one broker resource, ownstate.Resource, with a key for each goal (decision 33).

@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file tells an operator what remains of the balancer after a hand-back to Apache's controllers. These know neither
 // goals nor policies. They finish a running move, which is an ordinary reassignment, but never remove its replication

@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file works out what the stop of brokers would do to each partition: whether it loses its leader, or falls below
 // min.insync.replicas and so refuses writes with acks=all.

@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file says which topics' logs a controller may read at a broker. Only the broker knows its own super.users and
 // allow.everyone.if.no.acl.found, but the ACLs are in the metadata. So the controller tests one topic of each TopicClass, and

@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file has the types in which a controller passes on what only the brokers know: the sizes of their replicas, and the
 // configs that they apply. Package brokerinfo asks the brokers and fills them. All of them are immutable.

@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file has what the active controller knows about the min.insync.replicas of a broker, for the health checks.
 

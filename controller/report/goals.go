@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file has the types in which operators and the balancer talk to each other. An operator sets a goal, such as
 // "broker 104 is empty", gets a preview of the moves, and follows their progress. A move is the change of one replica to

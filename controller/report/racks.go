@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file finds partitions that the failure of one rack would take offline, for the health checks and for previews.
 

@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file has each question that a feature asks about a broker's Account. The answers differ on purpose, because a wrong
 // one costs each feature something else. predicates_test.go shows them side by side.

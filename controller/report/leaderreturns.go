@@ -1,4 +1,4 @@
-package query
+package report
 
 // This file has the type in which the active controller reports on its automatic preferred leader elections.
 

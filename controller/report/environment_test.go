@@ -1,0 +1,3 @@
+package report
+
+import _ "yakt/integration/harness/testenv"
