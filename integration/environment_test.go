@@ -92,7 +92,7 @@ var variablesOfTests = []string{
 func TestTestsReadOnlyTheKnownVariables(t *testing.T) {
 	name := regexp.MustCompile(`\b(YAKT|TEST)_[A-Z0-9_]+`)
 	for _, s := range sources(t) {
-		if component, _ := componentOf(s.dir); !s.test && !slices.Contains(testCode, component) {
+		if component, _ := componentOf(layers, s.dir); !s.test && !slices.Contains(testCode, component) {
 			continue
 		}
 		for _, variable := range name.FindAllString(string(s.text), -1) {

@@ -20,11 +20,22 @@ var layers = [][]string{
 	testCode,
 }
 
+// controllerLayers does the same within the controller. What plans share is below them, and the rest of internal is above.
+var controllerLayers = [][]string{
+	{"controller/image", "controller/configs"},
+	{"controller/access", "controller/internal/stored"},
+	{"controller/internal/rules"},
+	{"controller/query", "controller/report"},
+	{"controller/plan", "controller/events"},
+	{"controller/internal"},
+	{"controller"},
+}
+
 // testCode is the top layer, so the program cannot import it.
 var testCode = []string{"integration", "cmd/internal/cmdtest", ".ci"}
 
 // componentOf returns the innermost component that contains a package, and the index of its layer.
-func componentOf(dir string) (component string, layer int) {
+func componentOf(layers [][]string, dir string) (component string, layer int) {
 	for i, components := range layers {
 		for _, c := range components {
 			if isWithin(dir, c) && len(c) > len(component) {
@@ -47,17 +58,28 @@ func (s source) ownImports() (dirs []string) {
 	return dirs
 }
 
+// checkLayers fails if a file imports another component that is not below its own. It ignores packages outside the layers.
+func checkLayers(t *testing.T, layers [][]string, s source) {
+	component, layer := componentOf(layers, s.dir)
+	if component == "" {
+		return
+	}
+	for _, imported := range s.ownImports() {
+		other, otherLayer := componentOf(layers, imported)
+		if other != "" && other != component && otherLayer >= layer {
+			t.Errorf("%s imports %s, but %s is not in a layer below %s", s.file, imported, other, component)
+		}
+	}
+}
+
 func TestImportsFollowTheHouse(t *testing.T) {
 	for _, s := range sources(t) {
-		component, layer := componentOf(s.dir)
+		component, _ := componentOf(layers, s.dir)
 		if s.test || slices.Contains(testCode, component) {
 			continue
 		}
-		for _, imported := range s.ownImports() {
-			if other, otherLayer := componentOf(imported); other != component && otherLayer >= layer {
-				t.Errorf("%s imports %s, but %s is not in a layer below %s", s.file, imported, other, component)
-			}
-		}
+		checkLayers(t, layers, s)
+		checkLayers(t, controllerLayers, s)
 		for imported := range s.imports() {
 			if isWithin(imported, "testing") {
 				t.Errorf("%s imports %s; only tests and %q may", s.file, imported, testCode)
