@@ -16,8 +16,8 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/report"
-	"yakt/httpapi/internal/guarantee"
-	"yakt/httpapi/internal/health"
+	"yakt/httpapi/health"
+	"yakt/httpapi/health/guarantee"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )

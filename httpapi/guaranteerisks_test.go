@@ -18,7 +18,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/report"
-	"yakt/httpapi/internal/guarantee"
+	"yakt/httpapi/health/guarantee"
 	"yakt/httpapi/risks"
 	"yakt/integration/harness/testenv"
 	"yakt/records"

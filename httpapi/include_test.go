@@ -16,8 +16,8 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/httpapi/health"
 	"yakt/httpapi/internal/effective"
-	"yakt/httpapi/internal/health"
 	"yakt/records"
 )
 

@@ -23,7 +23,7 @@ import (
 	"strings"
 	"time"
 
-	"yakt/httpapi/internal/health"
+	"yakt/httpapi/health"
 	"yakt/records"
 )
 

@@ -43,7 +43,7 @@
 //	listcache.go       keeps the lists of ACLs and quotas sorted between two pages
 //	v1goals.go         /v1/goals: the balancer
 //	v1policies.go      /v1/policies
-//	status.go          /v1/health, /v1/why and /v1/can-stop, by the rules of internal/health
+//	status.go          /v1/health, /v1/why and /v1/can-stop, by the rules of health
 //	shadow.go          /v1/shadow, and what else differs in a shadow
 //	historylookup.go   finds the events that those answers quote
 //	addeddisks.go      leaves out the elections that only look unclean because of an added disk

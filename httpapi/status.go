@@ -15,8 +15,8 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/httpapi/internal/guarantee"
-	"yakt/httpapi/internal/health"
+	"yakt/httpapi/health"
+	"yakt/httpapi/health/guarantee"
 )
 
 // These are the answers of the three routes, with the parts that commands show.

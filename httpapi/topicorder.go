@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/httpapi/internal/health"
+	"yakt/httpapi/health"
 )
 
 // topicOrder is an order of the topics.

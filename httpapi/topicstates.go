@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/httpapi/internal/health"
+	"yakt/httpapi/health"
 )
 
 // A partitionStateFunc returns the state of the partition with an id. Only one goroutine may call it.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"yakt/controller/access"
-	"yakt/httpapi/internal/health"
+	"yakt/httpapi/health"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )

@@ -24,7 +24,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/report"
-	"yakt/httpapi/internal/health"
+	"yakt/httpapi/health"
 	"yakt/records"
 )
 

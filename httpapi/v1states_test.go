@@ -9,7 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/report"
-	"yakt/httpapi/internal/health"
+	"yakt/httpapi/health"
 	"yakt/records"
 )
 

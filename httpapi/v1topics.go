@@ -15,9 +15,9 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/health"
+	"yakt/httpapi/health/guarantee"
 	"yakt/httpapi/internal/effective"
-	"yakt/httpapi/internal/guarantee"
-	"yakt/httpapi/internal/health"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )

@@ -140,14 +140,14 @@ var pure = []string{
 	"controller/internal/rules/dummies", "records/text/errortext", "controller/internal/stored/goals", "controller/internal/stored/lastknown",
 	"controller/internal/rules/minisr", "controller/internal/stored/ownstate", "controller/internal/balance/planner", "records/text/printed",
 	"records/text/shell", "controller/internal/stored/suspension", "controller/internal/balance/workplan",
-	"httpapi/risks", "httpapi/internal/guarantee", "httpapi/internal/health", "httpapi/internal/lint", "cmd/internal/migration/combined/election",
+	"httpapi/risks", "httpapi/health/guarantee", "httpapi/health", "httpapi/internal/lint", "cmd/internal/migration/combined/election",
 }
 
 // dataTypes lists what a pure package may import besides records, although that has locks or does I/O. It uses only their data types.
 var dataTypes = map[string]string{
 	"controller/image":                     "controller/image/internal/cow",
 	"controller/internal/balance/workplan": "controller/internal/brokers/brokerinfo",
-	"httpapi/internal/health":              "controller/events",
+	"httpapi/health":                       "controller/events",
 }
 
 // TestDecisionsArePureFunctions checks that plans, queries and replay depend on their arguments

@@ -49,8 +49,8 @@ var scope = []part{
 	{dir: "raftlog/link", alsoTestedIn: []string{"raftlog"}},
 
 	// yakt can-stop
-	{dir: "controller/report", files: []string{"predicates.go", "stops.go"}, alsoTestedIn: []string{"httpapi/internal/health", "controller"}},
-	{dir: "httpapi/internal/health", files: []string{"stop.go", "stopchecks.go"}, alsoTestedIn: []string{"httpapi"}},
+	{dir: "controller/report", files: []string{"predicates.go", "stops.go"}, alsoTestedIn: []string{"httpapi/health", "controller"}},
+	{dir: "httpapi/health", files: []string{"stop.go", "stopchecks.go"}, alsoTestedIn: []string{"httpapi"}},
 	{dir: "cmd/internal/cli/status", files: []string{"canstop.go"}},
 
 	// permissions

@@ -157,7 +157,7 @@ var defects = []struct {
 	}, "ok-means-it-works"},
 	{harness.Defect{
 		Name: "start-any-replica", // an offline partition asks for one eligible replica, which may have crashed
-		File: "httpapi/internal/health/repairs.go",
+		File: "httpapi/health/repairs.go",
 		Old:  "needed = with(candidates, p.LastKnownELR[0])",
 		New:  "needed = candidates[:1]",
 	}, "remedies-end-their-checks"},
@@ -296,7 +296,7 @@ var defects = []struct {
 	}, "recent-replicas-are-awaited"},
 	{harness.Defect{
 		Name: "cover-unclean-topics", // a topic is reported as covered although the controller's file allows unclean elections
-		File: "httpapi/internal/guarantee/judge.go",
+		File: "httpapi/health/guarantee/judge.go",
 		Old:  " && f.Settings[controller].UncleanElection",
 		New:  " && false",
 	}, "verdicts-match-the-conditions"},
@@ -320,7 +320,7 @@ var defects = []struct {
 	}, "waits-for-logs-end"},
 	{harness.Defect{
 		Name: "ignore-fetches", // a broker that starts without heartbeats counts as down
-		File: "httpapi/internal/health/accounts.go",
+		File: "httpapi/health/accounts.go",
 		Old:  "if account.Fetching {",
 		New:  "if false {",
 	}, "fetching-brokers-are-not-down"},

@@ -5,7 +5,7 @@ package health
 
 import (
 	"yakt/controller/image"
-	"yakt/httpapi/internal/guarantee"
+	"yakt/httpapi/health/guarantee"
 )
 
 // Few partitions are alike in a cluster with hundreds of brokers, or many disks in each. These limit what the search loses then.

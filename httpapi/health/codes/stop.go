@@ -1,6 +1,6 @@
 package codes
 
-import "yakt/httpapi/internal/health"
+import "yakt/httpapi/health"
 
 // stopCodes is the part of codeTable with the reasons against a stop.
 var stopCodes = []codeEntry{

@@ -1,6 +1,6 @@
 package codes
 
-import "yakt/httpapi/internal/health"
+import "yakt/httpapi/health"
 
 // controllerCodes is the part of codeTable about the controllers and their quorum.
 var controllerCodes = []codeEntry{

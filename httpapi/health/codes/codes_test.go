@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/plan"
-	"yakt/httpapi/internal/health"
+	"yakt/httpapi/health"
 	"yakt/integration/harness"
 )
 
@@ -25,7 +25,7 @@ const pageIntro = `# Health checks
 
 	[{yakt status}](operate/operations.md#check-the-health) and {yakt can-stop} print a code for each problem, such as {BROKER_FENCED}.
 	Start with the remedy in their output, which lists the affected nodes. Most partition checks clear automatically once the
-	nodes are back. This page is generated from {httpapi/internal/health/codes}.
+	nodes are back. This page is generated from {httpapi/health/codes}.
 
 	- A *failure* means that some requests fail. With the [alert rules](operate/monitoring.md), it pages someone after two minutes.
 	- A *warning* means that someone should act.
@@ -44,7 +44,7 @@ func TestReferencePageIsTheTable(t *testing.T) {
 		}
 	}
 	page := pageIntro + "\n\n" + strings.Join(contents, " ·\n") + "\n\n" + strings.Join(body, "\n\n") + "\n"
-	harness.CheckGenerated(t, "../../../../docs/health.md", asMarkdown(page), *rewrite)
+	harness.CheckGenerated(t, "../../../docs/health.md", asMarkdown(page), *rewrite)
 }
 
 // againstStop has the names of the severities among the reasons against a stop.

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/httpapi/internal/health"
+	"yakt/httpapi/health"
 )
 
-const moduleRoot = "../../../.."
+const moduleRoot = "../../.."
 
 // wait is what the operator's table does not say about a row.
 type wait struct {
@@ -58,7 +58,7 @@ var waits = []wait{
 	{"The response to an unclean ElectLeaders", limited, recovery, "TestHeldRequestElectsOnceWithTheAnswersOrAfterItsTime"},
 	{"Leadership or a place in the ISR", unlimited, "controller", "TestUnassignedLeaderIsReplacedAfterADiskFailure"},
 	{"The end or the cancellation", unlimited, "controller/plan", "TestCancellationWaitsForALostDiskOnlyWhileItsReplicaIsTheLastInSync"},
-	{"The end of a reassignment", unlimited, "httpapi/internal/health", "TestAdvisedCommandEndsAnEndlessReassignment"},
+	{"The end of a reassignment", unlimited, "httpapi/health", "TestAdvisedCommandEndsAnEndlessReassignment"},
 
 	{"The [automatic election]", limited, balance, "TestTimerWaitsOnlyWhileABrokerMakesProgress"},
 	{"An automatic election whose brokers", limited, balance, "TestLateAnswersSufficeOnlyOnceTheTimerHasFired"},

@@ -10,7 +10,7 @@ import (
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/report"
-	"yakt/httpapi/internal/guarantee"
+	"yakt/httpapi/health/guarantee"
 	"yakt/records"
 )
 

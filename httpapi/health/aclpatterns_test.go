@@ -5,7 +5,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/httpapi/internal/guarantee"
+	"yakt/httpapi/health/guarantee"
 	"yakt/integration/harness/testenv"
 	"yakt/records"
 )

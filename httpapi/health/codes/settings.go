@@ -1,6 +1,6 @@
 package codes
 
-import "yakt/httpapi/internal/health"
+import "yakt/httpapi/health"
 
 // settingCodes is the part of codeTable about settings, ACLs and quotas.
 var settingCodes = []codeEntry{

@@ -1,6 +1,6 @@
 package codes
 
-import "yakt/httpapi/internal/health"
+import "yakt/httpapi/health"
 
 // brokerCodes is the part of codeTable about the state of brokers.
 var brokerCodes = []codeEntry{

@@ -12,7 +12,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/report"
-	"yakt/httpapi/internal/guarantee"
+	"yakt/httpapi/health/guarantee"
 	"yakt/records"
 	"yakt/records/text/shell"
 )

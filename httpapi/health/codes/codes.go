@@ -1,10 +1,10 @@
 // Package codes is the table of all codes that the checks of package health can raise, with what each means and what to do.
 // The program does not import it. Its tests compare it with the checks, and generate docs/health.md from it:
 //
-//	go test ./httpapi/internal/health/codes -run ReferencePage -rewrite
+//	go test ./httpapi/health/codes -run ReferencePage -rewrite
 package codes
 
-import "yakt/httpapi/internal/health"
+import "yakt/httpapi/health"
 
 // codeEntry documents one code for operators. Its texts are Markdown, with links relative to docs/. A raw string cannot
 // contain a backquote, so {braces} mark code. A code of this table in braces becomes a link to its entry.

@@ -8,7 +8,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/report"
-	"yakt/httpapi/internal/guarantee"
+	"yakt/httpapi/health/guarantee"
 	"yakt/integration/harness/testenv"
 	"yakt/integration/harness/tier"
 	"yakt/records"

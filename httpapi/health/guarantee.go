@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/httpapi/internal/guarantee"
+	"yakt/httpapi/health/guarantee"
 )
 
 // GuaranteeCounts counts the topics that are not known to be within the guarantee.

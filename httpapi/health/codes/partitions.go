@@ -1,6 +1,6 @@
 package codes
 
-import "yakt/httpapi/internal/health"
+import "yakt/httpapi/health"
 
 // partitionCodes is the part of codeTable about the state of partitions.
 var partitionCodes = []codeEntry{
