@@ -18,6 +18,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/httpapi/health"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -129,10 +130,10 @@ type Config struct {
 	BeforeLogin func(ctx context.Context, clientID string)
 	// Facts asks the members of the quorum about themselves. If it is nil, /v1/health, /v1/why and
 	// /v1/can-stop fail.
-	Facts func(context.Context) (Facts, error)
+	Facts func(context.Context) (health.Facts, error)
 	// TopicFacts is like Facts, for the states of topics. It need not wait for a standby once the leader and a majority have
 	// answered. If it is nil, Facts is used.
-	TopicFacts func(context.Context) (Facts, error)
+	TopicFacts func(context.Context) (health.Facts, error)
 	// HostNames are the names by which browsers may reach this node, besides those of the voters.
 	HostNames []string
 	// ReadOnly refuses all changes, but not their dry runs.

@@ -55,7 +55,7 @@ func (v viewer) seesClusterConditions() bool {
 }
 
 // guaranteeOf returns the verdict on a topic, or nil if the caller may not learn it.
-func (v viewer) guaranteeOf(topic *image.Topic, facts Facts) *guarantee.Report {
+func (v viewer) guaranteeOf(topic *image.Topic, facts health.Facts) *guarantee.Report {
 	if !v.seesGuarantee(topic.Name) {
 		return nil
 	}

@@ -18,6 +18,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/httpapi/health"
 	"yakt/httpapi/health/guarantee"
 	"yakt/httpapi/risks"
 	"yakt/integration/harness/testenv"
@@ -31,7 +32,7 @@ type plannedCluster struct {
 	settings plan.Settings
 	random   *rand.Rand
 	// node is the report of the active controller.
-	node NodeFacts
+	node health.Node
 	// moves is the balancer's plan for any goal.
 	moves []report.PartitionOrder
 }
@@ -40,7 +41,7 @@ func newPlannedCluster() *plannedCluster {
 	c := &plannedCluster{
 		settings: plan.Settings{MinISR: 1, NumPartitions: 1, DefaultReplicationFactor: 3},
 		random:   testenv.Rand(),
-		node:     NodeFacts{ID: 1, Active: true, Elections: new(ElectionFacts), Recoveries: new(report.Recoveries)},
+		node:     health.Node{ID: 1, Active: true, Elections: new(guarantee.Settings), Recoveries: new(report.Recoveries)},
 	}
 	c.settings.ControllerIDs = func(id int32) bool { return id == 1 || id == 2 }
 	c.node.BrokerMinISRs = map[int32]report.BrokerMinISR{}
@@ -60,8 +61,8 @@ func nodeConfig(resource, name, value string) *records.Config {
 }
 
 func (c *plannedCluster) server(authorizer *access.Authorizer) *Server {
-	facts := func(context.Context) (Facts, error) {
-		f := Facts{Members: []MemberFacts{{Node: &c.node}, {Node: &NodeFacts{ID: 2, Elections: new(ElectionFacts), LogAccess: c.node.LogAccess}}}}
+	facts := func(context.Context) (health.Facts, error) {
+		f := health.Facts{Members: []health.Member{{Node: &c.node}, {Node: &health.Node{ID: 2, Elections: new(guarantee.Settings), LogAccess: c.node.LogAccess}}}}
 		f.LeaderID = 1
 		for i := range f.Members {
 			f.Members[i].ID, f.Members[i].Reachable, f.Members[i].CaughtUp = int32(i+1), true, true
@@ -414,7 +415,7 @@ func TestEnablingELRNeverChangesMinISRUnannounced(t *testing.T) {
 			c := withoutELR(test.inFiles...)
 			c.replay(test.stored...)
 			c.settings.MinISR = test.ofController
-			c.node.Overridden = []OverrideFacts{{Given: "4.3-IV0", Command: "yakt features set --release-version 4.3-IV0 --yes"}}
+			c.node.Overridden = []health.Override{{Given: "4.3-IV0", Command: "yakt features set --release-version 4.3-IV0 --yes"}}
 			s := c.server(nil)
 			before := c.appliedMinISRs()
 
@@ -423,7 +424,7 @@ func TestEnablingELRNeverChangesMinISRUnannounced(t *testing.T) {
 			if !strings.Contains(text, test.says) || (text == "") != (test.says == "") || slices.ContainsFunc(found, needsConsent) {
 				t.Fatalf("%s: got %v, want a warning with %q", name, found, test.says)
 			}
-			for _, check := range read[Health](t, s, "/v1/health").Checks {
+			for _, check := range read[health.Report](t, s, "/v1/health").Checks {
 				if check.Code == source {
 					text, _, _ = strings.Cut(check.Objects[0].Detail+check.Remedy, "`yakt features set")
 				}

@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
+	"yakt/httpapi/health"
 )
 
 // lookupTimeout limits the time that one answer of package health spends on the history, in all its lookups together.
@@ -52,7 +53,7 @@ func (s *Server) newHistoryLookup(ctx context.Context, viewer *eventViewer) hist
 }
 
 // addTo lets the checks of some facts use these lookups.
-func (l historyLookup) addTo(facts *Facts) {
+func (l historyLookup) addTo(facts *health.Facts) {
 	facts.History = l
 	facts.AddedPartitions = func(topic *image.Topic) *events.Event {
 		ctx, cancel := context.WithDeadline(l.ctx, l.deadline)

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"yakt/httpapi/health"
 )
 
 // Shadow makes a Server that of a shadow. Such a server refuses all changes, and has no Admin.
@@ -16,7 +18,7 @@ type Shadow struct {
 	// Report returns the answer of GET /v1/shadow.
 	Report func() json.RawMessage
 	// StopFacts replaces Config.Facts for /v1/can-stop, whose yes needs newer evidence.
-	StopFacts func(context.Context) (Facts, error)
+	StopFacts func(context.Context) (health.Facts, error)
 	// Tokens has the secrets of which a request needs one. If it is empty, the listener alone decides who may read.
 	Tokens []string
 }

@@ -19,44 +19,6 @@ import (
 	"yakt/httpapi/health/guarantee"
 )
 
-// These are the answers of the three routes, with the parts that commands show.
-type (
-	// Health is the answer of /v1/health.
-	Health = health.Report
-	// HealthCheck is what one check has found.
-	HealthCheck = health.Check
-	// Why is the answer of /v1/why.
-	Why = health.Why
-	// CanStop is the answer of /v1/can-stop.
-	CanStop = health.Stop
-	// NodeStop is the part of that answer about one node.
-	NodeStop = health.NodeStop
-)
-
-// These are what the answers need beside the metadata. See Config.Facts.
-type (
-	// Facts is all that a node has found out for one answer.
-	Facts = health.Facts
-	// MemberFacts is what is known about one member of the quorum.
-	MemberFacts = health.Member
-	// NodeFacts is what a member says about itself.
-	NodeFacts = health.Node
-	// StrangerFacts describes a process that has the ids of a member, but is refused at its address.
-	StrangerFacts = health.Stranger
-	// FailedLoginFacts describes logins that keep failing at a member.
-	FailedLoginFacts = health.FailedLogin
-	// BrokerLoginFacts describes the latest successful login of a broker at a member.
-	BrokerLoginFacts = health.BrokerLogin
-	// OverrideFacts describes a setting for which the cluster stores something else.
-	OverrideFacts = health.Override
-	// ElectionFacts has the settings of a member on which the guarantee depends.
-	ElectionFacts = guarantee.Settings
-	// FetcherFacts describes a broker from which nothing but fetches arrives.
-	FetcherFacts = health.Fetcher
-	// RefusedTopicFacts describes a topic that a member keeps refusing to create.
-	RefusedTopicFacts = health.RefusedTopic
-)
-
 // maxCanStopIDs limits the nodes that one request to /v1/can-stop may name.
 const maxCanStopIDs = 1000
 
@@ -73,7 +35,7 @@ func (s *Server) statusRoutes() []route {
 		description:     "The HTTP status is 200 even if the cluster is unhealthy or has lost its quorum.",
 		needsDescribe:   true,
 		serve:           s.readHandlerWithoutMetadata(s.getHealth),
-		responses:       jsonOf[Health](),
+		responses:       jsonOf[health.Report](),
 		problemStatuses: []int{http.StatusBadRequest},
 	}, {
 		method:  "GET",
@@ -84,7 +46,7 @@ func (s *Server) statusRoutes() []route {
 			{name: "partition", description: "Explain only the partition with this id.", schema: integerIn(0, math.MaxInt32)},
 		},
 		read:      s.getWhy,
-		responses: jsonOf[Why](),
+		responses: jsonOf[health.Why](),
 	}, {
 		method:  "GET",
 		pattern: "/v1/can-stop",
@@ -97,7 +59,7 @@ func (s *Server) statusRoutes() []route {
 		}},
 		needsDescribe:   true,
 		serve:           s.readHandlerWithoutMetadata(s.getCanStop, "ids"),
-		responses:       jsonOf[CanStop](),
+		responses:       jsonOf[health.Stop](),
 		problemStatuses: []int{http.StatusBadRequest, http.StatusNotFound},
 	}}
 }
@@ -107,13 +69,13 @@ type healthInput struct {
 	// image is this node's committed metadata.
 	image *image.Image
 	// facts is what the members of the quorum have reported, with access to the history.
-	facts Facts
+	facts health.Facts
 	// sight says which topics and configs the answer may show to the caller.
 	sight health.Sight
 }
 
 // gatherHealthInput asks the members of the quorum for their facts, and adds what this node knows.
-func (s *Server) gatherHealthInput(r *http.Request, collectFacts func(context.Context) (Facts, error)) (healthInput, error) {
+func (s *Server) gatherHealthInput(r *http.Request, collectFacts func(context.Context) (health.Facts, error)) (healthInput, error) {
 	if collectFacts == nil {
 		return healthInput{}, newProblem(http.StatusServiceUnavailable,
 			"This node is not configured to query the other controllers, so it cannot check the cluster's health.")
@@ -152,7 +114,7 @@ func (s *Server) getHealth(w http.ResponseWriter, r *http.Request) error {
 
 // Health returns what /v1/health would answer with these facts to a caller that may see everything. It is for the
 // process's own metrics and log.
-func (s *Server) Health(ctx context.Context, facts Facts) Health {
+func (s *Server) Health(ctx context.Context, facts health.Facts) health.Report {
 	// A viewer without an authorizer sees everything.
 	v := viewer{image: s.config.Controller.Image()}
 	facts.HistoryOff = s.config.History == nil

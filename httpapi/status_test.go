@@ -7,6 +7,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/httpapi/health"
 	"yakt/records"
 )
 
@@ -20,7 +21,7 @@ func TestDiagnosticsShowOnlyPermittedTopicsAndConfigs(t *testing.T) {
 			acls = append(acls, entry(access.Topic("orders"), access.DescribeConfigs))
 		}
 		s := guarded(t, acls...)
-		s.config.Facts = func(context.Context) (Facts, error) { return Facts{}, nil }
+		s.config.Facts = func(context.Context) (health.Facts, error) { return health.Facts{}, nil }
 		c := s.config.Controller.(*fakeController)
 		e := c.image.Edit()
 		for i, r := range []records.Record{

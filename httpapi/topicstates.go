@@ -29,7 +29,7 @@ func (s *Server) viewerAndStates(r *http.Request) (viewer, partitionStateFunc, e
 }
 
 // viewerAndStatesBy is viewerAndStates for a caller that has the facts.
-func (s *Server) viewerAndStatesBy(r *http.Request, facts Facts) (viewer, partitionStateFunc) {
+func (s *Server) viewerAndStatesBy(r *http.Request, facts health.Facts) (viewer, partitionStateFunc) {
 	if s.config.History != nil {
 		facts.History = s.historyLookupFor(r)
 	}
@@ -40,7 +40,7 @@ func (s *Server) viewerAndStatesBy(r *http.Request, facts Facts) (viewer, partit
 
 // cachedFacts is a result of Config.TopicFacts that further requests may use until it expires.
 type cachedFacts struct {
-	facts   Facts
+	facts   health.Facts
 	expires time.Time
 }
 
@@ -50,7 +50,7 @@ type cachedFacts struct {
 const factsLifetimeFactor = 2
 
 // recentFacts returns the cached facts. If those have expired, it collects and caches new ones.
-func (s *Server) recentFacts(ctx context.Context) (Facts, error) {
+func (s *Server) recentFacts(ctx context.Context) (health.Facts, error) {
 	cached := s.lastFacts.Load()
 	if cached != nil && time.Now().Before(cached.expires) {
 		return cached.facts, nil
@@ -61,13 +61,13 @@ func (s *Server) recentFacts(ctx context.Context) (Facts, error) {
 		collect = s.config.Facts
 	}
 	if collect == nil {
-		return Facts{}, nil // Without facts, the rules judge by the image alone.
+		return health.Facts{}, nil // Without facts, the rules judge by the image alone.
 	}
 
 	began := time.Now()
 	facts, err := collect(ctx)
 	if err != nil {
-		return Facts{}, err
+		return health.Facts{}, err
 	}
 
 	lifetime := factsLifetimeFactor * time.Since(began)

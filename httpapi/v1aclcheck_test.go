@@ -123,11 +123,11 @@ func TestStandbySaysWhichBrokersEnforceNoACLs(t *testing.T) {
 		"no authorizer on at least one broker,": {access.Describe},
 	} {
 		s := serverWithACLs(&fakeController{standby: true}, operations)
-		s.config.Facts = func(context.Context) (facts Facts, _ error) {
+		s.config.Facts = func(context.Context) (facts health.Facts, _ error) {
 			facts.LeaderID = 2
 			facts.Members = make([]health.Member, 1)
 			facts.Members[0].ID = 2
-			facts.Members[0].Node = &NodeFacts{BrokersWithoutAuthorizer: []int32{101}}
+			facts.Members[0].Node = &health.Node{BrokersWithoutAuthorizer: []int32{101}}
 			return facts, nil
 		}
 		for _, path := range []string{"/v1/acls/check?principal=User:a&operation=READ&", "/v1/acls?patternType=MATCH&"} {

@@ -30,16 +30,16 @@ func TestTopicsHaveTheStateThatWhyGives(t *testing.T) {
 				ResourceType: image.ConfigTopic, ResourceName: "below", Name: "min.insync.replicas", Value: new("2"),
 			},
 		})...)
-	leader := MemberFacts{Node: &NodeFacts{Active: true, Brokers: map[int32]report.Account{
+	leader := health.Member{Node: &health.Node{Active: true, Brokers: map[int32]report.Account{
 		1: {Condition: report.Serving}, 2: {Condition: report.Serving}, 3: {Condition: report.Silent},
 	}}}
 	leader.Role, leader.Reachable, leader.CaughtUp = "leader", true, true
-	s := newServer(Config{Controller: &fakeController{image: img}, Facts: func(context.Context) (Facts, error) {
-		return Facts{Source: health.Source{Time: time.Now()}, Members: []MemberFacts{leader}}, nil
+	s := newServer(Config{Controller: &fakeController{image: img}, Facts: func(context.Context) (health.Facts, error) {
+		return health.Facts{Source: health.Source{Time: time.Now()}, Members: []health.Member{leader}}, nil
 	}})
 
 	for _, listed := range read[topicPageJSON](t, s, "/v1/topics").Topics {
-		why := read[Why](t, s, "/v1/why/"+listed.Name+"?partition=1").Partitions[0].State
+		why := read[health.Why](t, s, "/v1/why/"+listed.Name+"?partition=1").Partitions[0].State
 		detail := read[topicDetailJSON](t, s, "/v1/topics/"+listed.Name)
 		if listed.State != why || detail.State != why || detail.Partitions[1].State != why {
 			t.Errorf("%s is %s in the list, %s alone, and %s for why", listed.Name, listed.State, detail.State, why)

@@ -12,7 +12,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/observe/monitor"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/integration/harness"
 )
 
@@ -49,7 +49,7 @@ func BenchmarkVerdict(b *testing.B) {
 		return used
 	}
 	measure := func(b *testing.B) {
-		var report httpapi.Health
+		var report health.Report
 		before := cpuTime(b)
 		for b.Loop() {
 			w := httptest.NewRecorder()

@@ -62,7 +62,7 @@ type Member struct {
 	Controller
 	// Node is the member's report on itself. It is nil if the member has given none.
 	Node *Node
-	// Silence is an error text that says why the member is unreachable. httpapi.MemberFacts exports it under this name.
+	// Silence is an error text that says why the member is unreachable.
 	Silence string
 	// Expired says that the reason for the silence is the member's expired certificate.
 	Expired bool

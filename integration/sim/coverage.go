@@ -5,7 +5,8 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/report"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
+	"yakt/httpapi/health/guarantee"
 	"yakt/records"
 )
 
@@ -17,7 +18,7 @@ const coverageInterval = time.Second
 
 // coverage has what the controller has reported about the guarantee.
 type coverage struct {
-	facts  httpapi.Facts
+	facts  health.Facts
 	readAt time.Duration
 	// covered has the topics whose latest verdict is "covered".
 	covered map[records.UUID]bool
@@ -49,15 +50,15 @@ func (w *world) notePromise(key partitionKey, r record) {
 
 // guaranteeFacts returns what the active controller would report. The simulated brokers have no authorizer, describe no configs, and always apply
 // the stored min.insync.replicas.
-func (w *world) guaranteeFacts() (facts httpapi.Facts) {
+func (w *world) guaranteeFacts() (facts health.Facts) {
 	facts.LeaderID = -1
 	active := w.leader()
 	if active == nil {
 		return facts
 	}
 
-	node := &httpapi.NodeFacts{ID: active.id, Recoveries: active.ctl.Recoveries(), BrokerMinISRs: map[int32]report.BrokerMinISR{}}
-	node.Elections = &httpapi.ElectionFacts{
+	node := &health.Node{ID: active.id, Recoveries: active.ctl.Recoveries(), BrokerMinISRs: map[int32]report.BrokerMinISR{}}
+	node.Elections = &guarantee.Settings{
 		UncleanElection: w.settings.UncleanElection, RecoveryOff: w.recoveryTimeout == 0, WaitLimited: w.startupTimeout > 0,
 	}
 	node.LogAccess = map[int32]report.LogAccess{}
@@ -66,7 +67,7 @@ func (w *world) guaranteeFacts() (facts httpapi.Facts) {
 		node.BrokerMinISRs[b.id] = report.BrokerMinISR{Applied: w.oracle.rulesOf(w.oracle.head, "").minISR}
 	}
 	facts.LeaderID = active.id
-	facts.Members = []httpapi.MemberFacts{{Node: node}}
+	facts.Members = []health.Member{{Node: node}}
 	facts.Members[0].ID = active.id
 	return facts
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/records"
 )
 
@@ -207,7 +207,7 @@ func (w *world) bringBackLeaders() {
 	for range maxRemedies {
 		w.runFor(2 * w.pace.session)
 		checks := w.status().Checks
-		i := slices.IndexFunc(checks, func(c httpapi.HealthCheck) bool { return c.Code == "PARTITIONS_OFFLINE" })
+		i := slices.IndexFunc(checks, func(c health.Check) bool { return c.Code == "PARTITIONS_OFFLINE" })
 		if i < 0 {
 			return
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // In the scenario Judgements, an operator asks status, why and can-stop after some faults, believes
@@ -59,9 +59,9 @@ func (w *world) breakAndAsk() {
 }
 
 // survey returns what a node would collect from the voters: the leader, if there is one.
-func (w *world) survey() (httpapi.Facts, *image.Image) {
+func (w *world) survey() (health.Facts, *image.Image) {
 	asked := w.leader()
-	f := httpapi.Facts{ClusterID: clusterID}
+	f := health.Facts{ClusterID: clusterID}
 	if asked != nil {
 		f.LeaderID = asked.id
 	} else {
@@ -69,10 +69,10 @@ func (w *world) survey() (httpapi.Facts, *image.Image) {
 	}
 	f.NodeID, f.Time = asked.id, asked.clock()
 	for _, n := range w.nodes {
-		var m httpapi.MemberFacts
+		var m health.Member
 		m.ID, m.Role, m.Lag = n.id, "voter", -1
 		if m.Reachable = n == asked || asked.connected(n); m.Reachable {
-			m.Node = &httpapi.NodeFacts{ID: n.id, ClusterID: clusterID, Active: n.ctl.Active(), Brokers: n.ctl.BrokerAccounts()}
+			m.Node = &health.Node{ID: n.id, ClusterID: clusterID, Active: n.ctl.Active(), Brokers: n.ctl.BrokerAccounts()}
 			m.Node.Recoveries = n.ctl.Recoveries()
 		}
 		if asked.leading {
@@ -87,7 +87,7 @@ func (w *world) survey() (httpapi.Facts, *image.Image) {
 	return f, asked.ctl.Image()
 }
 
-func (w *world) status() httpapi.Health {
+func (w *world) status() health.Report {
 	facts, img := w.survey()
 	return facts.Status(img)
 }

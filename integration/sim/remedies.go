@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // The operator repairs a cluster only by the steps of remedies, one finding at a time.
@@ -17,7 +17,7 @@ func (w *world) followRemedies() {
 	for range 30 {
 		w.runFor(max(w.hiddenUntil-w.now, 0))
 		h := w.status()
-		checks := slices.DeleteFunc(h.Checks, func(c httpapi.HealthCheck) bool { return c.Severity == "note" })
+		checks := slices.DeleteFunc(h.Checks, func(c health.Check) bool { return c.Severity == "note" })
 		switch {
 		case h.Verdict == "ok":
 			w.trustVerdict()
@@ -35,20 +35,20 @@ func (w *world) followRemedies() {
 }
 
 // followCheck follows the remedy of a check. The check must then let go of all that it has named.
-func (w *world) followCheck(c httpapi.HealthCheck) {
+func (w *world) followCheck(c health.Check) {
 	w.count("remedies of " + c.Code)
-	w.follow(c, func() (httpapi.HealthCheck, bool) {
+	w.follow(c, func() (health.Check, bool) {
 		for _, now := range w.status().Checks {
 			if now.Code == c.Code && now.Severity != "note" && (len(c.Objects) == 0 || overlap(c, now)) {
 				return now, true
 			}
 		}
-		return httpapi.HealthCheck{}, false
+		return health.Check{}, false
 	})
 }
 
 // overlap reports whether two checks name the same node or partition.
-func overlap(a, b httpapi.HealthCheck) bool {
+func overlap(a, b health.Check) bool {
 	for _, x := range a.Objects {
 		for _, y := range b.Objects {
 			if x.Kind == y.Kind && x.Name == y.Name {
@@ -61,17 +61,17 @@ func overlap(a, b httpapi.HealthCheck) bool {
 
 // followWhy follows the remedy for a partition, which must then leave its state.
 func (w *world) followWhy(topic string, partition int32) {
-	why := func() httpapi.HealthCheck {
+	why := func() health.Check {
 		facts, img := w.survey()
 		t, _ := img.TopicByName(topic)
 		answer := facts.Why(img, t, partition)
 		p := answer.Partitions[0]
 		summary := answer.Summary + " " + p.Reason
-		return httpapi.HealthCheck{Code: string(p.State), Summary: summary, Remedy: p.Remedy, Steps: p.Steps}
+		return health.Check{Code: string(p.State), Summary: summary, Remedy: p.Remedy, Steps: p.Steps}
 	}
 	before := why()
 	w.count("remedies of partitions " + before.Code)
-	w.follow(before, func() (httpapi.HealthCheck, bool) {
+	w.follow(before, func() (health.Check, bool) {
 		now := why()
 		return now, now.Code == before.Code
 	})
@@ -80,7 +80,7 @@ func (w *world) followWhy(topic string, partition int32) {
 // follow does the steps of a finding, and waits for its end. One that says to wait may also turn into
 // another remedy, since the controller learns more meanwhile. So may one whose broker turns out to have crashed: only
 // its registration shows that, and the election may then require another replica.
-func (w *world) follow(c httpapi.HealthCheck, remains func() (httpapi.HealthCheck, bool)) {
+func (w *world) follow(c health.Check, remains func() (health.Check, bool)) {
 	w.tell("%s %s", c.Summary, c.Remedy)
 	required := w.requiredBrokers()
 	waits := false

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/records"
 )
 
@@ -189,7 +189,7 @@ func (w *world) followRestoreAdvice() {
 	}
 
 	checks := w.status().Checks
-	i := slices.IndexFunc(checks, func(c httpapi.HealthCheck) bool { return c.Code == "RESTORE_AWAITS_LOGS" })
+	i := slices.IndexFunc(checks, func(c health.Check) bool { return c.Code == "RESTORE_AWAITS_LOGS" })
 	if i < 0 || !strings.Contains(checks[i].Remedy, "`yakt elect --restored") {
 		violate("restore-waits-name-their-step", "partitions wait after a restore, but the status has: %+v", checks)
 	}

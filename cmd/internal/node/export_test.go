@@ -9,7 +9,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/datadir"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // For the tests that run nodes with cmdtest, which imports this package.
@@ -23,7 +23,7 @@ const HealthPortOffset = healthPortOffset
 
 func (n *Node) Logger() *slog.Logger { return n.logger }
 
-func (n *Node) OwnFacts() httpapi.NodeFacts { return n.ownFacts() }
+func (n *Node) OwnFacts() health.Node { return n.ownFacts() }
 
 // MustRegister reports whether a new process of this node would register.
 func (n *Node) MustRegister() (bool, error) {

@@ -18,7 +18,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/access"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/httpapi/risks"
 	"yakt/raftlog"
 	"yakt/records"
@@ -87,9 +87,9 @@ func (n *Node) addStops(ctx context.Context, resp *kmsg.DescribeQuorumResponse) 
 }
 
 // ownFacts returns this node's report on itself.
-func (n *Node) ownFacts() httpapi.NodeFacts {
+func (n *Node) ownFacts() health.Node {
 	log := n.log.Metrics()
-	facts := httpapi.NodeFacts{
+	facts := health.Node{
 		ID:             n.controller.NodeID(),
 		ClusterID:      n.log.ClusterID(),
 		Directory:      n.log.DirectoryID().String(),
@@ -127,7 +127,7 @@ func (n *Node) describeSnapshots() map[int32]string {
 }
 
 // addImpairments adds the evidence that this node works only in part.
-func (n *Node) addImpairments(facts *httpapi.NodeFacts) {
+func (n *Node) addImpairments(facts *health.Node) {
 	// The standing has what this node knows from its calls with the other members.
 	standing := n.log.Standing()
 	facts.SetAside = n.log.QuarantineReason()
@@ -155,7 +155,7 @@ func (n *Node) addImpairments(facts *httpapi.NodeFacts) {
 }
 
 // addRefusals adds what this node keeps refusing, and the logins of the brokers that it has accepted.
-func (n *Node) addRefusals(facts *httpapi.NodeFacts) {
+func (n *Node) addRefusals(facts *health.Node) {
 	refusedRequests := n.refusals.RefusedBrokers(n.controller.WaitingBrokers())
 	facts.Refused = append(n.controller.RefusedBrokers(), refusedRequests...)
 	facts.RefusedTopics = n.refusals.RefusedTopics()
@@ -184,10 +184,10 @@ func (n *Node) unresolvedVoters() map[int32]string {
 
 // describeRefusedPeers returns the processes that have the ids of a member, but that this node refuses at their
 // address. Each may be that member after a move, or run on a copy of its data directory.
-func (n *Node) describeRefusedPeers(standing raftlog.Standing) []httpapi.StrangerFacts {
-	var all []httpapi.StrangerFacts
+func (n *Node) describeRefusedPeers(standing raftlog.Standing) []health.Stranger {
+	var all []health.Stranger
 	for _, refused := range standing.Strangers {
-		facts := httpapi.StrangerFacts{ID: refused.Node, Address: refused.Address, Why: refused.Why}
+		facts := health.Stranger{ID: refused.Node, Address: refused.Address, Why: refused.Why}
 		if refused.Unlisted { // It would be admitted if the settings named its address.
 			facts.Edit = n.settings.HowToList(refused.Node, refused.Address)
 		}
@@ -198,7 +198,7 @@ func (n *Node) describeRefusedPeers(standing raftlog.Standing) []httpapi.Strange
 
 // addActiveControllerFacts adds what only the active controller knows: the state of the brokers, of the balancer
 // and of the policies, and the members that do not vote yet.
-func (n *Node) addActiveControllerFacts(facts *httpapi.NodeFacts) {
+func (n *Node) addActiveControllerFacts(facts *health.Node) {
 	facts.WaitingBrokers = n.controller.WaitingBrokers()
 	facts.Brokers = n.controller.BrokerAccounts()
 	facts.OnlyFetching = n.onlyFetching()

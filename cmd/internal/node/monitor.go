@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/connect/peers"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 const (
@@ -32,10 +32,10 @@ func (n *Node) monitorHealth(ctx context.Context) {
 
 // healthReport returns what /v1/health would answer. It has a survey of its own: while a voter is silent, a shared one
 // would make an operator's request wait twice as long.
-func (n *Node) healthReport(ctx context.Context) (httpapi.Health, error) {
+func (n *Node) healthReport(ctx context.Context) (health.Report, error) {
 	facts := n.survey(ctx)
 	if err := ctx.Err(); err != nil {
-		return httpapi.Health{}, err
+		return health.Report{}, err
 	}
 	return n.httpServer.Health(ctx, facts), nil
 }

@@ -33,6 +33,7 @@ import (
 	"yakt/cmd/internal/observe/tasks"
 	"yakt/controller"
 	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/raftlog"
 	"yakt/wire"
 )
@@ -111,9 +112,9 @@ type Node struct {
 	// oldControllers notices Apache's controllers that run again after a migration.
 	oldControllers oldcontrollers.Watcher
 	// surveys has what the voters have last said about their health.
-	surveys survey.Shared[httpapi.Facts]
+	surveys survey.Shared[health.Facts]
 	// leaderSurveys and heardSurveys are like surveys, for leaderFacts and heardFacts.
-	leaderSurveys, heardSurveys survey.Shared[httpapi.Facts]
+	leaderSurveys, heardSurveys survey.Shared[health.Facts]
 	// monitor has the latest report of the health checks, for the metrics.
 	monitor *monitor.Monitor
 	// isolated is set while this node seems to be a cluster of its own by mistake; see watchOtherClusters.

@@ -12,14 +12,14 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/report"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // ownVersion names the build of this program.
 var ownVersion = version.Current().Short()
 
 // addSettings adds the settings that the health checks compare.
-func (n *Node) addSettings(facts *httpapi.NodeFacts) {
+func (n *Node) addSettings(facts *health.Node) {
 	facts.Version = ownVersion
 	facts.NoAuthorizer = n.settings.Authorizer == nil
 	facts.Elections = n.settings.Elections()
@@ -31,32 +31,32 @@ func (n *Node) addSettings(facts *httpapi.NodeFacts) {
 	img := n.controller.Image()
 	facts.Settings = n.settings.Common(img)
 	for _, override := range n.settings.Overridden(img) {
-		facts.Overridden = append(facts.Overridden, httpapi.OverrideFacts(override))
+		facts.Overridden = append(facts.Overridden, health.Override(override))
 	}
 }
 
 // brokerOverrides returns the brokers whose properties file has a higher min.insync.replicas than the stored default. A lower
 // value is no finding, because a file without the key gives 1.
-func brokerOverrides(img *image.Image, brokers map[int32]report.BrokerMinISR) map[int32]httpapi.OverrideFacts {
+func brokerOverrides(img *image.Image, brokers map[int32]report.BrokerMinISR) map[int32]health.Override {
 	text, _ := img.Config(image.ConfigBroker, "", configs.MinISR)
 	stored, err := strconv.Atoi(configs.Trim(text))
 	if err != nil {
 		return nil
 	}
 
-	all := map[int32]httpapi.OverrideFacts{}
+	all := map[int32]health.Override{}
 	for id, minISR := range brokers {
 		if minISR.Static > stored {
 			override := config.DefaultOverride(configs.MinISR, strconv.Itoa(minISR.Static), strconv.Itoa(stored))
-			all[id] = httpapi.OverrideFacts(override)
+			all[id] = health.Override(override)
 		}
 	}
 	return all
 }
 
 // onlyFetching returns the brokers from which only fetches arrive, each with the address that it was told.
-func (n *Node) onlyFetching() []httpapi.FetcherFacts {
-	var all []httpapi.FetcherFacts
+func (n *Node) onlyFetching() []health.Fetcher {
+	var all []health.Fetcher
 	for _, fetcher := range n.refusals.OnlyFetching() {
 		advertised := n.settings.Advertise
 		for _, listener := range n.settings.OtherListeners {
@@ -65,14 +65,14 @@ func (n *Node) onlyFetching() []httpapi.FetcherFacts {
 			}
 		}
 		host, port, _ := config.SplitAddr(advertised) // The start has checked the address.
-		all = append(all, httpapi.FetcherFacts{ID: fetcher.ID, Host: fetcher.Host, AdvertisedHost: host, AdvertisedPort: port})
+		all = append(all, health.Fetcher{ID: fetcher.ID, Host: fetcher.Host, AdvertisedHost: host, AdvertisedPort: port})
 	}
 	return all
 }
 
 // visibleFacts returns this node's report for a caller. The request only needs Describe on the cluster, and must be no way
 // around the permissions for configs and for the names of refused topics.
-func (n *Node) visibleFacts(from access.Caller) httpapi.NodeFacts {
+func (n *Node) visibleFacts(from access.Caller) health.Node {
 	facts := n.ownFacts()
 	authorizer := n.settings.Authorizer
 	img := n.controller.Image()
@@ -92,7 +92,7 @@ func (n *Node) visibleFacts(from access.Caller) httpapi.NodeFacts {
 			facts.BrokerMinISRs[id] = report.BrokerMinISR{TooLow: minISR.TooLow, Unreadable: minISR.Unreadable}
 		}
 	}
-	facts.UnplacedTopics = slices.DeleteFunc(facts.UnplacedTopics, func(refusal httpapi.RefusedTopicFacts) bool {
+	facts.UnplacedTopics = slices.DeleteFunc(facts.UnplacedTopics, func(refusal health.RefusedTopic) bool {
 		return !authorizer.Allowed(img, from, access.Describe, access.Topic(refusal.Topic))
 	})
 	return facts

@@ -18,7 +18,7 @@ import (
 	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/observe/survey"
 	"yakt/controller/access"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/raftlog"
 	"yakt/records"
 	"yakt/wire"
@@ -26,19 +26,19 @@ import (
 
 // facts returns facts that are not older than the call. It fails only if ctx ends. Only one survey runs at a time,
 // however many clients ask.
-func (n *Node) facts(ctx context.Context) (httpapi.Facts, error) {
+func (n *Node) facts(ctx context.Context) (health.Facts, error) {
 	return n.surveys.Get(ctx, n.survey)
 }
 
 // leaderFacts is like facts, but waits only for the leader and a majority. It does not queue behind a full survey.
-func (n *Node) leaderFacts(ctx context.Context) (httpapi.Facts, error) {
+func (n *Node) leaderFacts(ctx context.Context) (health.Facts, error) {
 	nobody := func(client.Member) bool { return false }
-	return n.leaderSurveys.Get(ctx, func(ctx context.Context) httpapi.Facts { return n.surveyOf(ctx, nobody, n.askVoter) })
+	return n.leaderSurveys.Get(ctx, func(ctx context.Context) health.Facts { return n.surveyOf(ctx, nobody, n.askVoter) })
 }
 
 // heardFacts is like facts, but hardly waits for a voter that the leader has not heard lately. Such a voter does not serve,
 // whatever it would answer.
-func (n *Node) heardFacts(ctx context.Context) (httpapi.Facts, error) {
+func (n *Node) heardFacts(ctx context.Context) (health.Facts, error) {
 	isHeard := func(voter client.Member) bool { return voter.Lag >= 0 }
 	ask := func(askCtx context.Context, reply *survey.Reply) error {
 		err := n.askVoter(askCtx, reply)
@@ -47,7 +47,7 @@ func (n *Node) heardFacts(ctx context.Context) (httpapi.Facts, error) {
 		}
 		return err
 	}
-	return n.heardSurveys.Get(ctx, func(ctx context.Context) httpapi.Facts { return n.surveyOf(ctx, isHeard, ask) })
+	return n.heardSurveys.Get(ctx, func(ctx context.Context) health.Facts { return n.surveyOf(ctx, isHeard, ask) })
 }
 
 // voters returns the voters as well as this node knows them. After a start, nothing beyond the snapshot counts as
@@ -61,10 +61,10 @@ func (n *Node) voters() []records.Voter {
 }
 
 // survey asks the voters, and lets this node catch up with the leader.
-func (n *Node) survey(ctx context.Context) httpapi.Facts { return n.surveyOf(ctx, nil, n.askVoter) }
+func (n *Node) survey(ctx context.Context) health.Facts { return n.surveyOf(ctx, nil, n.askVoter) }
 
 // surveyOf is survey with the parameters of survey.TakeFrom.
-func (n *Node) surveyOf(ctx context.Context, isNeeded func(client.Member) bool, ask survey.Ask) httpapi.Facts {
+func (n *Node) surveyOf(ctx context.Context, isNeeded func(client.Member) bool, ask survey.Ask) health.Facts {
 	addrs := map[int32]string{}
 	for _, voter := range n.voters() {
 		addrs[voter.ID] = peers.AddrOf(voter)
@@ -164,7 +164,7 @@ func (n *Node) fillReply(ctx context.Context, reply *survey.Reply) error {
 }
 
 // explainSilence notes why a member has given no facts. err is the error of the request.
-func (n *Node) explainSilence(ctx context.Context, member *httpapi.MemberFacts, err error) {
+func (n *Node) explainSilence(ctx context.Context, member *health.Member, err error) {
 	member.Silence = silenceReason(err)
 	var invalid x509.CertificateInvalidError
 	member.Expired = errors.As(err, &invalid) && invalid.Reason == x509.Expired
@@ -207,7 +207,7 @@ func silenceReason(err error) string {
 type viewWithFacts struct {
 	client.View
 	// facts is nil if the controller has not answered, has refused the request, or runs a release without facts.
-	facts *httpapi.NodeFacts
+	facts *health.Node
 }
 
 // askFacts sends DescribeQuorum to a controller, with the tagged field that asks for its facts.
@@ -217,7 +217,7 @@ func (n *Node) askFacts(ctx context.Context, id int32, addr string) (viewWithFac
 
 	resp, err := n.sendToController(ctx, id, addr, req)
 	view, err := client.ViewOf(resp, err)
-	facts := client.Field[*httpapi.NodeFacts](view, factsTag)
+	facts := client.Field[*health.Node](view, factsTag)
 	if facts != nil {
 		facts.TakenForCopy = raftlog.IsCloneReason(facts.SetAside)
 	}

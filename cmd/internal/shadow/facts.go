@@ -15,7 +15,8 @@ import (
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/observe/survey"
 	"yakt/controller/configs"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
+	"yakt/httpapi/health/guarantee"
 	"yakt/wire"
 )
 
@@ -28,17 +29,17 @@ const (
 )
 
 // facts returns the facts for `yakt status`, for which a fetch within the last seconds shows that a node serves.
-func (s *shadow) facts(ctx context.Context) (httpapi.Facts, error) {
+func (s *shadow) facts(ctx context.Context) (health.Facts, error) {
 	found, err := s.surveys.Get(ctx, s.survey)
 	if err != nil {
-		return httpapi.Facts{}, err
+		return health.Facts{}, err
 	}
 	return s.factsOf(ctx, found), ctx.Err()
 }
 
 // stopFacts returns the facts for `yakt can-stop`. A node counts only if it has fetched since the question was asked. Otherwise
 // a script that has just killed one broker would get a yes for the next.
-func (s *shadow) stopFacts(ctx context.Context) (httpapi.Facts, error) {
+func (s *shadow) stopFacts(ctx context.Context) (health.Facts, error) {
 	since := time.Now().Add(fetchCycle)
 	peers.Pause(ctx, fetchCycle)
 
@@ -46,7 +47,7 @@ func (s *shadow) stopFacts(ctx context.Context) (httpapi.Facts, error) {
 		peers.Pause(ctx, fetchCycle)
 		found, err := s.surveys.Get(ctx, s.survey)
 		if err != nil {
-			return httpapi.Facts{}, err
+			return health.Facts{}, err
 		}
 
 		found.Since = since
@@ -72,12 +73,12 @@ func (s *shadow) lastLeader() leader {
 }
 
 // elections returns the settings that YAKt would take from the leader's file, or nil if the leader has not reported that.
-func (l leader) elections() *httpapi.ElectionFacts {
+func (l leader) elections() *guarantee.Settings {
 	if l.properties == nil {
 		return nil
 	}
 	unclean, _ := configs.ParseBool(l.properties["unclean.leader.election.enable"])
-	return &httpapi.ElectionFacts{UncleanElection: unclean}
+	return &guarantee.Settings{UncleanElection: unclean}
 }
 
 // askVoter is the shadow's survey.Ask.
@@ -125,7 +126,7 @@ func (s *shadow) describeQuorum(ctx context.Context, addr string) (*client.Quoru
 }
 
 // factsOf returns the facts of a survey. It lets the shadow catch up with the leader.
-func (s *shadow) factsOf(ctx context.Context, found survey.Survey) httpapi.Facts {
+func (s *shadow) factsOf(ctx context.Context, found survey.Survey) health.Facts {
 	facts := found.Facts()
 	facts.ClusterID = s.ClusterID
 	facts.Shadow = true

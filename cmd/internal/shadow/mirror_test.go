@@ -23,7 +23,7 @@ import (
 	"yakt/cmd/internal/observe/survey"
 	"yakt/cmd/internal/shadow/judge"
 	"yakt/controller/image"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/integration/harness"
 	"yakt/records"
 	"yakt/wire"
@@ -277,7 +277,7 @@ func TestStopNeedsNewFetchesAndCurrentMetadata(t *testing.T) {
 	}
 
 	f.shadow.streaks.byNode = map[int32]streak{101: {answered: true}, 102: {answered: true}}
-	canStop := func(lastFetchMillis int64, epoch int32) httpapi.CanStop {
+	canStop := func(lastFetchMillis int64, epoch int32) health.Stop {
 		f.commitAll()
 		q := &client.Quorum{Leader: 1, Epoch: epoch, End: 3, Members: []client.Member{
 			{ID: 1, Votes: true, Leads: true}, {ID: 101}, {ID: 102, HeardAgo: lastFetchMillis, CaughtAgo: lastFetchMillis},

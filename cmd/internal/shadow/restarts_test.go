@@ -8,7 +8,7 @@ import (
 	"yakt/cmd/internal/connect/brokerclient"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 	"yakt/records"
@@ -84,7 +84,7 @@ func TestRestartedBrokerWithholdsTheYesUntilItServes(t *testing.T) {
 	})
 	crashed := time.Now()
 	harness.Eventually(t, time.Minute, "the broker is unknown after a pause", func() error {
-		if brokers := get[httpapi.Health](t, url+"/v1/health").Brokers; brokers[0].State != "unknown" || time.Since(crashed) <= maxFetchPause {
+		if brokers := get[health.Report](t, url+"/v1/health").Brokers; brokers[0].State != "unknown" || time.Since(crashed) <= maxFetchPause {
 			return fmt.Errorf("got %+v", brokers)
 		}
 		return nil

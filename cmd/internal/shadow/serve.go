@@ -19,6 +19,7 @@ import (
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/wire"
 )
 
@@ -33,7 +34,7 @@ func (s *shadow) serve(ctx context.Context) {
 
 	var server *httpapi.Server
 	checks := monitor.New(monitor.Config{
-		Report: func(ctx context.Context) (httpapi.Health, error) {
+		Report: func(ctx context.Context) (health.Report, error) {
 			facts, err := s.facts(ctx)
 			return server.Health(ctx, facts), err
 		},
@@ -91,7 +92,7 @@ func (s *shadow) starting() error {
 func (s *shadow) reportJSON() json.RawMessage {
 	report := s.report()
 	current := s.lastLeader()
-	facts := httpapi.Facts{SuccessorElections: current.elections()}
+	facts := health.Facts{SuccessorElections: current.elections()}
 	facts.LeaderID = current.Leader
 	report.Guarantee = facts.GuaranteeOutlook(s.Image())
 	if !current.isYAKt {

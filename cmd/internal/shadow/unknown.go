@@ -10,7 +10,7 @@ import (
 
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/observe/survey"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/wire"
 )
 
@@ -72,7 +72,7 @@ func provesQuorumLoss(replies map[int32]*survey.Reply) bool {
 }
 
 // markUnknown marks the quorum and the controllers whose state a survey leaves open.
-func markUnknown(facts *httpapi.Facts, found survey.Survey) {
+func markUnknown(facts *health.Facts, found survey.Survey) {
 	facts.QuorumUnknown = found.Quorum == nil && !provesQuorumLoss(found.Replies)
 	for i := range facts.Members {
 		m := &facts.Members[i]

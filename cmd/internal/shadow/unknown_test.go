@@ -15,7 +15,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/observe/survey"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 	"yakt/records"
@@ -83,11 +83,11 @@ func TestWhatTheShadowCannotReachIsUnknown(t *testing.T) {
 	} {
 		q.locked(func() { q.hidden = c.hidden })
 		await(t, url+"/v1/health", c.code)
-		report := get[httpapi.Health](t, url+"/v1/health")
+		report := get[health.Report](t, url+"/v1/health")
 		if report.Verdict != "warning" || len(report.Overview.DownControllers) > 0 {
 			t.Errorf("without %v: %+v", c.hidden, report)
 		}
-		if stop := get[httpapi.CanStop](t, url+"/v1/can-stop?ids=2"); stop.Answer != "unknown" {
+		if stop := get[health.Stop](t, url+"/v1/can-stop?ids=2"); stop.Answer != "unknown" {
 			t.Errorf("without %v: %+v", c.hidden, stop)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/report"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // Brokers has the subcommands of `yakt brokers`.
@@ -62,7 +62,7 @@ func (c *ListBrokers) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 // startingBrokers returns the brokers that the cluster's health calls starting, which no registration shows. The list of
 // brokers is useful without that, so the result is empty after an error.
 func startingBrokers(ctx context.Context, cluster *client.Client) map[int32]bool {
-	var health httpapi.Health
+	var health health.Report
 	if err := cluster.ChangeOnce(ctx, "GET", "/v1/health", nil, &health); err != nil {
 		return nil
 	}

@@ -17,7 +17,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/wire/minrate"
 )
 
@@ -63,7 +63,7 @@ type attempt[Answer any] struct {
 	// answer is never nil, but it only counts if err is nil.
 	answer *Answer
 	// health is that node's answer to healthPath, which names the other controllers. It is empty if it was not needed.
-	health *httpapi.Health
+	health *health.Report
 	err    error
 }
 
@@ -131,11 +131,11 @@ func joinFailures(failures []error) error {
 func askAt[Answer any](
 	ctx context.Context, cluster *client.Client, addr, path string, freshness freshnessFunc[Answer],
 ) attempt[Answer] {
-	got := attempt[Answer]{addr: addr, answer: new(Answer), health: new(httpapi.Health)}
+	got := attempt[Answer]{addr: addr, answer: new(Answer), health: new(health.Report)}
 	got.err = cluster.GetJSON(ctx, addr, path, got.answer)
 
 	// For `yakt status`, the answer is the health itself.
-	if health, ok := any(got.answer).(*httpapi.Health); ok {
+	if health, ok := any(got.answer).(*health.Report); ok {
 		got.health = health
 		return got
 	}
@@ -149,19 +149,19 @@ func askAt[Answer any](
 }
 
 // otherControllers returns the addresses of the other controllers that a node names.
-func otherControllers(health *httpapi.Health) []string {
+func otherControllers(answer *health.Report) []string {
 	// A node that its quorum has not admitted may run on a copy of a member's data directory. The addresses that it
 	// knows then belong to the original cluster, and the command would describe that one instead of the copy.
-	notAdmitted := slices.ContainsFunc(health.Checks, func(check httpapi.HealthCheck) bool {
+	notAdmitted := slices.ContainsFunc(answer.Checks, func(check health.Check) bool {
 		return check.Code == "CONTROLLER_NOT_ADMITTED"
 	})
-	if notAdmitted || health.Shadow { // The controllers of a shadow are Apache's, and serve no HTTP.
+	if notAdmitted || answer.Shadow { // The controllers of a shadow are Apache's, and serve no HTTP.
 		return nil
 	}
 
 	var addrs []string
-	for _, controller := range health.Controllers {
-		if controller.ID != health.NodeID && controller.Address != "" {
+	for _, controller := range answer.Controllers {
+		if controller.ID != answer.NodeID && controller.Address != "" {
 			addrs = append(addrs, controller.Address)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // CanStop is `yakt can-stop`, which says whether some brokers and controllers can be down together without harm to a
@@ -40,12 +40,12 @@ func (c *CanStop) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	}
 
 	path := "/v1/can-stop?ids=" + strings.Join(ids, ",")
-	freshness := func(s *httpapi.CanStop) (bool, int64) { return s.Stale, s.Offset }
+	freshness := func(s *health.Stop) (bool, int64) { return s.Stale, s.Offset }
 	stop, err := ask(ctx, cluster, path, freshness)
 	if err != nil {
 		return nil, noAnswer(err)
 	}
-	result := prediction{CanStop: stop}
+	result := prediction{Stop: stop}
 	if c.CredentialsFixed {
 		result.trustCredentials()
 	}
@@ -68,7 +68,7 @@ func (c *CanStop) nodeIDs() ([]string, error) {
 
 // prediction is the result of CanStop.
 type prediction struct {
-	*httpapi.CanStop
+	*health.Stop
 	// Ignored has the codes of the checks that do not count, because of --credentials-fixed.
 	Ignored []string `json:"ignored,omitempty"`
 }

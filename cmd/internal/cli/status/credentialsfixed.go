@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // loginCode is the code of the check that doubts whether brokers can log in again.
@@ -30,7 +30,7 @@ func (p *prediction) trustCredentials() {
 
 // doubtsOnlyStoppingBrokers reports whether a check is about the logins of brokers that stop, and of no others. A broker that
 // keeps running does not reload its files, so a failover of the controllers could still lock it out.
-func (p *prediction) doubtsOnlyStoppingBrokers(check httpapi.HealthCheck) bool {
+func (p *prediction) doubtsOnlyStoppingBrokers(check health.Check) bool {
 	if check.Code != loginCode || len(check.Objects) != check.Total {
 		return false
 	}

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 func TestFixedCredentialsOnlyExcuseTheLoginsOfStoppingBrokers(t *testing.T) {
@@ -24,9 +24,9 @@ func TestFixedCredentialsOnlyExcuseTheLoginsOfStoppingBrokers(t *testing.T) {
 		{"unknown", ownLogin + "," + uncertain, "unknown"},
 		{"no", offline + "," + ownLogin, "no"},
 	} {
-		p := prediction{CanStop: new(httpapi.CanStop)}
+		p := prediction{Stop: new(health.Stop)}
 		response := `{"brokers":[101],"controllers":[1],"answer":"` + test.answer + `","checks":[` + test.checks + `]}`
-		if err := json.Unmarshal([]byte(response), p.CanStop); err != nil {
+		if err := json.Unmarshal([]byte(response), p.Stop); err != nil {
 			t.Fatal(err)
 		}
 		p.trustCredentials()

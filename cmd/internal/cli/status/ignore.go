@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"yakt/cmd/internal/cli"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // codePattern matches the code of any check. The cluster may run a later release, which has more of them.
@@ -31,7 +31,7 @@ func parseCodes(values []string) ([]string, error) {
 
 // ignore takes the warnings with some codes out of the verdict and the summary. They stay among the checks.
 func (r *outcome) ignore(codes []string) {
-	var counting []httpapi.HealthCheck
+	var counting []health.Check
 	for _, check := range r.Checks {
 		switch {
 		case check.Severity == "warning" && slices.Contains(codes, check.Code):

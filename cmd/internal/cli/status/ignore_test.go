@@ -8,7 +8,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/controller/access"
 	"yakt/controller/plan"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 func TestIgnoreAcceptsWarningsButNoFailure(t *testing.T) {
@@ -34,9 +34,9 @@ func TestIgnoreAcceptsWarningsButNoFailure(t *testing.T) {
 }
 
 func TestReportOfAnEarlierReleaseIsPrintedWhole(t *testing.T) {
-	check := httpapi.HealthCheck{Code: "DISK_LOW", Severity: "warning", Summary: "Little is free.", Remedy: "Free some."}
+	check := health.Check{Code: "DISK_LOW", Severity: "warning", Summary: "Little is free.", Remedy: "Free some."}
 	var out strings.Builder
-	outcome{Health: &httpapi.Health{Verdict: "warning", Summary: check.Summary, Checks: []httpapi.HealthCheck{check}}}.Text(&out)
+	outcome{Report: &health.Report{Verdict: "warning", Summary: check.Summary, Checks: []health.Check{check}}}.Text(&out)
 
 	want := "WARNING: Little is free.\n\n[warning] DISK_LOW: Little is free.\n    Remedy: Free some.\n"
 	if !strings.HasPrefix(out.String(), want) {
@@ -45,8 +45,8 @@ func TestReportOfAnEarlierReleaseIsPrintedWhole(t *testing.T) {
 }
 
 func TestIgnoreKeepsTheCautionInTheSummary(t *testing.T) {
-	check := httpapi.HealthCheck{Code: "BROKER_FENCED", Severity: "warning", Summary: "Broker 1 is fenced."}
-	r := outcome{Health: &httpapi.Health{Verdict: "warning", Summary: check.Summary + " Copy first.", Checks: []httpapi.HealthCheck{check}}}
+	check := health.Check{Code: "BROKER_FENCED", Severity: "warning", Summary: "Broker 1 is fenced."}
+	r := outcome{Report: &health.Report{Verdict: "warning", Summary: check.Summary + " Copy first.", Checks: []health.Check{check}}}
 	r.Overview.Headline = []string{"Copy first.", check.Summary}
 	r.ignore([]string{check.Code})
 

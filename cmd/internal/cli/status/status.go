@@ -20,7 +20,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/report"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/records/text/escape"
 	"yakt/records/text/printed"
 )
@@ -77,22 +77,22 @@ func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 
 // outcome is the result of asking for the health. If there is an answer, Status prints it.
 type outcome struct {
-	*httpapi.Health
+	*health.Report
 	// Ignored has the codes of the warnings that do not count, because of --ignore.
 	Ignored []string `json:"ignored,omitempty"`
-	// err says why there is no answer. Health is then nil.
+	// err says why there is no answer. Report is then nil.
 	err error
 }
 
 // askHealth returns the health from the node that knows best.
 func (c *Status) askHealth(ctx context.Context, cluster *client.Client) outcome {
-	freshness := func(h *httpapi.Health) (bool, int64) { return h.Stale, h.Offset }
+	freshness := func(h *health.Report) (bool, int64) { return h.Stale, h.Offset }
 	health, err := ask(ctx, cluster, healthPath, freshness)
 	if err != nil {
 		return outcome{err: err}
 	}
 
-	answer := outcome{Health: health}
+	answer := outcome{Report: health}
 	answer.ignore(c.Ignore)
 	return answer
 }
@@ -254,8 +254,8 @@ func (r outcome) headline() []string {
 
 // arrangedChecks returns the checks in the order of the overview, and with its remedies. If the overview is missing or
 // does not fit, it returns them as they are.
-func (r outcome) arrangedChecks() []httpapi.HealthCheck {
-	var arranged []httpapi.HealthCheck
+func (r outcome) arrangedChecks() []health.Check {
+	var arranged []health.Check
 	for _, section := range r.Overview.Sections {
 		if section.Check >= 0 && section.Check < len(r.Checks) {
 			check := r.Checks[section.Check]
@@ -364,7 +364,7 @@ func printDisks(w io.Writer, disks []report.Disk) {
 const maxShown = 5
 
 // printChecks prints what each check has found: its summary, the first objects that it concerns, and the remedy.
-func printChecks(w io.Writer, checks []httpapi.HealthCheck) {
+func printChecks(w io.Writer, checks []health.Check) {
 	for _, check := range checks {
 		cli.Line(w, "")
 		cli.Line(w, "[%s] %s: %s", check.Severity, check.Code, check.Summary)

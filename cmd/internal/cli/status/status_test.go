@@ -21,7 +21,7 @@ import (
 	"yakt/cmd/internal/node"
 	"yakt/controller/access"
 	"yakt/controller/plan"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 	"yakt/raftlog"
@@ -56,7 +56,7 @@ func expectSteps(t *testing.T, flags client.Flags, code int, check, steps string
 		err := cli.Execute(t.Context(), &Status{Flags: flags, Format: cli.Format{JSON: true}}, &out, io.Discard)
 		exit, _ := errors.AsType[cli.Exit](err)
 
-		var health httpapi.Health
+		var health health.Report
 		if err := json.Unmarshal([]byte(out.String()), &health); err != nil {
 			return err
 		}

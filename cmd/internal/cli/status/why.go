@@ -12,7 +12,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // Why is `yakt why`, which explains the state of a topic's partitions: why one is in trouble, since when, and what helps.
@@ -41,7 +41,7 @@ func (c *Why) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if c.Partition != nil {
 		path += fmt.Sprintf("?partition=%d", *c.Partition)
 	}
-	freshness := func(w *httpapi.Why) (bool, int64) { return w.Stale, w.Offset }
+	freshness := func(w *health.Why) (bool, int64) { return w.Stale, w.Offset }
 	why, err := ask(ctx, cluster, path, freshness)
 	if err != nil {
 		// The operator may have given a partition, such as orders-0, as the topic.
@@ -54,7 +54,7 @@ func (c *Why) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 }
 
 // explanation is the result of Why.
-type explanation struct{ *httpapi.Why }
+type explanation struct{ *health.Why }
 
 func (e explanation) Text(w io.Writer) {
 	cli.Line(w, "%s: %s", strings.ToUpper(string(e.Verdict)), e.Summary)

@@ -14,7 +14,7 @@ import (
 	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/image"
 	"yakt/controller/report"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // StopsTag is YAKt's own tagged field of DescribeQuorum. If a request has it, any controller adds to
@@ -22,7 +22,7 @@ import (
 const StopsTag = 0x59414d
 
 // nodeStops is the value of StopsTag, by node id.
-type nodeStops = map[int32]httpapi.NodeStop
+type nodeStops = map[int32]health.NodeStop
 
 // stopsTimeout limits the request for StopsTag to a follower. It is long enough for that follower to wait for
 // another controller that is down.
@@ -120,10 +120,10 @@ func (q *Quorum) JudgeStops(reachable map[int32]bool) {
 // judgeVotersLocally applies the rule of `yakt can-stop` to the voters, with the only evidence that a command has:
 // their positions, and whether they have just responded. It has no metadata, so it judges no broker.
 func (q *Quorum) judgeVotersLocally(reachable map[int32]bool) nodeStops {
-	var facts httpapi.Facts
+	var facts health.Facts
 	facts.LeaderID = q.Leader
 	for _, voter := range q.Voters() {
-		var member httpapi.MemberFacts
+		var member health.Member
 		member.ID = voter.ID
 		member.Reachable = reachable[voter.ID]
 		member.CaughtUp = voter.CaughtUp() || voter.AgesUnknown // JudgeStops withholds a yes that rests on the latter.

@@ -4,7 +4,7 @@ package rehearsal
 
 import (
 	"yakt/controller/plan"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // checkGuarantee notes how many topics will be outside the guarantee and why, and how many replicas new topics will get.
@@ -13,7 +13,7 @@ func (r *Report) checkGuarantee() {
 		return
 	}
 
-	var facts httpapi.Facts
+	var facts health.Facts
 	facts.LeaderID = r.quorum.Leader
 	var properties map[string]string
 	if r.hasUsableSettings() {

@@ -12,7 +12,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"yakt/cmd/internal/observe/monitor"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // verdictValues are the exit codes of `yakt status`.
@@ -78,7 +78,7 @@ func (s *scrape) addClusterHealth() {
 }
 
 // foundBy returns how many objects the check with a code has found.
-func foundBy(report *httpapi.Health, code string) float64 {
+func foundBy(report *health.Report, code string) float64 {
 	for _, check := range report.Checks {
 		if check.Code == code {
 			return float64(check.Total)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // BeganMessage is the message of the line with which a check begins, or changes its severity.
@@ -49,7 +49,7 @@ func (l *checkLog) failed(err error) {
 }
 
 // update logs how the checks of a report differ from the open ones.
-func (l *checkLog) update(checks []httpapi.HealthCheck, stale bool) {
+func (l *checkLog) update(checks []health.Check, stale bool) {
 	l.failing = false
 	ended := maps.Clone(l.open)
 	for _, check := range checks {
@@ -72,7 +72,7 @@ func (l *checkLog) update(checks []httpapi.HealthCheck, stale bool) {
 }
 
 // begin logs a check that is new, or has another severity or a higher level than before.
-func (l *checkLog) begin(check httpapi.HealthCheck) {
+func (l *checkLog) begin(check health.Check) {
 	open, wasOpen := l.open[check.Code]
 	if !wasOpen {
 		open.since = time.Now()
@@ -92,7 +92,7 @@ func (l *checkLog) begin(check httpapi.HealthCheck) {
 
 // levelOf returns the log level of a check. Even a failure is only a warning here. ERROR stands for a fault of this process,
 // and has an alert of its own.
-func levelOf(check httpapi.HealthCheck) slog.Level {
+func levelOf(check health.Check) slog.Level {
 	if check.Severity == "note" || isBrokerStart(check) {
 		return slog.LevelInfo
 	}
@@ -101,7 +101,7 @@ func levelOf(check httpapi.HealthCheck) slog.Level {
 
 // isBrokerStart reports whether a check has found only brokers that are starting. Each broker is fenced during its start.
 // The check is a warning all the same, because `yakt status --wait` has to wait for its end.
-func isBrokerStart(check httpapi.HealthCheck) bool {
+func isBrokerStart(check health.Check) bool {
 	onlyWait := len(check.Steps) == 1 && check.Steps[0].Action == "wait"
 	return check.Code == "BROKER_FENCED" && onlyWait
 }

@@ -8,19 +8,19 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 func TestStartingBrokerIsNoWarningUntilItFails(t *testing.T) {
 	var text strings.Builder
 	log := newCheckLog(slog.New(slog.NewTextHandler(&text, nil)))
 	for _, action := range []string{"wait", "wait", "start", "start", "wait"} {
-		var check httpapi.HealthCheck
+		var check health.Check
 		fenced := `{"code": "BROKER_FENCED", "severity": "warning", "steps": [{"action": "` + action + `"}]}`
 		if err := json.Unmarshal([]byte(fenced), &check); err != nil {
 			t.Fatal(err)
 		}
-		log.update([]httpapi.HealthCheck{check}, false)
+		log.update([]health.Check{check}, false)
 	}
 
 	levels := regexp.MustCompile(`level=\w+`).FindAllString(text.String(), -1)

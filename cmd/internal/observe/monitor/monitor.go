@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/connect/peers"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // The pause between two reports grows with the cluster, because each report reads all partitions.
@@ -28,7 +28,7 @@ const maxAge = 2 * time.Minute
 // Config has what a Monitor needs. All fields are required.
 type Config struct {
 	// Report runs the checks. After an error, the previous report stays and grows older.
-	Report func(context.Context) (httpapi.Health, error)
+	Report func(context.Context) (health.Report, error)
 	Logger *slog.Logger
 	// OnPanic is told when Report panics, as httpapi.Config.OnPanic is for a request.
 	OnPanic func(request, principal, host string, value any)
@@ -37,9 +37,9 @@ type Config struct {
 // Result is what a Monitor knows at one time. It is the zero value until the Monitor runs.
 type Result struct {
 	// Report is the latest report, or nil before the first one. It must not be changed.
-	Report *httpapi.Health
+	Report *health.Report
 	// Checks has the checks of that report, each code once.
-	Checks []httpapi.HealthCheck
+	Checks []health.Check
 	// At is when the work on the report began. Unlike the report's own time, it is safe from changes of the clock.
 	At time.Time
 }
@@ -103,7 +103,7 @@ func (m *Monitor) refresh(ctx context.Context) {
 }
 
 // PauseAfter returns the time between a report, which may be nil, and the next one.
-func PauseAfter(report *httpapi.Health) time.Duration {
+func PauseAfter(report *health.Report) time.Duration {
 	if report == nil {
 		return minPause
 	}
@@ -113,8 +113,8 @@ func PauseAfter(report *httpapi.Health) time.Duration {
 
 // oncePerCode returns the first check with each code, which is the worst one. A page of metrics must not have the
 // same series twice.
-func oncePerCode(checks []httpapi.HealthCheck) []httpapi.HealthCheck {
-	var first []httpapi.HealthCheck
+func oncePerCode(checks []health.Check) []health.Check {
+	var first []health.Check
 	seen := map[string]bool{}
 	for _, check := range checks {
 		if !seen[check.Code] {

@@ -9,14 +9,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 )
 
 // attempt is the outcome of one call of Config.Report.
-type attempt func() (httpapi.Health, error)
+type attempt func() (health.Report, error)
 
-func finding(checks ...httpapi.HealthCheck) attempt {
-	return func() (httpapi.Health, error) { return httpapi.Health{Checks: checks}, nil }
+func finding(checks ...health.Check) attempt {
+	return func() (health.Report, error) { return health.Report{Checks: checks}, nil }
 }
 
 // play runs a monitor through some attempts. The next one hangs for an hour, until the monitor stops. play returns the
@@ -27,10 +27,10 @@ func play(t *testing.T, attempts ...attempt) (Result, string) {
 	m := New(Config{
 		Logger:  logger,
 		OnPanic: func(_, _, _ string, value any) { logger.Error("panicked", "err", value) },
-		Report: func(ctx context.Context) (httpapi.Health, error) {
+		Report: func(ctx context.Context) (health.Report, error) {
 			if len(attempts) == 0 {
 				<-ctx.Done()
-				return finding(httpapi.HealthCheck{Code: "CUT_SHORT", Severity: "failure"})()
+				return finding(health.Check{Code: "CUT_SHORT", Severity: "failure"})()
 			}
 			next := attempts[0]
 			attempts = attempts[1:]
@@ -62,10 +62,10 @@ func expectLines(t *testing.T, log string, want ...string) {
 
 func TestLogHasEachChangeOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		warning := httpapi.HealthCheck{Code: "A", Severity: "warning"}
-		failure := httpapi.HealthCheck{Code: "A", Severity: "failure"}
-		note := httpapi.HealthCheck{Code: "B", Severity: "note"}
-		withoutLeader := func() (report httpapi.Health, _ error) {
+		warning := health.Check{Code: "A", Severity: "warning"}
+		failure := health.Check{Code: "A", Severity: "failure"}
+		note := health.Check{Code: "B", Severity: "note"}
+		withoutLeader := func() (report health.Report, _ error) {
 			report.Stale = true
 			return report, nil
 		}
@@ -84,10 +84,10 @@ func TestLogHasEachChangeOnce(t *testing.T) {
 
 func TestLastReportAgesWhileChecksFailPanicOrHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fails := func() (httpapi.Health, error) { return httpapi.Health{}, errors.New("no facts") }
-		panics := func() (httpapi.Health, error) { panic("a bug") }
+		fails := func() (health.Report, error) { return health.Report{}, errors.New("no facts") }
+		panics := func() (health.Report, error) { panic("a bug") }
 
-		result, log := play(t, finding(httpapi.HealthCheck{Code: "A", Severity: "failure"}), panics, fails, fails)
+		result, log := play(t, finding(health.Check{Code: "A", Severity: "failure"}), panics, fails, fails)
 		expectLines(t, log, "code=A", "a bug", "no facts")
 		if len(result.Checks) != 1 || !result.Stale() || time.Since(result.At) != time.Hour {
 			t.Errorf("got %+v, want the first report, stale and an hour old", result)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"yakt/controller/access"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/wire"
 	"yakt/wire/sasl"
 )
@@ -79,13 +79,13 @@ func (r *Recorder) registeredBroker(clientID string) int32 {
 }
 
 // FailedLogins returns the logins that keep failing.
-func (r *Recorder) FailedLogins() []httpapi.FailedLoginFacts {
+func (r *Recorder) FailedLogins() []health.FailedLogin {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	var all []httpapi.FailedLoginFacts
+	var all []health.FailedLogin
 	for _, s := range r.failedLogins.current() {
-		facts := httpapi.FailedLoginFacts{
+		facts := health.FailedLogin{
 			Host:      s.key.host,
 			Principal: s.key.principal,
 			KafkaNode: s.key.kafkaNode,
@@ -131,19 +131,19 @@ func (r *Recorder) forgetUnregisteredBrokers() {
 }
 
 // BrokerLogins returns how each registered broker has last logged in at this node, and whether that would work again.
-func (r *Recorder) BrokerLogins(ctx context.Context) map[int32]httpapi.BrokerLoginFacts {
+func (r *Recorder) BrokerLogins(ctx context.Context) map[int32]health.BrokerLogin {
 	// The check of a certificate takes a while, and must not hold up heartbeats.
 	r.mu.Lock()
 	logins := maps.Clone(r.brokerLogins)
 	r.mu.Unlock()
 
-	all := map[int32]httpapi.BrokerLoginFacts{}
+	all := map[int32]health.BrokerLogin{}
 	for b := range r.image().Brokers() {
 		login, known := logins[b.ID]
 		if !known {
 			continue
 		}
-		facts := httpapi.BrokerLoginFacts{Host: login.caller.Host, Principal: login.caller.Principal, Since: login.since}
+		facts := health.BrokerLogin{Host: login.caller.Host, Principal: login.caller.Principal, Since: login.since}
 
 		// The login of an earlier process says nothing about the credentials of the registered one.
 		if login.epoch == b.Epoch {

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/records"
 	"yakt/wire"
 )
@@ -162,7 +162,7 @@ func TestFloodOfFailedLoginsDisplacesNoBroker(t *testing.T) {
 		if n := len(f.failedLogins.byKey); n > maxEntries {
 			t.Errorf("the list has %d entries", n)
 		}
-		isBroker := func(l httpapi.FailedLoginFacts) bool { return l.KafkaNode && len(l.Reason) < 1000 }
+		isBroker := func(l health.FailedLogin) bool { return l.KafkaNode && len(l.Reason) < 1000 }
 		if got := f.FailedLogins(); len(got) != 1 || !slices.ContainsFunc(got, isBroker) {
 			t.Errorf("got %.500v, want only the broker", fmt.Sprint(got))
 		}

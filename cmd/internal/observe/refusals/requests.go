@@ -13,7 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/controller/report"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/wire"
 )
 
@@ -243,20 +243,20 @@ func (r *Recorder) noteTopic(broker int32, topic kmsg.CreateTopicsResponseTopic)
 }
 
 // RefusedTopics returns the internal topics that this node keeps refusing to create.
-func (r *Recorder) RefusedTopics() []httpapi.RefusedTopicFacts { return r.describeTopics(r.topics) }
+func (r *Recorder) RefusedTopics() []health.RefusedTopic { return r.describeTopics(r.topics) }
 
 // UnplacedTopics returns the other topics that this node keeps refusing because of their replication factor.
-func (r *Recorder) UnplacedTopics() []httpapi.RefusedTopicFacts {
+func (r *Recorder) UnplacedTopics() []health.RefusedTopic {
 	return r.describeTopics(r.unplacedTopics)
 }
 
-func (r *Recorder) describeTopics(list repeats[string]) []httpapi.RefusedTopicFacts {
+func (r *Recorder) describeTopics(list repeats[string]) []health.RefusedTopic {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	var all []httpapi.RefusedTopicFacts
+	var all []health.RefusedTopic
 	for _, s := range list.current() {
-		all = append(all, httpapi.RefusedTopicFacts{
+		all = append(all, health.RefusedTopic{
 			Topic:  s.key,
 			Broker: s.latest.broker,
 			Reason: s.latest.reason,

@@ -13,7 +13,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/report"
-	"yakt/httpapi"
+	"yakt/httpapi/health"
 	"yakt/records"
 	"yakt/wire/minrate"
 )
@@ -34,7 +34,7 @@ const (
 
 // Reply is what a voter has said, or why it has said nothing.
 type Reply struct {
-	Member httpapi.MemberFacts
+	Member health.Member
 	// Quorum is the voter's description of the quorum. It is nil unless the voter leads.
 	Quorum *client.Quorum
 	// Leader is the id of the leader that the voter knows.
@@ -154,8 +154,8 @@ func (s Survey) hasAsked(voter client.Member) bool {
 }
 
 // Facts returns the leader and the controllers, in the order of their ids.
-func (s Survey) Facts() httpapi.Facts {
-	var facts httpapi.Facts
+func (s Survey) Facts() health.Facts {
+	var facts health.Facts
 	facts.Time = time.Now().UTC().Truncate(time.Millisecond)
 	if s.Quorum == nil {
 		facts.LeaderID = noLeader
@@ -166,12 +166,12 @@ func (s Survey) Facts() httpapi.Facts {
 		facts.LeaderID = s.Quorum.Leader
 		facts.Members = s.listedMembers()
 	}
-	slices.SortStableFunc(facts.Members, func(a, b httpapi.MemberFacts) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(facts.Members, func(a, b health.Member) int { return cmp.Compare(a.ID, b.ID) })
 	return facts
 }
 
 // listedMembers returns the controllers as the leader knows them. Others may have been asked too.
-func (s Survey) listedMembers() []httpapi.MemberFacts {
+func (s Survey) listedMembers() []health.Member {
 	// DescribeQuorum lists brokers and controllers that do not vote yet alike. The leader's facts tell them apart.
 	var learners []int32
 	leader := s.Replies[s.Quorum.Leader]
@@ -179,9 +179,9 @@ func (s Survey) listedMembers() []httpapi.MemberFacts {
 		learners = leader.Member.Node.Learners
 	}
 
-	var all []httpapi.MemberFacts
+	var all []health.Member
 	for _, listed := range s.Quorum.Members {
-		var member httpapi.MemberFacts
+		var member health.Member
 		switch {
 		case listed.Votes:
 			// The leader takes a voter for caught up for some seconds after they have lost each other. So a
