@@ -2,14 +2,23 @@
 // QuorumController does (KIP-631). One node is the active controller; the others stand by. The replicated
 // log behind it is an interface, Log.
 //
-// A request arrives on any goroutine. requests.go finds its row in the table of apis.go, and checks
-// permissions.go. A query is answered from the published image, an immutable copy of the committed
+// A request arrives on any goroutine. request.go finds its row in the table of request_apis.go, and checks
+// request_permissions.go. A query is answered from the published image, an immutable copy of the committed
 // metadata. A change goes to the writer, which plans it: it decides on the records and the response. One
-// goroutine, the run loop, drives the writer, leadership.go and maintenance.go.
+// goroutine, the run loop, drives the writer, leadership.go and task.go.
 //
 // This package connects the parts below internal, each of which owns its state: writer has the queue
 // and the images, liveness the evidence that each broker lives, observers the positions of those
 // that fetch the log, and membership the voters. docs/architecture.md follows requests through them.
+//
+// The first word of a file's name is its family:
+//
+//	request  the way of a Kafka request
+//	broker   heartbeats, and the controller's own queries to brokers
+//	client   clients that connect to a controller instead of a broker
+//	dummy    dummy brokers, which a controller serves itself
+//	admin    the methods for the HTTP API that have no Kafka request
+//	task     periodic work, such as unclean recovery and the balancer
 //
 // Readers load the published image without a lock. A response leaves when everything that it
 // depends on is committed.

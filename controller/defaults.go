@@ -1,6 +1,6 @@
 package controller
 
-// This file looks after the defaults that nobody has chosen (plan/defaults.go): it has the periodic tasks for min.insync.replicas, and
+// This file looks after the defaults that nobody has chosen (plan/cluster_defaults.go): it has the periodic tasks for min.insync.replicas, and
 // finds the brokers that bypass the replication factor.
 
 import (

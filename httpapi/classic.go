@@ -1,10 +1,10 @@
 package httpapi
 
 // This file lists the fourteen routes outside /v1. Their paths name a verb or a role instead of a resource, and their
-// fields are named as in Kafka's metadata records. The handlers are in the file of each resource: cluster.go,
-// brokers.go, registration.go, topics.go, producers.go and changes.go.
+// fields are named as in Kafka's metadata records. The handlers are in the file of each resource: classic_cluster.go,
+// classic_brokers.go, classic_registration.go, classic_topics.go, classic_producers.go and classic_changes.go.
 //
-// The changes also accept the bodies of the original YAKt, see envelope.go. Their rows list the fields that they ignore.
+// The changes also accept the bodies of the original YAKt, see request_envelope.go. Their rows list the fields that they ignore.
 
 import (
 	"math"

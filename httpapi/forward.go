@@ -8,7 +8,7 @@ package httpapi
 // A client can read its own change: a node waits until its own metadata has it before it passes on the response.
 //
 // If forwarding fails, the status tells the client whether a retry is safe: 503 means that nothing was changed, and 504
-// that the outcome is unknown. failover.go has the retries of this node.
+// that the outcome is unknown. forward_failover.go has the retries of this node.
 
 import (
 	"bytes"

@@ -12,7 +12,7 @@ type (
 	TrialRequest = trialBody
 )
 
-// These are the responses that commands decode, beside those in status.go. A command that prints one as JSON thus has all
+// These are the responses that commands decode, beside those in route_status.go. A command that prints one as JSON thus has all
 // fields that the route has.
 type (
 	// ElectionsResponse is the response to POST /v1/elections.

@@ -232,7 +232,7 @@ func TestEachRouteHasAnExample(t *testing.T) {
 		response := op.Responses[strconv.Itoa(row.successStatus())].Content[cmp.Or(e.MediaType, "application/json")]
 		isBinary := e.MediaType == "application/octet-stream"
 		if response.Example == nil && !isBinary {
-			t.Errorf("%s has no example of its response; examples.go says how to record one", name)
+			t.Errorf("%s has no example of its response; openapi_examples.go says how to record one", name)
 		}
 	}
 }

@@ -1,62 +1,22 @@
 // Package httpapi serves HTTP with JSON, for people and scripts. It shares its port with Kafka and
 // raft. docs/reference/http.md describes the routes.
 //
-// The way of a request:
+// The first word of a file's name is its family. A request passes through these, in this order:
 //
-//	server.go          Server: listeners and shutdown
-//	config.go          Config, and what the server needs of the controller
-//	routes.go          the table of routes, and the router that is made from it
-//	metrics.go         counts responses
-//	panics.go          turns the panic of a handler into the status 500
-//	browsers.go        refuses pages of other sites
-//	authentication.go  authenticates requests
-//	permissions.go     finds the caller of a request, and checks its permissions
-//	handlers.go        the checks that all reads and all changes share
-//	body.go            reads the body of a request, within limits
-//	parse.go           from a body to a struct
-//	envelope.go        the same for the bodies of the original YAKt
-//	values.go          the lists and maps of a body, and the values of Kafka's configs
-//	forward.go         sends changes on to the active controller
-//	failover.go        holds them during an election, and retries those that are safe to retry
-//	viewer.go          which parts of the metadata a caller may see
-//	errors.go          problems, and the HTTP status of each Kafka error
-//	encode.go          encodes JSON
-//	stream.go          writes long responses piece by piece
-//	turns.go           shares the processors between long responses and other work
+//	server    listeners and shutdown, the table of routes, and the checks that all handlers share
+//	auth      who the caller is, and what it may do and see
+//	request   reads a body, within limits, and parses it into a struct
+//	forward   sends changes on to the active controller, and holds them during an election
+//	route     the handlers, with a file for each resource, such as route_topics.go for /v1/topics
+//	classic   the handlers of the fourteen routes outside /v1
+//	response  encodes JSON and errors, and streams long responses
 //
-// The routes:
+// The handlers share these:
 //
-//	v1topics.go v1brokers.go v1elections.go    /v1/topics, /v1/brokers and /v1/elections
-//	topicstates.go     the state of a topic, and the filters of /v1/topics
-//	topicorder.go      the orders of /v1/topics
-//	v1acls.go v1quotas.go    /v1/acls and /v1/quotas
-//	v1acldeletion.go v1aclcheck.go    DELETE /v1/acls, and /v1/acls/check
-//	brokerauthorizers.go              the brokers that enforce no ACLs
-//	securityrisks.go   validates and judges changes of ACLs and users
-//	v1users.go passwords.go    /v1/users, and the salting of their passwords
-//	v1features.go v1reassignments.go    /v1/features and /v1/reassignments
-//	validation.go      the parameter validateOnly of changes
-//	v1configs.go       the dynamic configs of one broker, and of all
-//	configrisks.go     the facts for the risks of changing topics, configs and quotas
-//	guaranteerisks.go  the facts for what a change does to the guarantee, and who may see a topic's verdict
-//	pages.go           paging and search for lists
-//	listcache.go       keeps the lists of ACLs and quotas sorted between two pages
-//	v1goals.go         /v1/goals: the balancer
-//	v1policies.go      /v1/policies
-//	status.go          /v1/health, /v1/why and /v1/can-stop, by the rules of health
-//	shadow.go          /v1/shadow, and what else differs in a shadow
-//	historylookup.go   finds the events that those answers quote
-//	addeddisks.go      leaves out the elections that only look unclean because of an added disk
-//	events.go eventstream.go    /v1/events, as pages and as server-sent events
-//	eventviewer.go     which events a caller may see
-//	classic.go         the rows of the fourteen routes outside /v1
-//	topics.go brokers.go producers.go cluster.go changes.go    their handlers, one resource each
-//	original.go        maps the records of the original YAKt to those handlers
-//	health.go          /livez, /readyz and /metrics
-//	openapi.go schema.go    /openapi.json, made from the table of routes and from Go types
-//	examples.go        the example of each route in that document, from examples.json
-//	webpage.go         the web page, from internal/page
-//	pprof.go           Go's profiler, only for this machine
+//	list      paging and search
+//	risk      gathers the facts by which package risks judges a change
+//	history   finds the events that the answers of package health quote
+//	openapi   /openapi.json, made from the table of routes, from Go types and from examples.json
 //
 // Reads use the committed image of this node, or its log. The image is the immutable state of all
 // metadata at one offset. Changes call the same operations of the controller as the Kafka protocol

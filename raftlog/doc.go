@@ -8,34 +8,20 @@
 // A committed batch "counts" if it becomes a part of the metadata log, and is "dropped" otherwise. records.Sequence
 // has the rule. A node is "quarantined" if it keeps its data but takes no part in its quorum.
 //
-//	config.go       the settings, and the state machine that gets the log
-//	log.go          Log: read, wait
-//	open.go         start; close.go stops, also after a failure
-//	append.go       append a batch; proposals.go brings it through raft
-//	overlap.go      lets the followers write while the leader does
-//	fsm.go          committed entries: which batches count, and their delivery
-//	replay.go       whether a node has caught up after its start
-//	offsets.go      maps offsets to raft entries and epochs to offsets
-//	leadership.go   which leader and epoch brokers may see
-//	transfer.go     hands the leadership to another voter
-//	members.go      the members, for the controller
-//	controllers.go  the addresses at which callers count as controllers
-//	localnode.go    this node as link and quorum see it
-//	voters.go       the voters' addresses in records
-//	contacts.go     the calls between members
-//	quarantine.go   quarantines a directory, and stores the reason
-//	readmit.go      ends the quarantine of a supposed clone, for an operator
-//	committed.go    refuses a leader that lacks committed entries; terms.go lets a snapshot show that
-//	fingerprint.go  refuses a leader that has another entry with the same index and term
-//	requests.go     requests about the quorum on a connection; protocol.go has their bytes
-//	origin.go       keeps nodes with different logs apart
-//	rivals.go       lets several restored nodes agree on one log
-//	install.go      whether a leader's snapshot is needed, and when it is installed
-//	maintenance.go  snapshots by size and age
-//	disk.go         a nearly full disk
-//	lostfiles.go    files that vanish while the node runs
-//	handback.go     the last entry, after which Apache's controllers continue the log
-//	metrics.go      values for metrics
+// The first word of a file's name is its family:
+//
+//	config    the settings, and the state machine that gets the log
+//	open      the start; close.go stops, also after a failure
+//	log       read, append, apply what is committed, and map offsets to raft entries
+//	leader    which leader and epoch brokers may see, and the transfer of the leadership
+//	member    the members, their addresses, and the calls between them
+//	guard     keeps different logs apart: refuses a leader that lacks committed entries, and quarantines a clone
+//	rpc       requests about the quorum on a connection, and their bytes
+//	snapshot  when a snapshot is written, and when a leader's is installed
+//	disk      a nearly full disk, and files that vanish while the node runs
+//	metrics   values for metrics
+//
+// The packages below it:
 //
 //	store/          raft's log, term and vote on Pebble; the identity of the data directory
 //	snapshot/       Kafka checkpoints as raft's snapshots

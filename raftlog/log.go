@@ -164,7 +164,7 @@ type Log struct {
 	members raft.Configuration
 	// membersVersion is the index of the entry with that configuration.
 	membersVersion uint64
-	// seats has the last committed server of each node id, which may have been removed since; see seats.go.
+	// seats has the last committed server of each node id, which may have been removed since; see member_seats.go.
 	seats map[int32]raft.Server
 	// changed is closed when the end offset or the leader changes. It is nil until a caller of Wait needs it.
 	changed chan struct{}

@@ -378,7 +378,7 @@ func (l *Log) raftConfig() *raft.Config {
 	config.ElectionTimeout = l.config.LeaderTimeout
 	config.LeaderLeaseTimeout = l.config.LeaderTimeout
 
-	// raft never takes a snapshot by itself, because maintenance.go decides when one is due. It need not keep entries
+	// raft never takes a snapshot by itself, because snapshot_schedule.go decides when one is due. It need not keep entries
 	// behind a snapshot either, because the store keeps enough, see its DeleteRange.
 	config.SnapshotThreshold = math.MaxUint64
 	config.SnapshotInterval = 24 * time.Hour
@@ -441,7 +441,7 @@ func (l *Log) start() {
 
 // enterQuorum returns when this node may serve: as a member, or as a node that waits to be added.
 func (l *Log) enterQuorum() error {
-	// A node that is quarantined (see quarantine.go) takes no part in the quorum. It only runs to report that.
+	// A node that is quarantined (see guard_quarantine.go) takes no part in the quorum. It only runs to report that.
 	if l.QuarantineReason() != "" {
 		return nil
 	}

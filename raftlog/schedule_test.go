@@ -3,14 +3,14 @@ package raftlog
 // A schedule runs three or five real nodes, with raft, link and Pebble, under random faults in virtual time.
 //
 //	schedule_test.go          the course of one schedule, and what must hold after its faults
-//	schedulerunner_test.go    the test: runs each seed in a process of its own, and reports a failure
-//	schedulefaults_test.go    the faults
-//	schedulehistory_test.go   the invariants that hold at all times
-//	scheduleledger_test.go    the invariants about what the disks have synced
-//	scheduleclients_test.go   writes, and asks leaders for confirmations
-//	schedulehost_test.go      starts and kills a node, and owns its disk
-//	schedulenet_test.go       a network that behaves like TCP
-//	scheduledelays_test.go    delays goroutines and packets at random
+//	schedule_runner_test.go    the test: runs each seed in a process of its own, and reports a failure
+//	schedule_faults_test.go    the faults
+//	schedule_history_test.go   the invariants that hold at all times
+//	schedule_ledger_test.go    the invariants about what the disks have synced
+//	schedule_clients_test.go   writes, and asks leaders for confirmations
+//	schedule_host_test.go      starts and kills a node, and owns its disk
+//	schedule_net_test.go       a network that behaves like TCP
+//	schedule_delays_test.go    delays goroutines and packets at random
 
 import (
 	"context"

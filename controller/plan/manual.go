@@ -5,7 +5,7 @@ package plan
 // Kafka's requests. The caller needs permission to alter the cluster, or the topic that it changes.
 //
 // This file has their common response, and the operations that remove a broker or give it producer ids. The others are
-// in manualregistration.go, manualbrokerstate.go and manualtopics.go.
+// in manual_registration.go, manual_brokerstate.go and manual_topics.go.
 
 import (
 	"fmt"

@@ -1,8 +1,8 @@
 package plan
 
 // This file chooses the brokers for new partitions, which is the job of Kafka's StripedReplicaPlacer. It has the entry
-// point, and the pool of the brokers that can take replicas. placer.go spreads one topic over that pool, and
-// fullbrokers.go corrects the result for brokers that are short of room.
+// point, and the pool of the brokers that can take replicas. placement_placer.go spreads one topic over that pool, and
+// placement_fullbrokers.go corrects the result for brokers that are short of room.
 
 import (
 	"cmp"

@@ -5,9 +5,23 @@
 // the writer, runs the plans one after another. One run, with the records that it returns, is an
 // operation. It is written completely or not at all.
 //
-// Each domain has a file, such as topics.go or brokers.go. All of them share placement.go,
-// elections.go, partitionchange.go and refusals.go. Changes of topics also share mutations.go, which
-// counts them against a quota.
+// The first word of a file's name is its family:
+//
+//	topic      create, grow and delete topics, and their limits
+//	partition  ISR changes and reassignments; partition_change.go builds each change of a partition
+//	placement  which brokers get new replicas
+//	election   who leads a partition
+//	elr        who may still lead after leaving the ISR
+//	restore    partitions that are in doubt after a restore
+//	broker     registrations, heartbeats, fencing and demotion
+//	directory  the brokers' log directories
+//	config     dynamic configs
+//	acl, user  ACLs; credentials, tokens and quotas
+//	cluster    activation, controllers, features, defaults, policies and producer ids
+//	balancer   goals and throttles
+//	manual     an operator's changes for which Kafka has no request
+//
+// All of them refuse a request with the errors of refusals.go.
 //
 // Every plan keeps these rules:
 //   - It does no I/O, starts no goroutine and changes no global variable. Of the view's exported
@@ -78,7 +92,7 @@ type View struct {
 	AnyDirectoryFailed func(broker int32, epoch int64) bool
 
 	// Crashed reports whether the process of a broker epoch is known to have ended, although its
-	// session may last (crashes.go). Nil means that none is.
+	// session may last (broker_crashes.go). Nil means that none is.
 	Crashed func(broker int32, epoch int64) bool
 
 	// Survivors returns the epochs of the brokers that were alive after the process of a broker epoch
@@ -89,7 +103,7 @@ type View struct {
 	// silent or lacks current metadata. Nil means that none would.
 	Impaired func(broker int32) bool
 	// LeaderUnreachable reports whether a leader is at fault for dropping some live followers from an ISR, and the policy
-	// demote.after may replace it (demotions.go). head is Image. Nil means that no leader is.
+	// demote.after may replace it (broker_demotions.go). head is Image. Nil means that no leader is.
 	LeaderUnreachable func(head *image.Image, leader int32, followers []int32) bool
 	// StaticMinISR returns the min.insync.replicas in a broker's file, or 0 if that is unknown. It may be nil.
 	StaticMinISR func(broker int32) int
@@ -104,11 +118,11 @@ type View struct {
 	// for crashed, and its session has not ended yet: it could still be alive. Nil means that none is awaited.
 	Awaited func(broker int32) bool
 
-	// Inquiry lets the elections without a clean claim go by the replicas' logs (uncleanrecovery.go). Only the controller sets it.
+	// Inquiry lets the elections without a clean claim go by the replicas' logs (election_unclean.go). Only the controller sets it.
 	// With nil, they go by the metadata alone.
 	Inquiry *bestlog.Inquiry
 
-	// Continuity says what a broker has shown since a loss of metadata (restorereview.go). Nil means that none has shown anything.
+	// Continuity says what a broker has shown since a loss of metadata (restore_review.go). Nil means that none has shown anything.
 	Continuity func(*image.Broker) Continuity
 
 	// Filling has the brokers whose disks are filling up. The placement of new replicas avoids them.
@@ -191,7 +205,7 @@ type Settings struct {
 	DefaultReplicationFactor int16
 	// MinISR is min.insync.replicas. It applies unless a dynamic config overrides it.
 	MinISR int32
-	// MinISRUnset says that MinISR is only Kafka's default. The controller then never stores it for the brokers (defaults.go).
+	// MinISRUnset says that MinISR is only Kafka's default. The controller then never stores it for the brokers (cluster_defaults.go).
 	MinISRUnset bool
 	// UncleanElection is unclean.leader.election.enable. It applies unless a dynamic config overrides it.
 	UncleanElection bool

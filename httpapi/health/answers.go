@@ -2,52 +2,17 @@
 // would a stop break (CanStop). The answers are pure functions of the metadata image and of Facts. The routes send
 // them as JSON, and the commands and the web page only show them.
 //
-// The input, the output, and what all checks share:
+// The first word of a file's name is its family:
 //
-//	answers.go         the answers
-//	facts.go           what the image does not know
-//	cluster.go         the image and the facts together, as the checks see them
-//	accounts.go        whether a node serves; all checks use this
-//	states.go          the state of one partition
-//	newdirectories.go  whether a replica is on a failed disk, or on a new one
-//	scan.go            the pass over all partitions
-//	checks.go          collects what the checks find
-//	remedies.go        what to do, as data and in words
-//	repairs.go         which remedy a partition needs
-//	truncation.go      the caution before any step that could destroy the last copy of records
-//	racks.go           names brokers by their racks
-//	shadow.go          what differs beside Apache's controllers
-//	aclpatterns.go     checks a permission once for many topics
-//	words.go           parts of sentences
-//
-// The three questions:
-//
-//	status.go          the verdict, and the order of its checks
-//	overview.go        the verdict for people: the cause first, and each remedy once
-//	needs.go           the brokers whose return would end a failure
-//	why.go             the explanation of partitions
-//	stop.go            whether nodes can stop
-//
-// The checks:
-//
-//	quorum.go          whether the controllers have a majority, and one log
-//	controllers.go     controllers that are down, behind or otherwise unwell
-//	directories.go     controllers on empty or old data directories
-//	lostmetadata.go    brokers that have metadata which the controllers lack
-//	network.go         the addresses of controllers, and their calls to each other
-//	credentials.go     the certificates and passwords of controllers
-//	brokers.go         brokers
-//	logins.go          whether brokers can log in
-//	registrations.go   their listeners, addresses, cordons and features
-//	fetchers.go        whether they reach the address that the active controller advertises
-//	internaltopics.go  the topics that they create for themselves, or for clients
-//	settings.go        whether settings agree with each other, and with what the cluster stores
-//	guarantee.go       the topics outside the guarantee; guaranteeremedy.go says how they get in
-//	legacyconfigs.go   configs that only Kafka 3.9 accepts
-//	partitions.go      partitions
-//	goals.go           the balancer
-//	policies.go        the brokers' disks, and what policies are about to do
-//	stopchecks.go      the reasons against a stop
+//	facts    the input that the image does not have
+//	answers  the output
+//	cluster  the image and the facts as all checks see them: the states of nodes and partitions, and the one scan of those
+//	check    the checks of Status, with a file for each subject, such as check_brokers.go
+//	remedy   what to do about a finding; remedy_truncation.go warns before a step that could destroy the last copy of records
+//	status   the verdict, the order of its checks, and the overview for people
+//	why      the explanation of partitions
+//	stop     whether nodes can stop, and the checks against it
+//	words    parts of sentences
 //
 // A check is one method of cluster, which adds its code to a checkList if it finds something. To add a check, write
 // that method, call it from statusChecks or judgeStop, and add its code to the table in package codes.

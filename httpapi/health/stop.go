@@ -1,7 +1,7 @@
 package health
 
 // This file answers `yakt can-stop`: whether some brokers and controllers can stop together without an outage. It runs
-// the checks of stopchecks.go. A failure among them means no. A warning means that evidence is missing, and the answer
+// the checks of stop_checks.go. A failure among them means no. A warning means that evidence is missing, and the answer
 // is then unknown, never yes.
 
 import (

@@ -24,10 +24,11 @@ var scope = []part{
 	{ // elections and ISR changes
 		dir: "controller/plan",
 		files: []string{
-			"brokers.go", "clearelr.go", "crashes.go", "demotions.go", "directories.go", "earlyfencing.go", "elections.go", "electleaders.go",
-			"heartbeats.go", "lastknownelr.go", "lastleaders.go", "lostdirectories.go", "newdirectories.go", "partitionchange.go",
-			"partitions.go", "reassignments.go", "shutdowndelays.go", "transitions.go", "unassigned.go", "uncleanrecovery.go",
-			"defaults.go", "minisrholds.go", "recentisr.go", "restoreelections.go", "restorereview.go",
+			"broker_crashes.go", "broker_demotions.go", "broker_earlyfencing.go", "broker_heartbeats.go", "broker_registration.go",
+			"broker_transitions.go", "cluster_defaults.go", "config_minisrholds.go", "directory_assignment.go", "directory_lost.go",
+			"directory_new.go", "election.go", "election_request.go", "election_unclean.go", "elr_clear.go", "elr_lastknown.go",
+			"elr_recentisr.go", "lastleaders.go", "partition_change.go", "partition_isr.go", "partition_reassignments.go",
+			"restore_elections.go", "restore_review.go", "shutdowndelays.go", "unassigned.go",
 		},
 		alsoTestedIn: []string{"controller", "controller/internal/recovery", "controller/internal/brokers/demotion", "controller/internal/balance"},
 	},
@@ -50,15 +51,15 @@ var scope = []part{
 
 	// yakt can-stop
 	{dir: "controller/report", files: []string{"predicates.go", "stops.go"}, alsoTestedIn: []string{"httpapi/health", "controller"}},
-	{dir: "httpapi/health", files: []string{"stop.go", "stopchecks.go"}, alsoTestedIn: []string{"httpapi"}},
+	{dir: "httpapi/health", files: []string{"stop.go", "stop_checks.go"}, alsoTestedIn: []string{"httpapi"}},
 	{dir: "cmd/internal/cli/status", files: []string{"canstop.go"}},
 
 	// permissions
 	{dir: "controller/access", alsoTestedIn: []string{"controller/query", "controller/plan", "controller", "httpapi"}},
 	{dir: "controller/query", files: []string{"acls.go", "permissions.go"}, alsoTestedIn: []string{"controller", "httpapi"}},
-	{dir: "controller/plan", files: []string{"aclindex.go", "acls.go", "deleteacls.go"}, alsoTestedIn: []string{"controller", "httpapi"}},
-	{dir: "controller", files: []string{"permissions.go"}, alsoTestedIn: []string{"httpapi"}},
-	{dir: "httpapi", files: []string{"permissions.go"}},
+	{dir: "controller/plan", files: []string{"acl_create.go", "acl_delete.go", "acl_index.go"}, alsoTestedIn: []string{"controller", "httpapi"}},
+	{dir: "controller", files: []string{"request_permissions.go"}, alsoTestedIn: []string{"httpapi"}},
+	{dir: "httpapi", files: []string{"auth_permissions.go"}},
 
 	// the risks of changes
 	{dir: "httpapi/risks", alsoTestedIn: []string{"httpapi", "cmd/internal/cli/resources"}},

@@ -19,7 +19,7 @@ import (
 // DeleteTopics on the goroutine of their caller.
 var deliberatePanics = harness.Defect{
 	Name: "deliberate-panics",
-	File: "controller/apis.go",
+	File: "controller/request_apis.go",
 	Old:  "// changeAPI returns the row",
 	New: `func init() {
 		metadata, create, remove := apis[3], apis[19], apis[20]

@@ -43,13 +43,13 @@ var defects = []struct {
 	}, "fenced-only-when-silent"},
 	{harness.Defect{
 		Name: "answer-unconfirmed", // a leader answers heartbeats however long ago a majority confirmed it
-		File: "controller/brokers.go",
+		File: "controller/broker_heartbeats.go",
 		Old:  "!c.log.Confirmed(",
 		New:  "false && !c.log.Confirmed(",
 	}, "deposed-leaders-fall-silent"},
 	{harness.Defect{
 		Name: "forget-elr", // a fenced broker does not stay eligible
-		File: "controller/plan/partitionchange.go",
+		File: "controller/plan/partition_change.go",
 		Old:  "elr = collections.Without(elr, c.transition.lost)\n",
 		New:  "elr = collections.Without(collections.Without(elr, c.transition.lost), c.transition.leaving)\n",
 	}, "elr-keeps-leaving-replicas"},
@@ -103,7 +103,7 @@ var defects = []struct {
 	}, "reserve-is-for-brokers"},
 	{harness.Defect{
 		Name: "elect-unclean-at-once", // unclean elections ignore early fencing
-		File: "controller/plan/crashes.go",
+		File: "controller/plan/broker_crashes.go",
 		Old:  "if v.Awaited == nil {",
 		New:  "if true {",
 	}, "unclean-elections-await-the-session"},
@@ -121,19 +121,19 @@ var defects = []struct {
 	}, "timestamps-return-to-the-clock"},
 	{harness.Defect{
 		Name: "trust-any-successor", // early fencing hands a partition to a broker that may be dead
-		File: "controller/plan/earlyfencing.go",
+		File: "controller/plan/broker_earlyfencing.go",
 		Old:  "!v.survived(broker) || !v.hasOnlineReplica(p, broker)",
 		New:  "!v.hasOnlineReplica(p, broker)",
 	}, "deaths-keep-their-order"},
 	{harness.Defect{
 		Name: "trust-one-successor", // early fencing leaves a partition to a single replica
-		File: "controller/plan/earlyfencing.go",
+		File: "controller/plan/broker_earlyfencing.go",
 		Old:  "const minSuccessors = 2",
 		New:  "const minSuccessors = 1",
 	}, "early-fencing-leaves-two-copies"},
 	{harness.Defect{
 		Name: "keep-leader-epoch", // a leader goes on waiting for a crashed follower that has left its ISR
-		File: "controller/plan/partitionchange.go",
+		File: "controller/plan/partition_change.go",
 		Old:  "|| c.dropsActiveFollower()",
 		New:  "",
 	}, "three-replicas-fail-over-early"},
@@ -157,13 +157,13 @@ var defects = []struct {
 	}, "ok-means-it-works"},
 	{harness.Defect{
 		Name: "start-any-replica", // an offline partition asks for one eligible replica, which may have crashed
-		File: "httpapi/health/repairs.go",
+		File: "httpapi/health/remedy_partitions.go",
 		Old:  "needed = with(candidates, p.LastKnownELR[0])",
 		New:  "needed = candidates[:1]",
 	}, "remedies-end-their-checks"},
 	{harness.Defect{
 		Name: "keep-throttle", // a move that has ended stays in the list of throttled replicas
-		File: "controller/plan/throttles.go",
+		File: "controller/plan/balancer_throttles.go",
 		Old:  "if was.Listed && ",
 		New:  "if false && ",
 	}, "no-throttle-remains"},
@@ -188,19 +188,19 @@ var defects = []struct {
 	}, "sufficient-rates-are-not-blamed"},
 	{harness.Defect{
 		Name: "trust-new-directories", // a replica keeps its claim on an empty disk
-		File: "controller/plan/directories.go",
+		File: "controller/plan/directory_assignment.go",
 		Old:  "if (!allNew && len(p.Replicas) > 1) || c.canCompareLogs() {",
 		New:  "if false && !allNew {",
 	}, "empty-disks-wipe-nothing"},
 	{harness.Defect{
 		Name: "admit-lost-directories", // a replica is in sync, but cannot lead
-		File: "controller/plan/lostdirectories.go",
+		File: "controller/plan/directory_lost.go",
 		Old:  "joinersCanLead = false",
 		New:  "joinersCanLead = true",
 	}, "in-sync-replicas-can-lead"},
 	{harness.Defect{
 		Name: "await-new-replicas", // a partition waits although all its replicas are new
-		File: "controller/plan/newdirectories.go",
+		File: "controller/plan/directory_new.go",
 		Old:  "return !isNew",
 		New:  "return true || isNew",
 	}, "only-old-disks-are-awaited"},
@@ -248,7 +248,7 @@ var defects = []struct {
 	}, "second-copies-stay"},
 	{harness.Defect{
 		Name: "hand-over-to-the-unheard", // a broker that only answers pings inherits the partitions of one that stops
-		File: "controller/plan/heartbeats.go",
+		File: "controller/plan/broker_heartbeats.go",
 		Old:  "v.ShutdownsWait != nil && ",
 		New:  "false && ",
 	}, "unheard-brokers-inherit-nothing"},
@@ -266,13 +266,13 @@ var defects = []struct {
 	}, "starting-brokers-are-awaited"},
 	{harness.Defect{
 		Name: "write-no-mark", // a replica that has restarted uncleanly gets only the timeout
-		File: "controller/plan/lastknownelr.go",
+		File: "controller/plan/elr_lastknown.go",
 		Old:  "if !v.isMarked(id) {",
 		New:  "if false {",
 	}, "surviving-records-are-found"},
 	{harness.Defect{
 		Name: "clear-mark-early", // a mark goes once its broker is unfenced, so it does not cover the next restart
-		File: "controller/plan/lastknownelr.go",
+		File: "controller/plan/elr_lastknown.go",
 		Old:  "delete(unneeded, id)",
 		New:  "if b, ok := v.Image.Broker(id); ok && b.Fenced { delete(unneeded, id) }",
 	}, "surviving-records-are-found"},
@@ -284,13 +284,13 @@ var defects = []struct {
 	}, "recent-replicas-are-awaited"},
 	{harness.Defect{
 		Name: "forget-departures", // with a minimum of 1, a replica that has crashed with the leader gets only the timeout
-		File: "controller/plan/recentisr.go",
+		File: "controller/plan/elr_recentisr.go",
 		Old:  "registered && !b.Manual()",
 		New:  "registered && b.Manual()",
 	}, "recent-replicas-are-awaited"},
 	{harness.Defect{
 		Name: "trust-the-last-member", // without ELR, it leads again after a crash, and no logs are compared
-		File: "controller/plan/recentisr.go",
+		File: "controller/plan/elr_recentisr.go",
 		Old:  "return append(recs, lastknown.Crashed.Set(broker))",
 		New:  "return recs",
 	}, "recent-replicas-are-awaited"},
@@ -302,7 +302,7 @@ var defects = []struct {
 	}, "verdicts-match-the-conditions"},
 	{harness.Defect{
 		Name: "keep-marks", // a mark stays although the cluster has healed
-		File: "controller/plan/lastknownelr.go",
+		File: "controller/plan/elr_lastknown.go",
 		Old:  "if len(unneeded) == 0 {",
 		New:  "if true {",
 	}, "marks-are-cleared"},
@@ -320,7 +320,7 @@ var defects = []struct {
 	}, "waits-for-logs-end"},
 	{harness.Defect{
 		Name: "ignore-fetches", // a broker that starts without heartbeats counts as down
-		File: "httpapi/health/accounts.go",
+		File: "httpapi/health/cluster_nodes.go",
 		Old:  "if account.Fetching {",
 		New:  "if false {",
 	}, "fetching-brokers-are-not-down"},

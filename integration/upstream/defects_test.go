@@ -17,7 +17,7 @@ import (
 var defects = map[string]harness.Defect{
 	"org.apache.kafka.server.UncleanLeaderElectionTest#testUncleanLeaderElectionDisabledClassic": {
 		Name: "unclean-election-without-permission",
-		File: "controller/plan/elections.go",
+		File: "controller/plan/election.go",
 		// The test looks for only seconds, so the defect also skips the wait for the replicas' logs.
 		Old: "leader = c.defaultCandidate()",
 		New: "if leader = c.uncleanLeader(); leader != records.NoLeader { return leader, true }",
@@ -31,7 +31,7 @@ var defects = map[string]harness.Defect{
 	// This test has known failures, behind which the defect must not hide.
 	"kafka.api.PlaintextAdminIntegrationTest#testValidIncrementalAlterConfigs": {
 		Name: "subtract-keeps-the-element",
-		File: "controller/plan/configs.go",
+		File: "controller/plan/config_alter.go",
 		Old:  "case !add && i >= 0:",
 		New:  "case !add && i >= len(list):",
 	},

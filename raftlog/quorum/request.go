@@ -1,7 +1,7 @@
 package quorum
 
 // This file has the requests that controllers and tools send about the members of a quorum, their replies, and the
-// errors that a caller makes of those replies. raftlog/protocol.go has the bytes.
+// errors that a caller makes of those replies. raftlog/rpc_protocol.go has the bytes.
 
 import (
 	"errors"

@@ -3,7 +3,7 @@ package node
 // This file has what a node says about itself for the health checks.
 //
 // The verdict of /v1/health must not depend on the node that is asked. So that node sends DescribeQuorum to all
-// voters, with a tagged field (KIP-482) of YAKt's own; survey.go has that side. Each voter adds the facts that only it
+// voters, with a tagged field (KIP-482) of YAKt's own; facts_survey.go has that side. Each voter adds the facts that only it
 // knows, and the leader's response also has the positions of all. This works with --http=off, and a leader of an
 // older release still tells the positions.
 

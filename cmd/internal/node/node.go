@@ -1,7 +1,16 @@
 // Package node assembles a controller from its settings: the ports, the metadata log, the
 // controller, the servers for Kafka's protocol and HTTP, and the work in the background. Start and
 // Close are one call each. The package has no global state and never ends the process, so several
-// nodes can run in one. phases.go has what a node answers at each time.
+// nodes can run in one.
+//
+// The first word of a file's name is its family:
+//
+//	start   the checks before a start, the configs of the parts, and the banner
+//	phase   what a node answers at each time, and whether it is ready
+//	server  the ports, and the servers on them
+//	client  requests to brokers and to other controllers
+//	task    the work in the background
+//	facts   the input of the health checks
 package node
 
 // This file has the Node with its parts, and how it stops. start.go has how it starts.

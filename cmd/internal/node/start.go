@@ -96,7 +96,7 @@ func Start(ctx context.Context, settings config.Settings, options Options) (*Nod
 }
 
 // assemble takes the first steps of the start, up to the creation of the controller. It returns the registration of this
-// process, and the callback of oldercluster.go. After an error, the caller closes the ports.
+// process, and the callback of start_oldercluster.go. After an error, the caller closes the ports.
 func (n *Node) assemble() (registration *kmsg.ControllerRegistrationRequest, onOlderCluster func(string), err error) {
 	if err := n.prepare(); err != nil {
 		return nil, nil, err

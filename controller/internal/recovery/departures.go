@@ -1,6 +1,6 @@
 package recovery
 
-// This file keeps the time of the marks on brokers that have left an ISR (plan/recentisr.go). Like the other timers, it lives
+// This file keeps the time of the marks on brokers that have left an ISR (plan/elr_recentisr.go). Like the other timers, it lives
 // in memory, so a new active controller starts it again. The time in which all controllers are down does not count.
 
 import (

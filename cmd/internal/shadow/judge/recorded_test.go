@@ -105,31 +105,31 @@ func TestRecordedLogsHaveNoUnknownDifference(t *testing.T) {
 // wrongResults has defects of the plans, by a kind of decision that must then differ.
 var wrongResults = map[Kind]harness.Defect{
 	Fencing: {
-		Name: "last-member-leaves-the-isr", File: "controller/plan/partitionchange.go",
+		Name: "last-member-leaves-the-isr", File: "controller/plan/partition_change.go",
 		Old: "len(c.isr) == 0 && !c.elrEnabled", New: "false",
 	},
 	Registration: {
-		Name: "crashed-broker-stays-eligible", File: "controller/plan/brokers.go",
+		Name: "crashed-broker-stays-eligible", File: "controller/plan/broker_registration.go",
 		Old: "transition = brokerLost(broker)", New: "",
 	},
 	Unfencing: {
-		Name: "returning-broker-is-not-elected", File: "controller/plan/heartbeats.go",
+		Name: "returning-broker-is-not-elected", File: "controller/plan/broker_heartbeats.go",
 		Old: "brokerReturning(b.ID)", New: "noTransition",
 	},
 	Election: {
-		Name: "preferred-leader-is-not-elected", File: "controller/plan/electleaders.go",
+		Name: "preferred-leader-is-not-elected", File: "controller/plan/election_request.go",
 		Old: "c.election = electPreferred", New: "c.election = electOnline",
 	},
 	ISRChange: {
-		Name: "leader-never-recovers", File: "controller/plan/partitions.go",
+		Name: "leader-never-recovers", File: "controller/plan/partition_isr.go",
 		Old: "c.recovery = proposal.LeaderRecoveryState", New: "",
 	},
 	Reassignment: {
-		Name: "added-replica-is-not-awaited", File: "controller/plan/reassignments.go",
+		Name: "added-replica-is-not-awaited", File: "controller/plan/partition_reassignments.go",
 		Old: "c.adding = slices.Sorted(slices.Values(adding))", New: "_ = adding",
 	},
 	ProducerIDs: {
-		Name: "blocks-of-ids-overlap", File: "controller/plan/producerids.go",
+		Name: "blocks-of-ids-overlap", File: "controller/plan/cluster_producerids.go",
 		Old: "NextProducerID: first + producerIDBlock", New: "NextProducerID: first + 1",
 	},
 }

@@ -17,25 +17,25 @@ import (
 var removedChecks = map[string]harness.Defect{
 	"AlterPartition": {
 		Name: "restarted-broker-joins-isr",
-		File: "controller/plan/partitions.go",
+		File: "controller/plan/partition_isr.go",
 		Old:  "return seenEpoch == anyBrokerEpoch || seenEpoch == b.Epoch",
 		New:  "return true",
 	},
 	"BrokerRegistration": {
 		Name: "two-processes-share-an-id",
-		File: "controller/plan/registrationchecks.go",
+		File: "controller/plan/broker_registration_checks.go",
 		Old:  "old != nil && v.blocksRegistration(old, req)",
 		New:  "false",
 	},
 	"AlterPartitionAssignments": {
 		Name: "replication-factor-changes-unasked",
-		File: "controller/plan/reassignments.go",
+		File: "controller/plan/partition_reassignments.go",
 		Old:  "!allowFactorChange && len(wanted.Replicas) != factor",
 		New:  "false",
 	},
 	"CreatePartitions": {
 		Name: "added-partition-has-another-factor",
-		File: "controller/plan/createpartitions.go",
+		File: "controller/plan/topic_grow.go",
 		Old:  "assignment.Replicas, factor)",
 		New:  "assignment.Replicas, len(assignment.Replicas))",
 	},

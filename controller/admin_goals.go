@@ -1,0 +1,311 @@
+package controller
+
+// This file has what operators do with the balancer over HTTP: they preview and change its goals, such as "broker 104 is
+// empty", change the policies, and read the progress. Only the goals are stored here. task_balancer.go carries them out.
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/internal/balance"
+	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored/ownstate"
+	"yakt/controller/internal/writer"
+	"yakt/controller/plan"
+	"yakt/controller/report"
+)
+
+// firstGoalsLevel is the level of goals.Feature with which a release knows goals at all.
+const firstGoalsLevel = 1
+
+// ChangeGoals returns the preview of a change of the balancer's goals, and stores the change if it
+// says so. It checks the caller's permissions. An error means that ctx ended first.
+func (c *Controller) ChangeGoals(
+	ctx context.Context, from access.Caller, change report.GoalChange,
+) (report.Preview, *plan.Refusal, error) {
+	var preview report.Preview
+	done := make(chan *plan.Refusal, 1)
+	c.SubmitGoals(ctx, from, change, func(p report.Preview, refusal *plan.Refusal) {
+		preview = p
+		done <- refusal
+	})
+
+	select {
+	case refusal := <-done:
+		return preview, refusal, nil
+	case <-ctx.Done():
+		return report.Preview{}, nil, fmt.Errorf("controller: ChangeGoals: %w", ctx.Err())
+	}
+}
+
+// SubmitGoals is ChangeGoals without the wait for the commit. It calls respond exactly once, on this
+// goroutine or on the one that runs Step.
+func (c *Controller) SubmitGoals(
+	ctx context.Context, from access.Caller, change report.GoalChange, respond func(report.Preview, *plan.Refusal),
+) {
+	proposal, refusal := c.proposeGoals(ctx, from, change)
+	if refusal != nil || !change.Store {
+		respond(proposal.Preview, refusal)
+		return
+	}
+
+	decide := func(v *plan.View) plan.Result { return plan.StoreGoals(v, proposal.Before, proposal.After) }
+	c.storeOperatorChange(ctx, from, "ChangeGoals", decide, func(refusal *plan.Refusal, end int64) {
+		proposal.Preview.Stored = refusal == nil
+		proposal.Preview.Offset = end
+		respond(proposal.Preview, refusal)
+	})
+}
+
+// proposeGoals checks a change of the goals and the caller's permissions, and plans the work that the change means.
+func (c *Controller) proposeGoals(
+	ctx context.Context, from access.Caller, change report.GoalChange,
+) (balance.Proposal, *plan.Refusal) {
+	if refusal := c.checkMayChangeGoals(from, change); refusal != nil {
+		return balance.Proposal{}, refusal
+	}
+
+	if refusal := c.balancing.beginPreview(ctx); refusal != nil {
+		return balance.Proposal{}, refusal
+	}
+	defer c.balancing.endPreview()
+
+	// The wait for the slot may have been long, so the preview takes a new look at the cluster.
+	balancer := c.balancing.balancer.Load()
+	cluster := c.cluster()
+	if balancer == nil || cluster.Accounts == nil {
+		return balance.Proposal{}, errNotController
+	}
+	may := func(op access.Operation, on access.Resource) bool {
+		return c.settings.Authorizer.Allowed(cluster.Image, from, op, on)
+	}
+	proposal, refusal := balancer.Propose(cluster, &c.balancing.collector, change, may)
+	if refusal != nil {
+		return balance.Proposal{}, refusal
+	}
+
+	// The balancer will set the throttles of these topics on the caller's behalf.
+	for _, topic := range proposal.Throttled {
+		refusal := c.authorizeGoals(cluster.Image, from, access.AlterConfigs, access.Topic(topic))
+		if refusal == nil {
+			continue
+		}
+		if !may(access.Describe, access.Topic(topic)) {
+			refusal.Message = "You need the permission ALTER_CONFIGS on all topics that move, including one that you may not " +
+				"describe; ask an administrator for an ACL. The controller's log names the topic."
+		}
+		return balance.Proposal{}, refusal
+	}
+	return proposal, nil
+}
+
+// beginPreview waits until no other preview is under way. Unless it returns a refusal, endPreview must follow.
+func (b *balancing) beginPreview(ctx context.Context) *plan.Refusal {
+	select {
+	case b.previewSlot <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return &plan.Refusal{Err: kerr.ConcurrentTransactions, Message: "The balancer is planning another request; try again."}
+	}
+}
+
+func (b *balancing) endPreview() { <-b.previewSlot }
+
+// checkMayChangeGoals makes the checks of a change that need no plan.
+func (c *Controller) checkMayChangeGoals(from access.Caller, change report.GoalChange) *plan.Refusal {
+	cluster := c.cluster()
+	if cluster.Accounts == nil {
+		return errNotController
+	}
+
+	// Goals reassign partitions and set the brokers' throttle.
+	for _, op := range []access.Operation{access.Alter, access.AlterConfigs} {
+		if refusal := c.authorizeGoals(cluster.Image, from, op, access.Cluster); refusal != nil {
+			return refusal
+		}
+	}
+
+	// This comes before the topic is looked up, or else the refusals would show that it exists, and its min.insync.replicas.
+	for _, goal := range change.Add {
+		if goal.Topic == "" {
+			continue
+		}
+		if refusal := c.authorizeGoals(cluster.Image, from, access.AlterConfigs, access.Topic(goal.Topic)); refusal != nil {
+			return refusal
+		}
+	}
+
+	// A pause and an undo work whatever release the voters run.
+	resumes := change.Pause != nil && !*change.Pause
+	startsWork := len(change.Add) > 0 || resumes
+	if change.Store && startsWork {
+		return c.checkVotersKnow(cluster.Image, "goals", firstGoalsLevel)
+	}
+	return nil
+}
+
+// authorizeGoals refuses a change of the goals, and logs that, if the caller lacks one permission for it.
+func (c *Controller) authorizeGoals(img *image.Image, from access.Caller, op access.Operation, on access.Resource) *plan.Refusal {
+	if c.settings.Authorizer.Allowed(img, from, op, on) {
+		return nil
+	}
+	denial := access.Denial{Operation: op, Resource: on}
+	writer.LogDenial(c.logger, from, "ChangeGoals", denial)
+	return plan.Denied(denial)
+}
+
+// checkVotersKnow refuses goals or policies while a voter might become the active controller and ignore
+// them. It would leave throttles for ever, or delete a protected topic. It also refuses them while a real node has the id
+// under which they are stored. what is their name in the message, and level is the level of goals.Feature that they need.
+func (c *Controller) checkVotersKnow(img *image.Image, what string, level int16) *plan.Refusal {
+	refuse := func(format string, id int32) *plan.Refusal {
+		return &plan.Refusal{Err: kerr.PolicyViolation, Message: fmt.Sprintf(format, id, what)}
+	}
+
+	_, brokerHasID := img.Broker(ownstate.BrokerID)
+	if brokerHasID || c.quorum.IsController(ownstate.BrokerID) {
+		return refuse("A node has the id %d, which YAKt reserves to store %s; give that node another node.id.", ownstate.BrokerID)
+	}
+
+	older := c.quorum.VotersBelow(img, goals.Feature, level)
+	if len(older) == 0 {
+		return nil
+	}
+	if !img.MetadataVersion().HasControllerRegistration() {
+		return refuse("Below metadata.version 3.7, controller %d cannot report whether its release supports %s; "+
+			"upgrade metadata.version with `yakt features set`.", older[0])
+	}
+	return refuse("Controller %d is not known to run a YAKt release that supports %s; "+
+		"start it with the active controller's release and try again, or run `yakt quorum remove %[1]d` if it is gone.", older[0])
+}
+
+// ChangePolicies changes the cluster's policies, and checks the caller's permissions. It calls respond exactly
+// once: with nil when the change is committed.
+func (c *Controller) ChangePolicies(
+	ctx context.Context, from access.Caller, change plan.PolicyChange, respond func(*plan.Refusal),
+) {
+	// The plan returns this refusal only if the change sets a policy, so that one can always be turned off.
+	what, level := newestPartOf(change)
+	votersRefusal := c.checkVotersKnow(c.Image(), what, level)
+	decide := func(v *plan.View) plan.Result { return plan.ChangePolicies(v, change, votersRefusal) }
+	c.storeOperatorChange(ctx, from, "ChangePolicies", decide, func(refusal *plan.Refusal, _ int64) { respond(refusal) })
+}
+
+// newestPartOf returns the highest level of goals.Feature that a change needs, and the name of the part that needs it.
+func newestPartOf(change plan.PolicyChange) (what string, level int16) {
+	what, level = "policies", goals.PoliciesLevel
+	if len(change.Exempt) > 0 {
+		what, level = "exemptions", goals.ExemptionsLevel
+	}
+	for _, name := range slices.Sorted(maps.Keys(change.Set)) {
+		policy, value, err := goals.ParsePolicy(name, change.Set[name])
+		if err == nil && value != 0 && policy.Level() > level {
+			what, level = name, policy.Level()
+		}
+	}
+	return what, level
+}
+
+// TryPolicies returns what the policies would do under some assumptions, and changes nothing. It costs as much as the
+// preview of a goal, so the caller needs the same permissions on the cluster.
+func (c *Controller) TryPolicies(
+	ctx context.Context, from access.Caller, assumed report.TrialAssumptions,
+) (report.PolicyTrial, *plan.Refusal) {
+	if refusal := c.checkMayChangeGoals(from, report.GoalChange{}); refusal != nil {
+		return report.PolicyTrial{}, refusal
+	}
+	if refusal := c.balancing.beginPreview(ctx); refusal != nil {
+		return report.PolicyTrial{}, refusal
+	}
+	defer c.balancing.endPreview()
+
+	balancer := c.balancing.balancer.Load()
+	cluster := c.cluster()
+	if balancer == nil || cluster.Accounts == nil {
+		return report.PolicyTrial{}, errNotController
+	}
+	trial, refusal := balancer.Try(cluster, *c.settings, &c.balancing.collector, assumed)
+	if refusal != nil {
+		return report.PolicyTrial{}, refusal
+	}
+	if policy := c.demoting.term.Load(); policy != nil {
+		policy.Try(cluster.Image, c.clock(), assumed, &trial)
+	}
+	trial.Notes = append(trial.Notes, c.brokers.TryShutdownDelay(cluster.Image, c.clock(), assumed)...)
+	return trial, nil
+}
+
+// storeOperatorChange runs an operator's change of the goals or the policies on the writer. respond gets the refusal, or
+// the end offset of a success.
+func (c *Controller) storeOperatorChange(
+	ctx context.Context, from access.Caller, name string, decide func(*plan.View) plan.Result,
+	respond func(_ *plan.Refusal, end int64),
+) {
+	var planRefusal *plan.Refusal
+	op := writer.Operation{Ctx: ctx, Caller: from, Name: name, Arrived: c.clock()}
+	op.Plan = func(v *plan.View) plan.Result {
+		result := decide(v)
+		planRefusal = result.Refusal
+		return result
+	}
+	op.Done = func(o writer.Outcome) {
+		// A refusal of the writer, as after the loss of the leadership, counts before that of the plan.
+		refusal := o.Refusal()
+		if refusal == nil {
+			refusal = planRefusal
+		}
+		respond(refusal, o.End)
+	}
+	c.submit(op, writer.ShareClients)
+}
+
+// Watched returns what this node sees of the brokers' disks, and what the policies are about to do. It is
+// quick, and returns nil unless this node is the active controller.
+func (c *Controller) Watched() *report.Watch {
+	balancer := c.balancing.balancer.Load()
+	if balancer == nil {
+		return nil
+	}
+	img := c.Image()
+	watch := balancer.Watched(img, c.quorum.VotersBelow(img, goals.Feature, goals.PoliciesLevel))
+	if policy := c.demoting.term.Load(); policy != nil {
+		watch.Sick = policy.SickBrokers(img)
+	}
+
+	older := c.quorum.VotersBelow(img, goals.Feature, goals.ExemptionsLevel)
+	if len(older) > 0 && goals.Read(img).Exemptions != nil {
+		watch.WithoutExemptions = slices.DeleteFunc(older, func(id int32) bool { return slices.Contains(watch.Outdated, id) })
+	}
+	if goals.ReadPolicies(img).Level() >= goals.AvailabilityLevel {
+		watch.WithoutAvailabilityPolicies = c.quorum.VotersBelow(img, goals.Feature, goals.AvailabilityLevel)
+	}
+	return watch
+}
+
+// GoalProgress says how far the goals are. It is quick, and returns nil unless this node is the
+// active controller.
+func (c *Controller) GoalProgress() *report.Progress {
+	balancer := c.balancing.balancer.Load()
+	if balancer == nil {
+		return nil
+	}
+	return balancer.Progress(c.Image())
+}
+
+// BrokerLoads returns what each broker holds now and once the goals are reached, or nil unless this
+// node is the active controller. It reads all partitions. It does not wait for the brokers' sizes,
+// so bytes may appear only in a later call.
+func (c *Controller) BrokerLoads() []report.BrokerLoad {
+	balancer := c.balancing.balancer.Load()
+	cluster := c.cluster()
+	if balancer == nil || cluster.Accounts == nil {
+		return nil
+	}
+	return balancer.Loads(cluster, &c.balancing.collector)
+}

@@ -1,0 +1,101 @@
+package plan
+
+// This file keeps the marks of package lastknown. A broker is marked when it loses its claim to have all records of a partition
+// that has too few replicas in sync. It keeps the mark until none of its partitions is like that.
+
+import (
+	"maps"
+	"slices"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/stored/lastknown"
+	"yakt/records"
+	"yakt/records/collections"
+)
+
+// needsLastKnownELR reports whether a partition with this ISR depends on the replicas that have left it. A full ISR has
+// enough copies without them. With a minimum of 1, a replica that has left lacks all later records (elr_recentisr.go).
+func (rules topicRules) needsLastKnownELR(isr []int32) bool {
+	return rules.minISR > 1 && len(isr) < rules.minISR
+}
+
+// lostClaims has the brokers that a plan takes out of both the ISR and the ELR of such a partition. The usual cause is an
+// unclean restart. A new log directory and a request that sets min.insync.replicas have the same effect.
+type lostClaims map[int32]bool
+
+// addChange adds the brokers of a change whose record is built.
+func (lost *lostClaims) addChange(c *partitionChange) {
+	// An unclean election gives up the records of the other replicas on purpose.
+	if !c.elrEnabled || c.electedUnclean || !c.rules.needsLastKnownELR(c.isr) {
+		return
+	}
+	for _, id := range c.replicas {
+		hadClaim := c.old.InISR(id) || slices.Contains(c.old.ELR, id)
+		hasClaim := slices.Contains(c.isr, id) || slices.Contains(c.elr, id)
+		if hadClaim && !hasClaim {
+			collections.Put(lost, id, true)
+		}
+	}
+}
+
+// appendMarks appends the records that mark some brokers. They belong to the operation that ends their claims, because after
+// a failover nothing else would show those. Without unclean recovery nobody would read or clear the marks.
+func (v *View) appendMarks(recs []records.Record, lost lostClaims) []records.Record {
+	if len(lost) == 0 || v.Inquiry == nil {
+		return recs
+	}
+	for _, id := range slices.Sorted(maps.Keys(lost)) {
+		if !v.isMarked(id) {
+			recs = append(recs, lastknown.Restarted.Set(id))
+		}
+	}
+	return recs
+}
+
+// isMarked reports whether a broker may be in a last known ELR.
+func (v *View) isMarked(broker int32) bool { return v.hasMark(lastknown.Restarted, broker) }
+
+// hasMark reports whether the image has a mark on a broker.
+func (v *View) hasMark(kind lastknown.Kind, broker int32) bool {
+	return v.marks.get(v.Image, lastknown.In).Has(kind, broker)
+}
+
+// PruneLastKnownELR clears the marks of the brokers whose partitions all have min.insync.replicas in sync again, whether
+// those brokers run or not. Only the controller calls it.
+//
+// Nothing else clears a mark. After a clean restart, the broker may still have the only copy of some records. After an
+// election, the new leader may lose its own copy before another replica has joined its ISR.
+func PruneLastKnownELR(v *View) Result {
+	var unneeded map[int32]bool
+	for _, id := range lastknown.In(v.Image).Brokers(lastknown.Restarted) {
+		collections.Put(&unneeded, id, true)
+	}
+	if len(unneeded) == 0 {
+		return Result{}
+	}
+
+	var currentTopic *image.Topic
+	var rules topicRules
+	isUnneeded := func(id int32) bool { return unneeded[id] }
+	v.Image.EachPartition(func(t *image.Topic, _ int32, p *image.Partition) bool {
+		if !slices.ContainsFunc(p.Replicas, isUnneeded) {
+			return true
+		}
+		if t != currentTopic {
+			currentTopic = t
+			rules = v.topicRules(t)
+		}
+		if rules.needsLastKnownELR(p.ISR) {
+			for _, id := range p.Replicas {
+				delete(unneeded, id)
+			}
+		}
+		return len(unneeded) > 0
+	})
+
+	var result Result
+	for _, id := range slices.Sorted(maps.Keys(unneeded)) {
+		result.Records = append(result.Records, lastknown.Restarted.Clear(id))
+	}
+	return result
+}

@@ -1,0 +1,195 @@
+package plan
+
+// This file reviews the partitions after a loss of metadata (image.Restore, decision 44). A partition keeps its leader only
+// if the brokers show that no other can have led. Any other awaits the logs of its replicas (restore_elections.go).
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/rules/minisr"
+	"yakt/records"
+	"yakt/records/collections"
+)
+
+// Continuity says what a broker has shown of the time whose metadata is lost.
+type Continuity int8
+
+const (
+	// ContinuityUnknown is that of a broker that is down, or has discarded its metadata log. It may have done anything.
+	ContinuityUnknown Continuity = iota
+	// MetadataAhead says that the broker has lost records, and does not follow the log.
+	MetadataAhead
+	// MetadataKept says that the broker has its own metadata log, without a lost record. So it has acted on none.
+	MetadataKept
+	// RanThroughout is MetadataKept for a process that has registered before the loss. It has all records that it has stored.
+	RanThroughout
+)
+
+// restore returns the stored restore, or nil.
+func (v *View) restore() *image.Restore { return v.storedRestore.get(v.Image, (*image.Image).Restore) }
+
+// continuityOf returns the continuity of a broker. A dummy has none of its own, and never makes a partition wait.
+func (v *View) continuityOf(id int32) Continuity {
+	b, registered := v.Image.Broker(id)
+	switch {
+	case registered && b.Manual():
+		return MetadataKept
+	case !registered || v.Continuity == nil:
+		return ContinuityUnknown
+	}
+	return v.Continuity(b)
+}
+
+// ReviewRestore decides for each unreviewed partition whether it keeps its leader, in steps. anyAhead says that a running
+// broker, registered or not, has metadata that the log lacks. Only the controller calls it.
+func ReviewRestore(v *View, anyAhead bool) Result {
+	return reviewRestoreFrom(v, anyAhead, image.Place{})
+}
+
+// reviewRestoreFrom plans the step of ReviewRestore that begins at a place.
+func reviewRestoreFrom(v *View, anyAhead bool, from image.Place) Result {
+	restore := v.restore()
+	if restore == nil || restore.Reviewed {
+		return Result{}
+	}
+
+	var result Result
+	var lost lostClaims
+	room := max(v.stepRecords()/2, 1) // Each partition may take two records.
+	v.Image.EachPartitionFrom(from, func(t *image.Topic, id int32, p *image.Partition) bool {
+		here := image.Place{Topic: t.Name, Partition: id}
+		if room == 0 {
+			result.Rest = func(v *View) Result { return reviewRestoreFrom(v, anyAhead, here) }
+			return false
+		}
+		room--
+		if !restore.IsUnreviewed(p) {
+			return true
+		}
+
+		reviewed := *p
+		reviewed.LeaderEpoch = restore.Epoch
+		reviewed.PartitionEpoch++
+		c := v.newPartitionChange(t, id, &reviewed, v.topicRules(t))
+		if !anyAhead && c.noOtherCanHaveLed(t) {
+			result.Records = c.appendKeptLeader(result.Records)
+			return true
+		}
+
+		result.Records = append(result.Records, c.withdrawClaims())
+		for _, replica := range p.Replicas {
+			collections.Put(&lost, replica, true) // The winner may lose its log before another replica has joined its ISR.
+		}
+		return true
+	})
+
+	maps.DeleteFunc(lost, func(id int32, _ bool) bool { return v.isDummy(id) })
+	result.Records = v.appendMarks(result.Records, lost)
+	if result.Rest == nil {
+		done := *restore
+		done.Reviewed, done.SawLoss = true, anyAhead
+		result.Records = append(result.Records, done.Record())
+	}
+	return result
+}
+
+// isDummy reports whether a broker is registered, but has no process.
+func (v *View) isDummy(id int32) bool {
+	b, registered := v.Image.Broker(id)
+	return registered && b.Manual()
+}
+
+// noOtherCanHaveLed reports whether the leader of an unreviewed partition has all acknowledged records. A leader that was
+// cut off from the controllers has run throughout too, while other replicas have gone on without it.
+func (c *partitionChange) noOtherCanHaveLed(t *image.Topic) bool {
+	v, p := c.view, c.old
+	if v.continuityOf(p.Leader) != RanThroughout || !c.canLead(p.Leader) {
+		return false
+	}
+
+	away := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return v.continuityOf(id) >= MetadataKept })
+	// A fenced broker joins an ISR only through a leader that has seen its return, and so is ahead.
+	mayHaveLed := func(id int32) bool {
+		return c.rules.unclean || p.InISR(id) || slices.Contains(p.ELR, id) || slices.Contains(v.restore().Unfenced, id)
+	}
+	return !slices.ContainsFunc(away, mayHaveLed) || len(away) < v.acknowledgingReplicas(t.Name, p)
+}
+
+// acknowledgingReplicas returns how many replicas of a partition it takes to acknowledge a record. The files of the brokers
+// that are away are unknown, so the lowest value of the others stands for them, or else the controller's own.
+func (v *View) acknowledgingReplicas(topic string, p *image.Partition) int {
+	resolver := minisr.Resolver{Image: v.Image, Static: v.StaticMinISR}
+	var known []int
+	for i := range p.Replicas {
+		if value := resolver.Partition(topic, p.Replicas[i:i+1]); value.Known {
+			known = append(known, value.Needed)
+		}
+	}
+	if known == nil {
+		return min(int(v.Settings.MinISR), len(p.Replicas))
+	}
+	return min(slices.Min(known), len(p.Replicas))
+}
+
+// appendKeptLeader appends the records that settle a partition with its leader. The brokers that have left since the restore
+// leave its ISR only now: before the review, a smaller ISR would have let a deposed leader acknowledge records.
+func (c *partitionChange) appendKeptLeader(recs []records.Record) []records.Record {
+	recs = append(recs, c.view.Image.PartitionRecord(c.key(), c.old))
+	c.isr = slices.DeleteFunc(slices.Clone(c.isr), func(id int32) bool { return !c.canLead(id) })
+	if r := c.buildRecord(); r != nil {
+		recs = append(recs, r)
+	}
+	return recs
+}
+
+// withdrawClaims returns the record after which a partition awaits the logs. Its ISR remembers the backup's leader.
+func (c *partitionChange) withdrawClaims() *records.Partition {
+	p := *c.old
+	lastLeaders := c.claimants()
+	if p.HasLeader() {
+		lastLeaders = []int32{p.Leader}
+	}
+	p.Leader = records.NoLeader
+	p.ISR = orEmpty(lastLeaders[:min(len(lastLeaders), 1)])
+	p.ELR, p.LastKnownELR = nil, nil
+	return c.view.Image.PartitionRecord(c.key(), &p)
+}
+
+// key identifies the partition.
+func (c *partitionChange) key() image.PartitionKey {
+	return image.PartitionKey{Topic: c.topic, ID: c.partition}
+}
+
+// checkReviewed refuses the new process of a broker with replicas until the review is over. It would follow the unreviewed
+// leaders, and truncate its logs to theirs. A broker repeats its registration.
+func (v *View) checkReviewed(broker int32) *Refusal {
+	restore := v.restore()
+	if replicas, _ := v.Image.NumReplicas(broker); restore == nil || restore.Reviewed || replicas == 0 {
+		return nil
+	}
+	return refuse(kerr.BrokerNotAvailable,
+		"After a restore, broker %d can register once all unfenced brokers have sent a heartbeat or are fenced; try again.", broker)
+}
+
+// ForgetRestore deletes the stored restore once all partitions are settled. Only the controller calls it.
+func ForgetRestore(v *View) Result {
+	restore := v.restore()
+	if restore == nil || !restore.Reviewed {
+		return Result{}
+	}
+
+	anyWaits := false
+	v.Image.EachLeaderless(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		anyWaits = restore.AwaitsLogs(p)
+		return !anyWaits
+	})
+	if anyWaits {
+		return Result{}
+	}
+	var none *image.Restore
+	return Result{Records: []records.Record{none.Record()}}
+}

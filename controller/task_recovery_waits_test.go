@@ -1,0 +1,250 @@
+package controller
+
+// These tests are about whether and how long an election waits for the replicas' logs. task_recovery_test.go has their set-up.
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/integration/harness/tier"
+	"yakt/records"
+)
+
+type failedLogin struct{}
+
+func (failedLogin) Error() string { return "wrong password" }
+func (failedLogin) Refused() bool { return true }
+
+// wantObstacle checks that the report gives a reason why each broker cannot be asked.
+func (o *blackout) wantObstacle(reason string) {
+	o.t.Helper()
+	if shown := o.c.Recoveries().Unaskable; len(shown) != 3 || !strings.Contains(shown[11], reason) {
+		o.t.Errorf("the report has %v, expected %q for each broker", shown, reason)
+	}
+}
+
+func TestCleanRestartOfAllBrokersDoesNotWait(t *testing.T) {
+	for _, first := range []int32{11, 12} { // Broker 13 leaves an ISR that is large enough, so it is not eligible.
+		inBlackout(t, nil, func(o *blackout) {
+			o.fail(context.DeadlineExceeded, 11, 12, 13)
+			for _, id := range []int32{13, 12, 11} {
+				o.stop(id)
+			}
+			o.failOver()
+			o.boot(first, 100)
+			o.wantLeader(first)
+		})
+	}
+}
+
+func TestClusterWithoutCredentialsDoesNotWait(t *testing.T) {
+	noCredentials := func(cfg *Config) { cfg.CanAsk = func(*image.Broker) error { return errors.New("no such listener") } }
+	inBlackout(t, noCredentials, func(o *blackout) {
+		o.kill(13, 12, 11)
+		o.failOver()
+		o.wantObstacle("no such listener")
+		o.boot(12, 90)
+		o.boot(11, 80)
+		o.wantLeader(11)
+	})
+}
+
+func TestBrokersThatWereAlwaysBehindAFirewallCostNoWait(t *testing.T) {
+	for _, failure := range []error{syscall.ECONNREFUSED, context.DeadlineExceeded} {
+		inBlackout(t, nil, func(o *blackout) {
+			o.fail(failure, 11, 12, 13)
+			o.wait(65)
+			o.kill(13, 12, 11)
+			o.wantObstacle(failure.Error())
+			o.boot(12, 90)
+			o.boot(11, 80)
+			o.wantLeader(11)
+
+			o.fail(nil, 11)
+			o.wait(65)
+			if shown := o.c.Recoveries().Unaskable[11]; shown != "" {
+				t.Errorf("the report still says: %s", shown)
+			}
+		})
+	}
+}
+
+func TestSilenceEndsNoWaitWithoutAFullCalmMinuteOfThisTerm(t *testing.T) {
+	tier.Gate(t)
+	block := func(o *blackout) { o.fail(syscall.EHOSTUNREACH, 11, 12, 13) }
+	for name, before := range map[string]func(*blackout){
+		"half a minute":        func(o *blackout) { block(o); o.wait(30); o.kill(13, 12, 11) },
+		"an earlier term":      func(o *blackout) { block(o); o.wait(90); o.kill(13, 12, 11); o.failOver() },
+		"an earlier answer":    func(o *blackout) { o.wait(3); block(o); o.wait(370); o.kill(13, 12, 11) },
+		"refusals before":      func(o *blackout) { o.fail(failedLogin{}, 11, 12, 13); o.wait(90); o.kill(13, 12, 11); block(o) },
+		"all go down together": func(o *blackout) { o.wait(3); o.failOver(); block(o); o.kill(13, 12, 11) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBlackout(t, nil, func(o *blackout) {
+				before(o)
+				o.boot(13, 100)
+				o.boot(12, 90)
+				o.wait(90) // Silence in an outage is no evidence, however long it lasts.
+				o.boot(11, 80)
+				o.wantLeaderAfter(50, records.NoLeader)
+				o.fail(nil, 11, 12, 13)
+				o.wantLeaderAfter(3, 13)
+			})
+		})
+	}
+}
+
+func TestWrongCredentialsCostTenSeconds(t *testing.T) {
+	for reason, obstruct := range map[string]func(*blackout){
+		"wrong password": func(o *blackout) { o.fail(failedLogin{}, 11, 12, 13) },
+		"allow Describe": func(o *blackout) { o.change(func() { o.denied = true }) },
+	} {
+		inBlackout(t, nil, func(o *blackout) {
+			obstruct(o)
+			o.wait(90)
+			o.kill(13, 12, 11)
+			o.wantObstacle(reason)
+			o.boot(12, 90)
+			o.boot(11, 80)
+			o.wantLeaderAfter(9, records.NoLeader)
+			o.wantLeaderAfter(3, 11)
+		})
+	}
+}
+
+func TestRefusalsWithBreaksDoNotEndTheWait(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.beginWait()
+		o.fail(failedLogin{}, 13)
+		o.boot(13, 100)
+		for _, failure := range slices.Repeat([]error{failedLogin{}, syscall.ECONNREFUSED}, 3) {
+			o.fail(failure, 13)
+			o.wantLeaderAfter(7, records.NoLeader)
+		}
+		o.fail(nil, 13)
+		o.wantLeaderAfter(3, 13)
+	})
+}
+
+func TestSilentBrokerGetsOneTimeout(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.fail(context.DeadlineExceeded, 13)
+		o.beginWait()
+		o.boot(13, 100)
+		o.wantLeaderAfter(59, records.NoLeader)
+		o.wantLeaderAfter(2, 12)
+	})
+}
+
+func TestTimeWithoutTheLastLeaderDoesNotCount(t *testing.T) {
+	inBlackout(t, withMinISR1, func(o *blackout) {
+		o.beginWait()
+		o.wait(2)
+		o.kill(11)
+		o.wait(130)
+		o.fail(syscall.ECONNREFUSED, 11)
+		o.boot(11, 80)
+		o.boot(13, 70)
+		o.wantLeaderAfter(50, records.NoLeader)
+		o.fail(nil, 11)
+		o.wantLeaderAfter(3, 12)
+	})
+}
+
+func TestBrokerThatNeedsLongerThanOneRequestIsHeard(t *testing.T) {
+	needsEightSeconds := func(cfg *Config) {
+		ask := cfg.AskOffsets
+		cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+			select {
+			case <-time.After(8 * time.Second):
+				return ask(ctx, b, req)
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+	}
+	inBlackout(t, needsEightSeconds, func(o *blackout) {
+		o.wait(90) // The checks in calm times must not take it for unreachable either.
+		o.beginWait()
+		o.boot(13, 100)
+		o.wantLeaderAfter(60, 13)
+	})
+}
+
+// delayAnswers lets broker 13 take some time for each kind of ListOffsets request that it gets.
+func delayAnswers(delayOf func(what int64) time.Duration) func(*Config) {
+	return func(cfg *Config) {
+		ask := cfg.AskOffsets
+		cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+			resp, err := ask(ctx, b, req)
+			if b.ID != 13 || err != nil {
+				return resp, err
+			}
+			select {
+			case <-time.After(delayOf(req.Topics[0].Partitions[0].Timestamp)):
+				return resp, nil
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+	}
+}
+
+func TestTimeoutDoesNotInterruptASlowBroker(t *testing.T) {
+	inBlackout(t, delayAnswers(func(int64) time.Duration { return 4 * time.Second }), func(o *blackout) {
+		o.fail(syscall.ECONNREFUSED, 13)
+		o.beginWait()
+		o.boot(13, 100)
+		o.wait(52)
+		o.fail(nil, 13)
+		o.wantLeaderAfter(20, 13)
+	})
+}
+
+func TestBrokerThatNeverFinishesItsAnswerIsTimedOut(t *testing.T) {
+	hangsInLastRequest := func(what int64) time.Duration {
+		if what == brokerinfo.NewestRecord {
+			return time.Hour
+		}
+		return 0
+	}
+	inBlackout(t, delayAnswers(hangsInLastRequest), func(o *blackout) {
+		o.beginWait()
+		o.boot(13, 85)
+		o.wantLeaderAfter(59, records.NoLeader)
+		o.wantLeaderAfter(60, 12)
+	})
+}
+
+func TestUncleanElectionGivesARecoveringBrokerNoExtraTime(t *testing.T) {
+	inBlackout(t, allowUnclean, func(o *blackout) {
+		o.kill(13, 12, 11)
+		o.beginRecovering(13)
+		o.wait(2)
+		o.boot(12, 90)
+		o.wantLeaderAfter(59, records.NoLeader)
+		o.wantLeaderAfter(2, 12)
+	})
+}
+
+func TestLastLeaderWithoutRecordsYieldsOnlyToALaterEnd(t *testing.T) {
+	for end, leader := range map[int64]int32{300: 11, 200: 13} {
+		inBlackout(t, nil, func(o *blackout) {
+			o.kill(11, 12, 13) // Broker 13 leads last, in a later epoch than that of the records.
+			o.change(func() { o.starts[13] = 200 })
+			o.boot(11, end)
+			o.boot(12, 200)
+			o.boot(13, 200)
+			o.wantLeaderAfter(1, leader)
+		})
+	}
+}

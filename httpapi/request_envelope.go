@@ -1,0 +1,113 @@
+package httpapi
+
+// This file parses the bodies that clients of the original YAKt send. That program, written in Python, had the same
+// fourteen routes, and wrapped the fields of each change in an *envelope*:
+//
+//	{"type": "metadata", "name": "TopicRecord", "fields": {"topicUUID": "", "name": "orders"}}
+//
+// Its clients fill in templates. So they write numbers as strings, leave unused fields empty, and send fields that only
+// the server can decide. Only an envelope gets that leniency. classic_original.go says what each route does with the fields.
+
+import (
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strconv"
+)
+
+// envelope is the outer object of such a body. Only Fields counts, because the route determines the type of the record.
+type envelope struct {
+	Type      *string         `json:"type"`
+	Name      *string         `json:"name"`
+	Fields    json.RawMessage `json:"fields"`
+	Timestamp json.RawMessage `json:"timestamp"`
+}
+
+// changeOrEnvelopeBy is changeBy for a route that also accepts an envelope, whose fields go to serveFields. ignored
+// names the fields that the envelope may have besides those of Fields.
+func changeOrEnvelopeBy[Body, Fields, Result any](
+	serve func(*changeRequest, Body) (Result, error),
+	serveFields func(*changeRequest, Fields) (Result, error),
+	ignored ...string,
+) typedChange {
+	change := changeBy(serve)
+	serveFlat := change.serve
+	change.serve = func(r *changeRequest) (any, error) {
+		if !isEnvelope(r.body) {
+			return serveFlat(r)
+		}
+
+		var fields Fields
+		if p := parseEnvelope(r.body, &fields, ignored); p != nil {
+			return nil, p
+		}
+		return serveFields(r, fields)
+	}
+	return change
+}
+
+// isEnvelope reports whether a body is an object with the member "fields", which no flat body has.
+func isEnvelope(body []byte) bool {
+	var members map[string]json.RawMessage
+	err := json.Unmarshal(body, &members)
+	return err == nil && members["fields"] != nil
+}
+
+// parseEnvelope is parseBody for the fields inside an envelope.
+func parseEnvelope(body []byte, into any, ignored []string) *problem {
+	var outer envelope
+	if p := parseBody(body, &outer); p != nil {
+		return p
+	}
+	if len(outer.Fields) == 0 || outer.Fields[0] != '{' {
+		return badRequest("The value of \"fields\" must be a JSON object, in braces.")
+	}
+
+	fields := newBodyFields(into)
+	return fields.fill(outer.Fields, func(name string, value json.RawMessage) error {
+		// The original adds a timestamp to each record, so a client that sends a record back has one.
+		if name == "timestamp" || slices.Contains(ignored, name) {
+			return nil
+		}
+		if field, known := fields.byName[name]; known {
+			value = normalized(value, field.Type())
+		}
+		return fields.set(name, value)
+	})
+}
+
+// normalized returns a value from an envelope as a flat body would have it, for a field of the given type. It leaves a
+// value that does not fit unchanged, so that the refusal quotes what the client has sent.
+func normalized(value json.RawMessage, fieldType reflect.Type) json.RawMessage {
+	if isOptional(fieldType) && string(value) == `""` {
+		return json.RawMessage("null")
+	}
+
+	switch fieldType.Kind() {
+	case reflect.Pointer:
+		return normalized(value, fieldType.Elem())
+
+	case reflect.Int16, reflect.Int32, reflect.Uint16:
+		var text string
+		if json.Unmarshal(value, &text) != nil {
+			return value
+		}
+		if number, err := strconv.ParseInt(text, 10, 64); err == nil {
+			return mustEncode(number)
+		}
+
+	case reflect.Slice:
+		var elements []json.RawMessage
+		if json.Unmarshal(value, &elements) != nil {
+			return value
+		}
+		if len(elements) == 0 {
+			return json.RawMessage("null")
+		}
+		for i, element := range elements {
+			elements[i] = normalized(element, fieldType.Elem())
+		}
+		return mustEncode(elements)
+	}
+	return value
+}

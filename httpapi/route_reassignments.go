@@ -1,0 +1,323 @@
+package httpapi
+
+// This file has the routes of /v1/reassignments (KIP-455): list and start; route_reassignments_cancel.go cancels. Changes build Kafka's
+// AlterPartitionReassignments, so they set no throttle, unlike the goals of the balancer.
+
+import (
+	"encoding/json"
+	"fmt"
+	"iter"
+	"math"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+	"yakt/controller/report"
+	"yakt/httpapi/risks"
+)
+
+// alterAssignmentsVersion is the newest version of Kafka's AlterPartitionReassignments.
+const alterAssignmentsVersion = 1
+
+// reassignmentRoutes returns the routes of /v1/reassignments.
+func (s *Server) reassignmentRoutes() []route {
+	topic := param{name: "topic", description: "Only the partitions of this topic.", schema: nonEmptyStringSchema()}
+	totals := param{
+		name:        "totals",
+		description: "If false, `total` counts only this page, which is quicker in a large cluster.",
+		schema:      booleanSchema(),
+	}
+	paging := pageParameters("Only topics with this text in their name.", stringSchema())
+	return []route{{
+		method:        "GET",
+		pattern:       "/v1/reassignments",
+		summary:       "List the reassignments in progress",
+		description:   "Like Kafka's ListPartitionReassignments, the list covers all topics.",
+		parameters:    append([]param{topic, totals}, paging...),
+		needsDescribe: true,
+		read:          s.listReassignments,
+		responses:     jsonOf[reassignmentPageJSON](),
+	}, {
+		method:  "POST",
+		pattern: "/v1/reassignments",
+		summary: "Start reassignments, without a throttle",
+		description: "The body has the format of kafka-reassign-partitions.sh. A reassignment replaces a running one of the " +
+			"same partition. If any partition is refused, nothing changes. It needs the permission Alter on the cluster.",
+		parameters: []param{{
+			name:        "allowReplicationFactorChange",
+			description: "If false, each partition must keep its number of replicas. The default is true, as in Kafka.",
+			schema:      booleanSchema(),
+		}, validateOnlyParameter()},
+		change: changeBy(s.postReassignments),
+	}, {
+		method:  "DELETE",
+		pattern: "/v1/reassignments",
+		summary: "Cancel reassignments",
+		description: "A cancellation removes the added replicas, even if they are in sync. The status is 200 if at least one " +
+			"succeeds, or none fails. It needs the permission Alter on the cluster, and without `partition` also Describe.",
+		parameters: []param{
+			topic,
+			{name: "partition", description: "Only this partition of that topic.", schema: integerIn(0, math.MaxInt32)},
+			{name: "all", description: "If true, the partitions of all topics, instead of `topic`.", schema: booleanSchema()},
+			validateOnlyParameter(),
+		},
+		change: changeBy(s.deleteReassignments),
+	}, {
+		method:  "POST",
+		pattern: "/v1/reassignments/cancellations",
+		summary: "Cancel the reassignments of a list of partitions",
+		description: "A refused partition does not affect the others or the status, so check `failed`. " +
+			"It needs the permission Alter on the cluster.",
+		parameters: []param{validateOnlyParameter()},
+		change:     changeBy(s.postCancellations),
+	}}
+}
+
+// reassignmentJSON is a partition that is being reassigned.
+type reassignmentJSON struct {
+	Topic            string  `json:"topic"`
+	Partition        int32   `json:"partition"`
+	Replicas         []int32 `json:"replicas" doc:"The brokers that hold the partition now, including those that are added or removed."`
+	AddingReplicas   []int32 `json:"addingReplicas" doc:"The replicas that the reassignment adds."`
+	RemovingReplicas []int32 `json:"removingReplicas" doc:"The replicas that it removes once the added ones are in sync."`
+	ISR              []int32 `json:"isr" nullable:"true" doc:"The replicas that are in sync. Null if the caller may not describe the topic."`
+	ByBalancer       *bool   `json:"byBalancer" doc:"Whether it is a move of the balancer. Null if the caller may not describe the topic."`
+}
+
+// reassignmentPageJSON is the response to GET /v1/reassignments.
+type reassignmentPageJSON struct {
+	pageJSON
+	Reassignments []reassignmentJSON `json:"reassignments" doc:"The reassignments of this page, sorted by topic and partition."`
+}
+
+// listReassignments answers with one page of the reassignments in progress.
+func (s *Server) listReassignments(w http.ResponseWriter, r *http.Request) error {
+	asked, p := parsePage(r)
+	if p != nil {
+		return p
+	}
+	topic, p := nameParameter(r.URL.Query(), "topic")
+	if p != nil {
+		return p
+	}
+	totals, p := booleanParameter(r.URL.Query(), "totals", true)
+	if p != nil {
+		return p
+	}
+
+	// A large cluster takes long to scan, so this waits for its share of the processors.
+	var page reassignmentPageJSON
+	v := s.viewerOf(r)
+	runInTurn(func() { page = v.reassignmentPage(asked, topic, totals) })
+	writeJSON(w, http.StatusOK, page)
+	return nil
+}
+
+// reassignmentPage returns one page. It begins to scan at the cursor, so only the totals need a look at the other pages.
+func (v viewer) reassignmentPage(asked pageRequest, topic *string, totals bool) reassignmentPageJSON {
+	var first []image.Place
+	for at := range reassigning(v.image, topic, placeOfCursor(asked.after)) {
+		if asked.matches(at.Topic) && cursorOfPlace(at) > asked.after {
+			first = append(first, at)
+		}
+		if len(first) > asked.limit {
+			break
+		}
+	}
+
+	page := reassignmentPageJSON{Reassignments: []reassignmentJSON{}}
+	page.Offset = v.image.EndOffset()
+	first, page.Next = cutPage(first, asked, cursorOfPlace)
+	for _, at := range first {
+		page.Reassignments = append(page.Reassignments, v.reassignmentAt(at))
+	}
+
+	if !totals {
+		page.Total = len(first)
+		return page
+	}
+	for at := range reassigning(v.image, topic, image.Place{}) {
+		if asked.matches(at.Topic) {
+			page.Total++
+		}
+	}
+	return page
+}
+
+// cursorOfPlace returns a cursor that sorts by topic, and then by partition. The star comes before all characters of topics.
+func cursorOfPlace(at image.Place) string { return fmt.Sprintf("%s*%010d", at.Topic, at.Partition) }
+
+// placeOfCursor reverses cursorOfPlace. Without a valid partition, it returns the beginning of the topic.
+func placeOfCursor(cursor string) image.Place {
+	topic, number, _ := strings.Cut(cursor, "*")
+	id, err := parseIntIn(number, 0, image.MaxPartitions)
+	if err != nil {
+		return image.Place{Topic: topic}
+	}
+	return image.Place{Topic: topic, Partition: int32(id)}
+}
+
+// reassigning yields the partitions that are being reassigned, in order, from a place on. If topic is not nil, it yields only its own.
+func reassigning(img *image.Image, topic *string, from image.Place) iter.Seq[image.Place] {
+	if topic != nil && from.Topic < *topic {
+		from = image.Place{Topic: *topic}
+	}
+	return func(yield func(image.Place) bool) {
+		img.EachPartitionFrom(from, func(t *image.Topic, id int32, p *image.Partition) bool {
+			if topic != nil && t.Name != *topic {
+				return false
+			}
+			return !p.Reassigning() || yield(image.Place{Topic: t.Name, Partition: id})
+		})
+	}
+}
+
+// reassignmentAt describes the reassignment of a partition that exists.
+func (v viewer) reassignmentAt(at image.Place) reassignmentJSON {
+	t, _ := v.image.TopicByName(at.Topic)
+	p, _ := t.Partition(at.Partition)
+	described := reassignmentJSON{
+		Topic:            at.Topic,
+		Partition:        at.Partition,
+		Replicas:         orEmpty(p.Replicas),
+		AddingReplicas:   orEmpty(p.Adding),
+		RemovingReplicas: orEmpty(p.Removing),
+	}
+	if v.seesTopic(t.Name) {
+		described.ISR = orEmpty(p.ISR)
+		described.ByBalancer = new(query.IsBalancerMove(v.image, t, at.Partition))
+	}
+	return described
+}
+
+// assignment is an entry of the file of kafka-reassign-partitions.sh.
+type assignment struct {
+	Topic     string     `json:"topic"`
+	Partition int32      `json:"partition"`
+	Replicas  idList     `json:"replicas" doc:"The brokers that will hold the partition, the preferred leader first."`
+	LogDirs   stringList `json:"log_dirs" doc:"Not applied, because only a broker can move a replica between its directories."`
+}
+
+// refine says in /openapi.json that an entry must have replicas.
+func (assignment) refine(s *schema) { s.need("replicas") }
+
+// namesLogDir reports whether the entry asks for a particular log directory, as the rollback file of Kafka's tool does.
+func (a assignment) namesLogDir() bool {
+	return slices.ContainsFunc(a.LogDirs, func(dir string) bool { return dir != "any" })
+}
+
+// assignmentList is a list of assignments, which is parsed entry by entry so that a problem can name its entry.
+type assignmentList []json.RawMessage
+
+func (*assignmentList) expected() string {
+	return `a list such as [{"topic": "orders", "partition": 0, "replicas": [101, 102]}]`
+}
+
+func (*assignmentList) schema() schema {
+	return schema{Type: jsonTypes{"array"}, Items: new(new(schemaBuilder).ofBody(reflect.TypeFor[assignment]()))}
+}
+
+// parse returns the entries of the list.
+func (l assignmentList) parse() (entries []assignment, _ *problem) {
+	seen := map[image.Place]bool{}
+	for i, text := range l {
+		var a assignment
+		if p := parseBody(text, &a); p != nil {
+			return nil, badRequest("Entry %d of partitions is invalid. %s", i+1, p.Detail)
+		}
+
+		at := image.Place{Topic: a.Topic, Partition: a.Partition}
+		switch {
+		case a.Replicas == nil: // In Kafka's request, that would cancel a reassignment.
+			return nil, badRequest("Entry %d of partitions has no field replicas; add it.", i+1)
+		case seen[at]:
+			return nil, badRequest("Entry %d of partitions repeats partition %d of topic %s; give each partition once.",
+				i+1, a.Partition, quoted(a.Topic))
+		}
+		seen[at] = true
+		entries = append(entries, a)
+	}
+	return entries, nil
+}
+
+// appendAssignment adds a partition to the topics of Kafka's request. Nil replicas cancel its reassignment.
+func appendAssignment(
+	topics []kmsg.AlterPartitionAssignmentsRequestTopic, at image.Place, replicas []int32,
+) []kmsg.AlterPartitionAssignmentsRequestTopic {
+	if len(topics) == 0 || topics[len(topics)-1].Topic != at.Topic {
+		topics = append(topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: at.Topic})
+	}
+	last := &topics[len(topics)-1]
+	last.Partitions = append(last.Partitions,
+		kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: at.Partition, Replicas: replicas})
+	return topics
+}
+
+// postReassignmentsBody is the body of POST /v1/reassignments.
+type postReassignmentsBody struct {
+	Version    *int32         `json:"version" doc:"The version of the file's format, which must be 1."`
+	Partitions assignmentList `json:"partitions" doc:"The partitions with their new replicas, each once, and at most 10,000."`
+}
+
+// refine says in /openapi.json that the body must have partitions, and which version.
+func (postReassignmentsBody) refine(s *schema) {
+	s.need("partitions")
+	s.setRange("version", 1, 1)
+}
+
+// startedReassignmentsJSON is the response to POST /v1/reassignments.
+type startedReassignmentsJSON struct {
+	Offset   int64                   `json:"offset" doc:"Responses whose offset is at least this value include the change."`
+	Accepted int                     `json:"accepted" doc:"The number of partitions in the request. Those that need no copying are complete already."`
+	Warnings []string                `json:"warnings,omitempty" doc:"The parts of the request that have no effect."`
+	Rollback []report.PartitionOrder `json:"rollback,omitempty" doc:"With validateOnly, the present replicas of the partitions that the caller may describe, without those that a move is adding."`
+	validationJSON
+}
+
+// postReassignments starts reassignments, all or none.
+func (s *Server) postReassignments(r *changeRequest, body postReassignmentsBody) (startedReassignmentsJSON, error) {
+	if version := valueOr(body.Version, 1); version != 1 {
+		return startedReassignmentsJSON{}, badRequest("The field version must be 1, not %d.", version)
+	}
+	if len(body.Partitions) == 0 {
+		return startedReassignmentsJSON{}, badRequest("The request names no partition; add an entry to the field partitions.")
+	}
+
+	req := &kmsg.AlterPartitionAssignmentsRequest{Version: alterAssignmentsVersion}
+	var p *problem
+	if req.AllowReplicationFactorChange, p = booleanParameter(r.URL.Query(), "allowReplicationFactorChange", true); p != nil {
+		return startedReassignmentsJSON{}, p
+	}
+	entries, p := body.Partitions.parse()
+	if p != nil {
+		return startedReassignmentsJSON{}, p
+	}
+	for _, a := range entries {
+		req.Topics = appendAssignment(req.Topics, image.Place{Topic: a.Topic, Partition: a.Partition}, a.Replicas)
+	}
+
+	response, err := s.config.Admin.Reassign(r.ctx, r.caller, plan.Reassignments{Request: req, ValidateOnly: r.validateOnly})
+	if err := manualError(response, err); err != nil {
+		return startedReassignmentsJSON{}, err
+	}
+
+	result := startedReassignmentsJSON{Offset: response.Offset, Accepted: len(entries)}
+	var found []risks.Risk
+	if r.validateOnly {
+		found, result.Rollback = s.previewReassignments(r, entries)
+		found = append(found, s.reassignmentGuaranteeRisks(r, entries)...)
+	}
+	if slices.ContainsFunc(entries, assignment.namesLogDir) {
+		ignored := risks.IgnoredLogDirs()
+		found = append(found, ignored)
+		result.Warnings = []string{ignored.Message}
+	}
+	result.validationJSON = r.judged(func() []risks.Risk { return found })
+	return result, nil
+}

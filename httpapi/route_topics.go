@@ -1,0 +1,335 @@
+package httpapi
+
+// This file has the routes of /v1/topics: list, read, create, change and delete. Reads show only the topics that the
+// caller may describe, each with its state; route_topics_states.go has the rules for that, and route_topics_list.go the list.
+// The controller checks the permissions for the changes.
+
+import (
+	"iter"
+	"net/http"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/configs"
+	"yakt/controller/image"
+	"yakt/controller/plan"
+	"yakt/httpapi/health"
+	"yakt/httpapi/health/guarantee"
+	"yakt/httpapi/internal/effective"
+	"yakt/httpapi/risks"
+	"yakt/records"
+)
+
+// topicRoutes returns the routes of /v1/topics.
+func (s *Server) topicRoutes() []route {
+	nameInPath := []param{{name: "name", description: "The name of the topic.", schema: topicNameSchema()}}
+	paging := pageParameters("Only topics with this text in their name.", stringSchema())
+	totals := param{
+		name: "totals",
+		description: "If false, the totals count only this page. A page by name or size then ends its scan once it is full, " +
+			"so that all pages of a filtered list take linear time.",
+		schema: booleanSchema(),
+	}
+	return []route{{
+		method:      "GET",
+		pattern:     "/v1/topics",
+		summary:     "List topics",
+		description: "The list and its totals have only the topics that the caller may describe, by default sorted by name.",
+		parameters:  slices.Concat(paging, topicFilterParameters(), []param{topicOrderParameter(), includeParameter(includeSizes), totals}),
+		read:        s.listTopics,
+		responses:   jsonOf[topicPageJSON](),
+
+		problemStatuses: []int{http.StatusConflict},
+	}, {
+		method:      "POST",
+		pattern:     "/v1/topics",
+		summary:     "Create a topic",
+		description: "It needs the permission Create on the topic or the cluster.",
+		parameters:  []param{validateOnlyParameter()},
+		change:      changeBy(s.postTopic),
+		status:      http.StatusCreated,
+	}, {
+		method:      "GET",
+		pattern:     "/v1/topics/{name}",
+		summary:     "Read a topic with its partitions and configs",
+		description: "It needs the permission Describe on the topic.",
+		parameters:  slices.Concat(nameInPath, []param{includeParameter(includeSizes, includeConfigs)}),
+		read:        s.readTopic,
+		responses:   jsonOf[topicDetailJSON](),
+	}, {
+		method:  "PATCH",
+		pattern: "/v1/topics/{name}",
+		summary: "Change the configs of a topic, or add partitions",
+		description: "If any part is refused, nothing changes. Configs need the permission AlterConfigs on the " +
+			"topic, and partitions need Alter.",
+		parameters: slices.Concat(nameInPath, []param{validateOnlyParameter()}),
+		change:     changeBy(s.patchTopic),
+	}, {
+		method:      "DELETE",
+		pattern:     "/v1/topics/{name}",
+		summary:     "Delete a topic with all its data",
+		description: "It needs the permission Delete on the topic or the cluster.",
+		parameters:  slices.Concat(nameInPath, []param{validateOnlyParameter()}),
+		change:      changeBy(s.deleteTopic),
+	}}
+}
+
+// topicPageJSON is the response to GET /v1/topics.
+type topicPageJSON struct {
+	pageJSON
+	sizesOriginJSON
+	TotalPartitions int                `json:"totalPartitions" doc:"The total partitions of the matching topics, across all pages."`
+	Topics          []topicSummaryJSON `json:"topics" doc:"The topics of this page."`
+}
+
+// topicSummaryJSON is a topic with figures about its partitions instead of the partitions themselves.
+type topicSummaryJSON struct {
+	Name                      string       `json:"name"`
+	TopicID                   records.UUID `json:"topicId"`
+	Internal                  bool         `json:"internal" doc:"Whether Kafka itself uses the topic."`
+	NumPartitions             int          `json:"numPartitions" doc:"The number of its partitions."`
+	ReplicationFactor         int          `json:"replicationFactor" doc:"The replication factor of partition 0."`
+	OfflinePartitions         int          `json:"offlinePartitions" doc:"The partitions without a leader."`
+	UnderReplicatedPartitions int          `json:"underReplicatedPartitions" doc:"The number of under-replicated partitions."`
+
+	State             health.State `json:"state" doc:"The state of its worst partition, as in /v1/why."`
+	PartitionsInState int          `json:"partitionsInState" doc:"The number of its partitions that are in that state."`
+
+	sizeJSON
+}
+
+// toTopicSummary sums up the partitions of a topic.
+func toTopicSummary(t *image.Topic, stateOf partitionStateFunc, sizes *shownSizes) topicSummaryJSON {
+	summary := topicSummaryJSON{
+		Name:          t.Name,
+		TopicID:       t.ID,
+		Internal:      image.InternalTopic(t.Name),
+		NumPartitions: t.NumPartitions(),
+		sizeJSON:      sizes.ofTopic(t),
+	}
+	summary.State, summary.PartitionsInState = topicState(t, stateOf)
+
+	for id, p := range t.Partitions() {
+		// As in Kafka, the replicas that a reassignment is still adding do not count.
+		replicationFactor := len(p.Replicas) - len(p.Adding)
+		if id == 0 {
+			summary.ReplicationFactor = replicationFactor
+		}
+		if !p.HasLeader() {
+			summary.OfflinePartitions++
+		}
+		if len(p.ISR) < replicationFactor {
+			summary.UnderReplicatedPartitions++
+		}
+	}
+	return summary
+}
+
+// topicDetailJSON describes the response that readTopic streams, for /openapi.json.
+type topicDetailJSON struct {
+	topicHeadJSON
+	Partitions []judgedPartitionJSON `json:"partitions" doc:"All partitions of the topic, sorted by id."`
+}
+
+// topicHeadJSON is all of that response but the partitions. It is small enough to be encoded in one piece.
+type topicHeadJSON struct {
+	topicSummaryJSON
+	Offset  int64             `json:"offset" doc:"The response shows the metadata up to this offset."`
+	Configs map[string]string `json:"configs" nullable:"true" doc:"The configs set for it. Null if the caller lacks DescribeConfigs."`
+
+	Guarantee *guarantee.Report `json:"guarantee" doc:"Whether it is within the durability guarantee. Null if the caller lacks DescribeConfigs."`
+
+	sizesOriginJSON
+	effectiveConfigsJSON
+}
+
+// judgedPartitionJSON is a partition with its state.
+type judgedPartitionJSON struct {
+	partitionJSON
+	State health.State `json:"state" doc:"The partition's state, as in /v1/why."`
+	sizeJSON
+}
+
+// readTopic answers with one topic, its configs and its partitions.
+func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
+	// topicNamed checks this too, but a caller without the permission must not cause work on other nodes.
+	name := pathParameter(r, "name")
+	if p := s.checkPermission(r, access.Describe, access.Topic(name)); p != nil {
+		return p
+	}
+	included, p := parseInclude(r, includeSizes, includeConfigs)
+	if p != nil {
+		return p
+	}
+	if p := s.checkInclusion(r, included, access.Topic(name)); p != nil {
+		return p
+	}
+
+	facts, err := s.recentFacts(r.Context())
+	if err != nil {
+		return err
+	}
+	v, stateOf := s.viewerAndStatesBy(r, facts)
+	topic, p := s.topicNamed(r, v.image, name)
+	if p != nil {
+		return p
+	}
+
+	var sizes *shownSizes
+	if included.sizes {
+		sizes = s.askSizes(r, topic)
+	}
+	var applied effectiveConfigsJSON
+	if included.configs {
+		brokers := brokersOf(topic)
+		answers, whyUnknown := s.askConfigs(r, v, brokers)
+		applied = effectiveConfigsJSON{effective.OfTopic(v.image, topic.Name, brokers, answers), whyUnknown}
+	}
+
+	stream(w, func(o *objectWriter) {
+		o.beginWithFields(topicHeadJSON{
+			topicSummaryJSON:     toTopicSummary(topic, stateOf, sizes),
+			Offset:               v.image.EndOffset(),
+			Configs:              v.visibleConfigs(v.image, image.ConfigTopic, topic.Name),
+			Guarantee:            v.guaranteeOf(topic, facts),
+			sizesOriginJSON:      sizes.originForTopics(v.image, topic),
+			effectiveConfigsJSON: applied,
+		})
+		writeList(o, "partitions", partitionsWithStates(topic, stateOf, sizes))
+	})
+	return nil
+}
+
+// partitionsWithStates returns the partitions of a topic, each with its state.
+func partitionsWithStates(t *image.Topic, stateOf partitionStateFunc, sizes *shownSizes) iter.Seq[judgedPartitionJSON] {
+	return func(yield func(judgedPartitionJSON) bool) {
+		for id, p := range t.Partitions() {
+			judged := judgedPartitionJSON{partitionJSON: toPartition(id, &p), State: stateOf(t, id, &p), sizeJSON: sizes.ofPartition(t, id)}
+			if !yield(judged) {
+				return
+			}
+		}
+	}
+}
+
+// postTopicBody is the body of POST /v1/topics. Unlike in createTopicBody, the configs need not be strings.
+type postTopicBody struct {
+	Name              string       `json:"name"`
+	NumPartitions     *int32       `json:"numPartitions" doc:"The default is the controller's num.partitions."`
+	ReplicationFactor *int16       `json:"replicationFactor" doc:"The default is the controller's default.replication.factor."`
+	Configs           configValues `json:"configs" doc:"A config with the value null keeps its default."`
+}
+
+// refine says in /openapi.json that the same names and numbers are valid as for POST /create_topic.
+func (postTopicBody) refine(s *schema) { createTopicBody{}.refine(s) }
+
+// postTopic creates a topic as POST /create_topic does, after it has converted the configs to strings.
+func (s *Server) postTopic(r *changeRequest, body postTopicBody) (createdTopicJSON, error) {
+	values, p := body.Configs.texts()
+	if p != nil {
+		return createdTopicJSON{}, p
+	}
+
+	return s.createTopic(r, createTopicBody{
+		Name:              body.Name,
+		NumPartitions:     body.NumPartitions,
+		ReplicationFactor: body.ReplicationFactor,
+		Configs:           configsOfNewTopic(values),
+	})
+}
+
+// configsOfNewTopic leaves out the configs whose value is null, so that they keep their defaults.
+func configsOfNewTopic(values map[string]*string) stringMap {
+	set := stringMap{}
+	for name, value := range values {
+		if value != nil {
+			set[name] = *value
+			continue
+		}
+
+		// An unknown name is a mistake even with null. It is passed on, and the controller refuses it in its own words.
+		if _, known := configs.Topic(name); !known {
+			set[name] = ""
+		}
+	}
+	return set
+}
+
+// patchTopicBody is the body of PATCH /v1/topics/{name}.
+type patchTopicBody struct {
+	NumPartitions *int32       `json:"numPartitions" doc:"The new total number of partitions. It cannot shrink."`
+	Configs       configValues `json:"configs" doc:"Configs to set. The value null removes one, and all others stay."`
+}
+
+// refine says in /openapi.json that the body must ask for some change.
+func (patchTopicBody) refine(s *schema) { s.needOneOf("numPartitions", "configs") }
+
+// changedTopicJSON is the response to a change or the deletion of a topic.
+type changedTopicJSON struct {
+	Name    string       `json:"name"`
+	TopicID records.UUID `json:"topicId"`
+	Offset  int64        `json:"offset" doc:"Responses whose offset is at least this value include the change."`
+	validationJSON
+}
+
+// patchTopic changes the configs of a topic and adds partitions, all or nothing.
+func (s *Server) patchTopic(r *changeRequest, body patchTopicBody) (changedTopicJSON, error) {
+	values, p := body.Configs.texts()
+	if p != nil {
+		return changedTopicJSON{}, p
+	}
+	if values == nil && body.NumPartitions == nil {
+		return changedTopicJSON{}, badRequest("The body requests no change; add the field numPartitions, configs or both.")
+	}
+
+	name := pathParameter(r.Request, "name")
+	change := plan.TopicChange{Name: name, Configs: values, NumPartitions: body.NumPartitions, ValidateOnly: r.validateOnly}
+	response, err := s.config.Admin.ChangeTopic(r.ctx, r.caller, change)
+	if err := manualError(response, err); err != nil {
+		return changedTopicJSON{}, err
+	}
+	judgement := r.judged(func() []risks.Risk { return s.topicChangeRisks(r, change) })
+	return changedTopicJSON{Name: name, TopicID: response.TopicID, Offset: response.Offset, validationJSON: judgement}, nil
+}
+
+// deleteTopicsVersion is the newest version of Kafka's DeleteTopics. Its response contains the topic id.
+const deleteTopicsVersion = 6
+
+// deleteTopic deletes one topic, with the same request that a client of Kafka would send.
+func (s *Server) deleteTopic(r *changeRequest, _ noBody) (changedTopicJSON, error) {
+	name := pathParameter(r.Request, "name")
+	if r.validateOnly {
+		return s.validateTopicDeletion(r, name)
+	}
+
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.SetVersion(deleteTopicsVersion)
+	req.TimeoutMillis = int32(s.config.CommitTimeout.Milliseconds())
+	req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}
+
+	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
+	if err != nil {
+		return changedTopicJSON{}, err
+	}
+	deleted := resp.(*kmsg.DeleteTopicsResponse).Topics[0]
+	if err := kafkaError(deleted.ErrorCode, deleted.ErrorMessage); err != nil {
+		return changedTopicJSON{}, err
+	}
+
+	// Kafka's response has no offset. But the change is committed, so the present image contains it.
+	offset := s.config.Controller.Image().EndOffset()
+	return changedTopicJSON{Name: name, TopicID: deleted.TopicID, Offset: offset}, nil
+}
+
+// validateTopicDeletion answers as deleteTopic would, and deletes nothing.
+func (s *Server) validateTopicDeletion(r *changeRequest, name string) (changedTopicJSON, error) {
+	response, err := s.config.Admin.ValidateTopicDeletion(r.ctx, r.caller, name)
+	if err := manualError(response, err); err != nil {
+		return changedTopicJSON{}, err
+	}
+
+	judgement := r.judged(func() []risks.Risk { return risks.OfTopicDeletion(name) })
+	return changedTopicJSON{Name: name, TopicID: response.TopicID, Offset: response.Offset, validationJSON: judgement}, nil
+}

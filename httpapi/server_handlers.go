@@ -1,0 +1,287 @@
+package httpapi
+
+// This file has the steps that surround the code of each route. There are two kinds of routes:
+//
+//   - A read answers from this node's own metadata, on any node, unless the client asks for the leader's, or for what only
+//     the brokers know.
+//   - A change runs on the active controller. Any other node forwards it there, also across an election.
+//
+// The code of a route refuses a request by returning a *problem, which is then the response. Any other error is a
+// failure of this node: it is logged, and the client gets a general problem.
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"reflect"
+	"slices"
+
+	"github.com/go-chi/chi/v5"
+
+	"yakt/controller/access"
+	"yakt/wire/minrate"
+)
+
+// A readFunc is the code of a route that changes nothing. It either writes the response or returns an error.
+type readFunc func(http.ResponseWriter, *http.Request) error
+
+// readHandler returns the handler of a route that changes nothing. The route accepts the named query
+// parameters and no body.
+func (s *Server) readHandler(serve readFunc, queryNames ...string) http.HandlerFunc {
+	checkAndServe := func(w http.ResponseWriter, r *http.Request) error {
+		if r.ContentLength != 0 {
+			if p := s.checkNoBody(w, r); p != nil {
+				return p
+			}
+		}
+
+		if readsFromLeader(r) && s.config.Shadow == nil {
+			ctx, cancel := minrate.WithTimeout(r.Context(), s.config.CommitTimeout)
+			defer cancel()
+			if answered := s.forwardUnlessActive(w, r.WithContext(ctx), nil); answered {
+				return nil
+			}
+		}
+
+		if asksBrokers(r) && s.tryActiveController(w, r) {
+			return nil
+		}
+
+		// An answer from an empty image would look like an empty cluster.
+		if s.config.Controller.Image().EndOffset() == 0 {
+			return s.noMetadata()
+		}
+		return serve(w, r)
+	}
+	return s.readHandlerWithoutMetadata(checkAndServe, queryNames...)
+}
+
+// readHandlerWithoutMetadata is readHandler for a route that also answers on a node without metadata. A node that
+// has restarted without a majority may have none. The handler checks only the query string, and ignores a body.
+func (s *Server) readHandlerWithoutMetadata(serve readFunc, queryNames ...string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if p := checkQuery(r, queryNames); p != nil {
+			writeProblem(w, p)
+			return
+		}
+		if err := serve(w, r); err != nil {
+			s.writeError(w, r, err, unreadable())
+		}
+	}
+}
+
+// checkNoBody reads the body of a request, and returns a problem unless it is empty or an object without fields.
+func (s *Server) checkNoBody(w http.ResponseWriter, r *http.Request) *problem {
+	body, release, p := s.readBody(w, r)
+	if p != nil {
+		return p
+	}
+	defer release()
+	return parseBody(body, &noBody{})
+}
+
+// changeRequest is a request to change metadata, whose body has been read.
+type changeRequest struct {
+	*http.Request
+	// ctx is the context for calls of the controller. It ends with the request, or after Config.CommitTimeout.
+	ctx context.Context
+	// body is the whole body, not yet parsed.
+	body []byte
+	// caller is the client that asks for the change, even if another node has forwarded the request.
+	caller access.Caller
+	// validateOnly says that the change must be checked, but not made. See risk_validation.go.
+	validateOnly bool
+}
+
+// typedChange is the code of a route that changes metadata, together with the Go types that describe it in
+// /openapi.json.
+type typedChange struct {
+	// body is the struct that the body of a request is parsed into.
+	body reflect.Type
+	// result is the type of the response to a success.
+	result reflect.Type
+	// serve parses the body and makes the change.
+	serve func(*changeRequest) (result any, err error)
+	// isPreview reports whether a body only asks what would happen. It is nil if the route has no such form.
+	isPreview func(body []byte) bool
+	// prepare runs on the node that the client has reached, and returns the body to forward or serve. It is optional.
+	prepare func(r *http.Request, body []byte) ([]byte, *problem)
+}
+
+// noBody is the body of a request that needs none.
+type noBody struct{}
+
+// changeBy returns a change that parses the body of a request and passes it to serve. If serve returns an error,
+// its result is ignored.
+func changeBy[Body, Result any](serve func(*changeRequest, Body) (Result, error)) typedChange {
+	return typedChange{
+		body:   reflect.TypeFor[Body](),
+		result: reflect.TypeFor[Result](),
+		serve: func(r *changeRequest) (any, error) {
+			var body Body
+			if p := parseBody(r.body, &body); p != nil {
+				return nil, p
+			}
+			return serve(r, body)
+		},
+	}
+}
+
+// previewable is the body of a change that can also be a dry run.
+type previewable interface {
+	isPreview() bool
+}
+
+// changeOrPreviewBy is changeBy for a route with dry runs, which a read-only node serves too.
+func changeOrPreviewBy[Body previewable, Result any](serve func(*changeRequest, Body) (Result, error)) typedChange {
+	change := changeBy(serve)
+	change.isPreview = func(text []byte) bool {
+		var body Body
+		return parseBody(text, &body) == nil && body.isPreview()
+	}
+	return change
+}
+
+// changeHandler returns the handler of a route that changes metadata. The active controller serves it; any
+// other node forwards the request.
+func (s *Server) changeHandler(row route) http.HandlerFunc {
+	queryNames := row.queryNames()
+	return func(w http.ResponseWriter, r *http.Request) {
+		validateOnly, p := s.checkChange(r, row.change, queryNames)
+		if p != nil {
+			writeProblem(w, p)
+			return
+		}
+
+		body, release, p := s.readBody(w, r)
+		if p != nil {
+			writeProblem(w, p)
+			return
+		}
+		defer release()
+		if s.config.ReadOnly && !validateOnly && !row.change.isPreview(body) {
+			writeProblem(w, s.readOnly(r))
+			return
+		}
+		if row.change.prepare != nil {
+			if body, p = row.change.prepare(r, body); p != nil {
+				writeProblem(w, p)
+				return
+			}
+		}
+
+		// The time in which a forwarded request and its response are on their way does not count.
+		ctx, cancel := minrate.WithTimeout(r.Context(), s.config.CommitTimeout)
+		defer cancel()
+		if answered := s.forwardUnlessActive(w, r.WithContext(ctx), body); answered {
+			return
+		}
+
+		request := &changeRequest{Request: r, ctx: ctx, body: body, caller: s.callerOf(r), validateOnly: validateOnly}
+		result, err := row.change.serve(request)
+		if err != nil {
+			// If the controller has not answered, the change may still be committed.
+			s.writeError(w, r, err, unknownOutcome())
+			return
+		}
+		writeJSON(w, row.successStatus(), result)
+	}
+}
+
+// checkChange returns a problem if this node refuses a change before it reads the body. Otherwise it reports whether the
+// change is only to be validated.
+func (s *Server) checkChange(r *http.Request, change typedChange, queryNames []string) (validateOnly bool, p *problem) {
+	if s.config.Shadow != nil {
+		return false, refusedByShadow("changes nothing")
+	}
+
+	// A page of another site could otherwise change the cluster through an operator's browser.
+	if err := s.crossOrigin.Check(r); err != nil {
+		return false, newProblem(http.StatusForbidden,
+			"A web page on another site sent this request: %v. Use a tool such as curl instead.", err)
+	}
+
+	// This refuses validateOnly on a route that would ignore it, and so make the change.
+	if p := checkQuery(r, queryNames); p != nil {
+		return false, p
+	}
+	validateOnly, p = booleanParameter(r.URL.Query(), validateOnlyName, false)
+	if p != nil {
+		return false, p
+	}
+
+	if s.config.ReadOnly && !validateOnly && change.isPreview == nil {
+		return false, s.readOnly(r)
+	}
+	return validateOnly, nil
+}
+
+// unknownParameter begins the refusal of a parameter that a route lacks. All releases use these words.
+const unknownParameter = "Unknown parameter "
+
+// checkQuery returns a problem if the query string is invalid, or has an unknown or repeated parameter.
+func checkQuery(r *http.Request, known []string) *problem {
+	_, p := parseQuery(r.URL.RawQuery, known)
+	return p
+}
+
+// parseQuery returns the parameters of a query string, or the problem of checkQuery.
+func parseQuery(text string, known []string) (url.Values, *problem) {
+	query, err := url.ParseQuery(text)
+	if err != nil {
+		return nil, badRequest("The query string is invalid: %v. Escape its special characters.", err)
+	}
+
+	for name, values := range query {
+		if !slices.Contains(known, name) {
+			return nil, badRequest(unknownParameter+"%s; %s.", quoted(name), acceptedNames("parameter", known))
+		}
+		if len(values) > 1 {
+			return nil, badRequest("The parameter %s occurs twice; give it once.", name)
+		}
+	}
+	return query, nil
+}
+
+// pathParameter returns a parameter of the path, unescaped.
+func pathParameter(r *http.Request, name string) string {
+	text := chi.URLParam(r, name)
+
+	// The router, chi, takes the text from RawPath if that is set, and leaves its escapes in place. Otherwise it
+	// takes it from Path, which is unescaped already.
+	if r.URL.RawPath == "" {
+		return text
+	}
+	unescaped, err := url.PathUnescape(text)
+	if err != nil {
+		return text
+	}
+	return unescaped
+}
+
+// booleanParameter returns a parameter of the query string that is true or false, or the fallback if it is missing.
+func booleanParameter(query url.Values, name string, fallback bool) (bool, *problem) {
+	if !query.Has(name) {
+		return fallback, nil
+	}
+
+	text := query.Get(name)
+	if text != "true" && text != "false" {
+		return false, badRequest("The parameter %s must be true or false, not %s.", name, quoted(text))
+	}
+	return text == "true", nil
+}
+
+// nameParameter returns a parameter of the query string that selects something by its name, or nil if it is missing.
+// An empty one is refused. It comes from an unset variable of a script, which must not then act on other things.
+func nameParameter(query url.Values, name string) (*string, *problem) {
+	if !query.Has(name) {
+		return nil, nil
+	}
+
+	text := query.Get(name)
+	if text == "" {
+		return nil, badRequest("The parameter %s is empty; give it a value.", name)
+	}
+	return &text, nil
+}
