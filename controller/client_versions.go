@@ -6,6 +6,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/netip"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"yakt/controller/internal/observers"
 	"yakt/controller/internal/rules/dummies"
 	"yakt/controller/query"
+	"yakt/controller/report"
 )
 
 // controllerClientID is the client id with which all releases of YAKt ask whether an address belongs to a controller.
@@ -178,4 +180,20 @@ func describeConfigs(
 		return query.DescribeConfigs(q, req)
 	})
 	return answer{response: resp}, nil
+}
+
+// The next part tells a client of a broker as whom that broker knows it. The controllers ask that about their own connections.
+
+// describeBrokerClient answers a forwarded DescribeQuorum with report.ClientTag, and returns nil for any other request. It needs
+// no permission, because the response has only the caller's own principal and host.
+func describeBrokerClient(from access.Caller, req kmsg.Request) kmsg.Response {
+	describe, isDescribeQuorum := req.(*kmsg.DescribeQuorumRequest)
+	if !isDescribeQuorum || from.Forwarder == "" || !hasTag(describe, report.ClientTag) {
+		return nil
+	}
+
+	resp := describe.ResponseKind().(*kmsg.DescribeQuorumResponse)
+	client, _ := json.Marshal(report.BrokerClient{Principal: from.Principal, Host: from.Host}) // Plain data cannot fail to encode.
+	resp.UnknownTags.Set(report.ClientTag, client)
+	return resp
 }

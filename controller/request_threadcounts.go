@@ -1,6 +1,6 @@
 package controller
 
-// This file finds out how many threads the brokers have, for a change that no broker has checked (plan/threadcounts.go).
+// This file finds out how many threads the brokers have, for a change that no broker has checked (plan/config_brokers.go).
 
 import (
 	"maps"

@@ -4,6 +4,7 @@ package plan
 // nothing. config_minisrholds.go keeps the default min.insync.replicas from stopping the writes to a partition that moves.
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -167,4 +168,23 @@ func (v *View) recordMinISRChoice(resource configResource, changes []configChang
 		return []records.Record{minisr.MarkHeld(t.ID, 0)}
 	}
 	return nil
+}
+
+// The next part tells an operator before a migration how YAKt's defaults for new topics differ from those of Apache's controller.
+
+// DefaultFactorOutlook says how many replicas new topics will get after a migration. It returns "" if that is one, as before.
+// properties are those of the controllers, or nil if they are unknown.
+func DefaultFactorOutlook(img *image.Image, properties map[string]string) string {
+	const key = "default.replication.factor"
+	factor := newPlacementPool(img, withStopping).automaticFactor()
+	if factor == 1 || properties[key] != "" {
+		return ""
+	}
+
+	condition := "The controllers do not set " + key + ". So with YAKt,"
+	if properties == nil {
+		condition = "Unless the controllers set " + key + ", with YAKt"
+	}
+	return fmt.Sprintf("%s a new topic that names no replication factor gets %d replicas instead of 1, and needs that much more disk "+
+		"space. To keep 1, set %s=1 on the controllers.", condition, factor, key)
 }

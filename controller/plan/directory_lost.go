@@ -61,7 +61,7 @@ func (c *partitionChange) workingDirectory(broker int32) (records.UUID, bool) {
 
 // LocateReplicas replaces the lost directories that other controllers have left in partitions with a leader. It applies
 // their deferred assignments, and lets their in-sync replicas lead. It also prompts brokers to report the directories of
-// unassigned replicas, and replaces a leader that may be on a failed disk (unassigned.go).
+// unassigned replicas, and replaces a leader that may be on a failed disk (directory_assignment.go).
 //
 // The plan passes over all partitions once, in steps.
 func LocateReplicas(v *View) Result { return locateReplicasFrom(v, image.Place{}) }

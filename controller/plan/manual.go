@@ -16,6 +16,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/stored/suspension"
 	"yakt/records"
 	"yakt/records/text/printed"
 	"yakt/records/text/shell"
@@ -183,4 +184,21 @@ func (v *View) checkOtherCopies(broker int32) *Refusal {
 		"If the data is permanently lost, run `%[5]s` to see what an unclean election loses, "+
 		"and add --yes to accept that; or delete the topic.",
 		broker, printed.Amount(endangered, "partition"), example, whyCommand, electCommand)
+}
+
+// The next part lets an operator end the suspension of the controller's queries to a broker (decision 41).
+
+// ResumeQueries clears the mark that suspends the queries to a broker. Without a mark, it succeeds and changes nothing.
+func ResumeQueries(v *View, broker int32) (ManualResponse, Result) {
+	if denied := v.needs(access.Alter, access.Cluster); denied != nil {
+		return refuseManual(denied)
+	}
+	b, refusal := v.registeredBroker(broker)
+	if refusal != nil {
+		return refuseManual(refusal)
+	}
+	if !suspension.Read(v.Image).Covers(b) {
+		return ManualResponse{}, Result{}
+	}
+	return ManualResponse{}, Result{Records: []records.Record{suspension.Unmark(broker)}}
 }

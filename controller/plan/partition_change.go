@@ -60,7 +60,7 @@ type partitionChange struct {
 	directories map[int32]records.UUID
 	// located has the in-sync replicas whose lost directory this change replaces. They may win its election.
 	located []int32
-	// repeatDirectories puts the directories into the record even if they do not change (unassigned.go).
+	// repeatDirectories puts the directories into the record even if they do not change (directory_assignment.go).
 	repeatDirectories bool
 
 	// elr is the present ELR until buildRecord computes the new one.
@@ -445,3 +445,39 @@ func containsAll(list, ids []int32) bool {
 
 // sameMembers reports whether two lists of distinct ids are equal except for their order.
 func sameMembers(a, b []int32) bool { return len(a) == len(b) && containsAll(a, b) }
+
+// orderedChanges collects the changes of partitions that one request makes, and tells the state
+// that they lead to.
+//
+// A request can name a partition several times. A change record holds only what differs from the
+// state before it, so each entry must start from the result of the earlier ones. Two records from
+// the same state would add up to a state that neither entry asked for, or that brokers cannot replay.
+type orderedChanges struct {
+	// edit is a private copy of the view's image, on which the records so far have been replayed.
+	edit *image.Edit
+	// records has the changes so far, in their order.
+	records []records.Record
+}
+
+// orderedChanges returns an empty list of changes on top of the view.
+func (v *View) orderedChanges() *orderedChanges {
+	return &orderedChanges{edit: v.Image.Edit()}
+}
+
+// partition returns a partition of one of the view's topics, as the changes so far leave it.
+func (o *orderedChanges) partition(t *image.Topic, id int32) (image.Partition, bool) {
+	changed, _ := o.edit.View().Topic(t.ID) // No change of a partition deletes its topic.
+	return changed.Partition(id)
+}
+
+// add appends the record of a change, unless it changes nothing.
+func (o *orderedChanges) add(c *partitionChange) {
+	r := c.buildRecord()
+	if r == nil {
+		return
+	}
+
+	offset := o.edit.View().EndOffset()
+	o.edit.Replay(r, offset)
+	o.records = append(o.records, r)
+}

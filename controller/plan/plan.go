@@ -88,7 +88,7 @@ type View struct {
 	DirectoriesWork func(broker int32, epoch int64) bool
 
 	// AnyDirectoryFailed reports whether a broker's heartbeats in this epoch have named any log directory as failed. Elections
-	// then avoid its replicas whose directories are unknown (unassigned.go). Nil means that no broker's have.
+	// then avoid its replicas whose directories are unknown (directory_assignment.go). Nil means that no broker's have.
 	AnyDirectoryFailed func(broker int32, epoch int64) bool
 
 	// Crashed reports whether the process of a broker epoch is known to have ended, although its
@@ -319,4 +319,21 @@ type Result struct {
 	// records of this step and perhaps of other operations. So Rest may remember where to continue,
 	// but must read the state from its view.
 	Rest func(*View) Result
+}
+
+// imageCache keeps a value that is derived from an image, because one plan may hold thousands of elections that need it.
+// The zero value is empty.
+type imageCache[T any] struct {
+	// imageKey is the image's end offset plus one, so that the zero value matches no image.
+	imageKey int64
+	value    T
+}
+
+// get returns the value for an image. It calls derive only if the last call was for another image.
+func (c *imageCache[T]) get(img *image.Image, derive func(*image.Image) T) T {
+	imageKey := img.EndOffset() + 1
+	if c.imageKey != imageKey {
+		*c = imageCache[T]{imageKey: imageKey, value: derive(img)}
+	}
+	return c.value
 }

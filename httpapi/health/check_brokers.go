@@ -9,9 +9,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/records/text/printed"
 )
 
 // checkFencedBrokers warns of fenced brokers, and says since when they are fenced.
@@ -281,4 +283,60 @@ func describeLocation(b *image.Broker) string {
 		text += fmt.Sprintf(", rack %.100s", *b.Rack)
 	}
 	return text
+}
+
+// The next part reports the controlled shutdowns that the policy max.shutdown.delay holds back.
+
+// checkShutdownsDelayed notes the brokers that keep serving although they have asked to shut down.
+func (c *cluster) checkShutdownsDelayed(checks *checkList) {
+	var found finding
+	for b := range c.img.Brokers() {
+		if account := c.active.Brokers[b.ID]; account.ShutdownDelaySeconds > 0 && b.Active() {
+			found.addNode(kindBroker, b.ID, fmt.Sprintf("it keeps serving until broker %d has caught up, for at most %s more",
+				account.ShutdownAwaits, printed.Roughly(account.ShutdownDelaySeconds)))
+		}
+	}
+
+	summary := "The policy max.shutdown.delay delays the shutdown of " + nameAll(kindBroker, found.ids) +
+		", because partitions would be left with too few in-sync replicas."
+	fix := remedy{}.withHint("Wait, and do not kill the process. The shutdown continues by itself. " +
+		"To let it continue now, although writes may fail, run `yakt policy set max.shutdown.delay=off`.")
+	checks.add("SHUTDOWN_DELAYED", Note, found, summary, fix)
+}
+
+// The next part reports the brokers that answer the controller late. Unlike hung ones, they still serve their clients.
+
+// checkSlowBrokers notes the brokers that are overloaded, and those that throttle the controller.
+func (c *cluster) checkSlowBrokers(checks *checkList) {
+	var slow, throttling finding
+	for b := range c.img.Brokers() {
+		account := c.active.Brokers[b.ID]
+		switch {
+		case account.Hangs():
+			// Its last answers are old, and another check reports it.
+		case account.ThrottleMillis > 0:
+			throttling.addNode(kindBroker, b.ID, fmt.Sprintf("it delays each request by %v", roundMillis(account.ThrottleMillis)))
+		case account.ResponseMillis > 0:
+			slow.addNode(kindBroker, b.ID, fmt.Sprintf("it takes %v for a request", roundMillis(account.ResponseMillis)))
+		}
+	}
+
+	const consequence = " Leader changes there take longer, and may rely on a steady ISR."
+	summary := slow.subjectWith("answers", "answer") + " the controller slowly." + consequence
+	fix := remedy{}.withHint("Check the broker's request queue, CPU and garbage collection, and the network from the controllers.")
+	checks.add("BROKER_SLOW", Note, slow, summary, fix)
+
+	summary = throttling.subjectWith("throttles", "throttle") + " the controller, whose user exceeds a request quota." + consequence
+	fix = remedy{}.withHint("`yakt quotas` lists the quotas. Give the controller a user of its own in yakt.broker.client.config, " +
+		"or raise request_percentage for the user that it shares with clients.")
+	checks.add("BROKER_THROTTLES_CONTROLLER", Note, throttling, summary, fix)
+}
+
+// roundMillis returns a measured time with no more digits than matter, so that the check's text does not change all the time.
+func roundMillis(millis int64) time.Duration {
+	d := time.Duration(millis) * time.Millisecond
+	if d < 100*time.Millisecond {
+		return d
+	}
+	return d.Round(100 * time.Millisecond)
 }

@@ -5,6 +5,7 @@ package health
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -235,4 +236,69 @@ func (c *cluster) checkPanics(checks *checkList) {
 	fix := found.remedyForAll(ReportPanic)
 	fix.hint = "The warning clears an hour after the last panic, or when the controller restarts."
 	checks.add("REQUEST_PANICKED", Warning, found, summary, fix)
+}
+
+// The next part checks for controllers whose files have vanished while they run. Such a node is quarantined. Do not stop it:
+// its memory may hold the only copy of the metadata.
+
+// hasLostFiles reports whether the member says that it has lost a file of its data directory.
+func (m Member) hasLostFiles() bool { return m.Node != nil && m.Node.LostFile != "" }
+
+// checkFilesLost fails if a controller has lost a file. With a leader the node can join again, and without one its
+// metadata has to be saved.
+func (c *cluster) checkFilesLost(checks *checkList) {
+	var found finding
+	var fix remedy
+	var running []string
+	for _, m := range c.facts.Members {
+		if m.hasLostFiles() {
+			found.addNode(kindController, m.ID, m.Node.LostFile)
+			c.addControllerStep(&fix, m)
+		}
+		if m.Node != nil {
+			running = append(running, m.Address)
+		}
+	}
+
+	fix.hint = "Find out what removed the file, for example a cleanup job."
+	if !c.hasLeader() {
+		command := shell.Command("backup", []string{"rescued.backup"}, "--server="+strings.Join(running, ","))
+		fix.hint = fmt.Sprintf("The command is `%s`. %s", command, fix.hint)
+	}
+	summary := found.subjectWith("has lost a data file and takes",
+		"have lost data files and take") + " no part in the quorum."
+	checks.add("CONTROLLER_FILES_LOST", Failure, found, summary, fix)
+}
+
+// The next part checks for periodic tasks that keep failing. Each process decides that for its own tasks, so a new task needs
+// no change here.
+
+// checkFailingTasks warns of the controllers on which a task keeps failing, or of the shadow's own tasks.
+func (c *cluster) checkFailingTasks(checks *checkList) {
+	var found finding
+	allTasks := map[string]string{}
+	for id, node := range c.reports() {
+		for _, task := range slices.Sorted(maps.Keys(node.FailingTasks)) {
+			found.addNode(kindController, id, describeTask(task, node.FailingTasks[task]))
+		}
+		maps.Copy(allTasks, node.FailingTasks)
+	}
+	subject := found.subjectWith("keeps", "keep")
+	fix := found.remedyForAll(FixTask)
+
+	if c.facts.Shadow {
+		allTasks = c.facts.ShadowTasks
+		for _, task := range slices.Sorted(maps.Keys(allTasks)) {
+			found.add("task", "shadow", describeTask(task, allTasks[task]))
+		}
+		subject = "The shadow keeps"
+		fix = remedy{hint: "Fix the reported error on the shadow's host. The shadow retries automatically."}
+	}
+
+	summary := subject + " failing to " + joined(slices.Sorted(maps.Keys(allTasks)), "and") + "."
+	checks.add("TASK_FAILING", Warning, found, summary, fix)
+}
+
+func describeTask(task, failure string) string {
+	return fmt.Sprintf("it has failed to %s %s", task, failure)
 }

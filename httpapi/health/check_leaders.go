@@ -5,11 +5,13 @@ package health
 // docs/reference/failures.md.
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"yakt/controller/events"
 	"yakt/controller/image"
+	"yakt/controller/report"
 )
 
 // leaderFault is the reason why a leader that runs accepts no writes for a partition.
@@ -305,4 +307,57 @@ func (c *cluster) describeFailedDirs(broker int32) string {
 		return ""
 	}
 	return "; failed: directory.id " + joined(ids, "and")
+}
+
+// The next part shows what the policy demote.after has done to a sick broker, or is about to do. Whether clients can write is
+// the business of the checks of brokers and partitions, which do not depend on the policy.
+
+// checkDemotions warns of the broker that the policy has demoted or is about to demote. It notes the other suspects.
+func checkDemotions(checks *checkList, watch *report.Watch) {
+	var demoted, blocked, pending finding
+	for _, sick := range watch.Sick {
+		switch {
+		case sick.Demoted:
+			demoted.addNode(kindBroker, sick.Broker, sick.Detail)
+		case sick.Blocked:
+			blocked.addNode(kindBroker, sick.Broker, sick.Detail)
+		default:
+			pending.addNode(kindBroker, sick.Broker, sick.Detail)
+		}
+	}
+
+	const checkCause = "If BROKER_STALLED names the broker, follow that remedy first. Check the broker's disks and its network. "
+	checks.add("BROKER_DEMOTED", Warning, demoted,
+		"The policy demote.after has demoted "+nameAll(kindBroker, demoted.ids)+", so elections choose it last.",
+		remedy{hint: checkCause + "If the fault remains, the broker blocks writes again once it leads. " +
+			fillInFirst("To keep it demoted during a longer repair, run `yakt demote ID --yes`.", kindBroker, demoted.ids)})
+	checks.add("DEMOTION_BLOCKED", Note, blocked, "The policy demote.after does not demote "+nameAll(kindBroker, blocked.ids)+".", remedy{})
+	checks.add("DEMOTION_PENDING", Warning, pending,
+		"The policy demote.after is about to demote "+nameAll(kindBroker, pending.ids)+", which may be blocking writes.",
+		remedy{hint: checkCause + "A maintenance window would prevent the demotion."})
+}
+
+// The next part reports the leaders that have yet to return to a running broker.
+
+// checkLeadersAway notes the brokers that wait for automatic preferred leader elections, and warns of those that have waited too long.
+func checkLeadersAway(checks *checkList, returns []report.LeaderReturn) {
+	var found, overdue finding
+	for _, r := range returns {
+		state := asClause(cmp.Or(r.Wait, "They are returning now."))
+		detail := fmt.Sprintf("other brokers lead %d of its %s; %s", r.Away, counted(r.Preferred, "partition"), state)
+		if r.Overdue {
+			overdue.addNode(kindBroker, r.Broker, detail)
+		} else {
+			found.addNode(kindBroker, r.Broker, detail)
+		}
+	}
+
+	checks.add("LEADERS_OVERDUE", Warning, overdue, overdue.subjectWith("has", "have")+" waited too long for preferred leader elections.",
+		remedy{}.withHint("Remove the cause, such as a replica that lags or a broker that keeps pausing; the next periodic election "+
+			"then returns the leaders. "+
+			fillInFirst("To keep the leaders away from NODES, run `yakt demote ID --yes`.", kindBroker, overdue.ids)))
+
+	summary := found.subjectWith("is", "are") + " waiting for preferred leader elections."
+	fix := remedy{}.withHint("The leaders return automatically. To return them now, run `yakt elect`.")
+	checks.add("LEADERS_AWAY", Note, found, summary, fix)
 }

@@ -13,6 +13,7 @@ import (
 	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/migration/combined"
 	"yakt/controller/image"
+	"yakt/httpapi/health"
 	"yakt/records/text/shell"
 )
 
@@ -121,4 +122,52 @@ func (n *Node) awaitMetadataVersion(ctx context.Context) (*image.Image, error) {
 		img = n.controller.Image()
 	}
 	return img, nil
+}
+
+// The next part lets a node run the health checks by itself, for its metrics and its log. Each node does so, and not only
+// the active controller, because the worst failures leave none.
+
+const (
+	// firstReportTimeout is how long the first report waits for the node to be ready.
+	firstReportTimeout = 10 * time.Second
+	// readyPollInterval is how often the node checks during that wait.
+	readyPollInterval = 20 * time.Millisecond
+)
+
+// monitorHealth runs the checks until ctx ends. It first gives the node time to find a leader. Otherwise each ordinary
+// start would log a lost quorum.
+func (n *Node) monitorHealth(ctx context.Context) {
+	began := time.Now()
+	for n.Ready() != nil && time.Since(began) < firstReportTimeout {
+		if !peers.Pause(ctx, readyPollInterval) {
+			return
+		}
+	}
+	n.monitor.Run(ctx)
+}
+
+// healthReport returns what /v1/health would answer. It has a survey of its own: while a voter is silent, a shared one
+// would make an operator's request wait twice as long.
+func (n *Node) healthReport(ctx context.Context) (health.Report, error) {
+	facts := n.survey(ctx)
+	if err := ctx.Err(); err != nil {
+		return health.Report{}, err
+	}
+	return n.httpServer.Health(ctx, facts), nil
+}
+
+// The next part lets a node test its own access to the brokers' logs, whether it is active or not.
+
+// logAccessPollInterval is how soon a check follows a change of the brokers or the ACLs.
+const logAccessPollInterval = 500 * time.Millisecond
+
+// checkLogAccess runs the checks until ctx ends.
+func (n *Node) checkLogAccess(ctx context.Context) {
+	defer n.logAccess.Wait()
+	for peers.Pause(ctx, logAccessPollInterval) {
+		// An old image may have brokers and addresses that are long gone.
+		if n.settings.UncleanRecovery && n.log.Replayed() {
+			n.logAccess.Poll(ctx, n.controller.Image(), time.Now())
+		}
+	}
 }
