@@ -57,7 +57,7 @@ var partitionCodes = []codeEntry{
 			missing acknowledged messages, or an eligible replica returned in a new log directory.
 			The note stays longer while a broker that may still have those messages has not returned.
 			If the note says that all logs were compared, only messages that no replica had kept are lost,
-			with [a few exceptions](decisions/0038-elections-by-the-logs.md).`,
+			with [a few exceptions](design/elections.md#unclean-recovery-elects-the-best-log).`,
 		action: `The cluster cannot recover the messages, but a broker that has been down since the election may still have them.
 			**Copy its log directories before you start it**, because it truncates its logs to the new leader's.
 			The remedy names such brokers; see [Save the last copy](recover/offline-partitions.md#save-the-last-copy).
