@@ -201,7 +201,7 @@ type assignment struct {
 	Topic     string     `json:"topic"`
 	Partition int32      `json:"partition"`
 	Replicas  idList     `json:"replicas" doc:"The brokers that will hold the partition, the preferred leader first."`
-	LogDirs   stringList `json:"log_dirs" doc:"Not applied, because only a broker can move a replica between its directories."`
+	LogDirs   stringList `json:"log_dirs" doc:"Each entry must be any. A plan that names a log directory is refused."`
 }
 
 // refine says in /openapi.json that an entry must have replicas.
@@ -236,6 +236,9 @@ func (l assignmentList) parse() (entries []assignment, _ *problem) {
 		switch {
 		case a.Replicas == nil: // In Kafka's request, that would cancel a reassignment.
 			return nil, badRequest("Entry %d of partitions has no field replicas; add it.", i+1)
+		case a.namesLogDir():
+			return nil, badRequest("Entry %d of partitions names a log directory, which a reassignment cannot choose; "+
+				"use kafka-reassign-partitions.sh, or remove log_dirs.", i+1)
 		case seen[at]:
 			return nil, badRequest("Entry %d of partitions repeats partition %d of topic %s; give each partition once.",
 				i+1, a.Partition, quoted(a.Topic))
@@ -275,7 +278,6 @@ func (postReassignmentsBody) refine(s *schema) {
 type startedReassignmentsJSON struct {
 	Offset   int64                   `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 	Accepted int                     `json:"accepted" doc:"The number of partitions in the request. Those that need no copying are complete already."`
-	Warnings []string                `json:"warnings,omitempty" doc:"The parts of the request that have no effect."`
 	Rollback []report.PartitionOrder `json:"rollback,omitempty" doc:"With validateOnly, the present replicas of the partitions that the caller may describe, without those that a move is adding."`
 	validationJSON
 }
@@ -312,11 +314,6 @@ func (s *Server) postReassignments(r *changeRequest, body postReassignmentsBody)
 	if r.validateOnly {
 		found, result.Rollback = s.previewReassignments(r, entries)
 		found = append(found, s.reassignmentGuaranteeRisks(r, entries)...)
-	}
-	if slices.ContainsFunc(entries, assignment.namesLogDir) {
-		ignored := risks.IgnoredLogDirs()
-		found = append(found, ignored)
-		result.Warnings = []string{ignored.Message}
 	}
 	result.validationJSON = r.judged(func() []risks.Risk { return found })
 	return result, nil

@@ -32,8 +32,6 @@ const (
 	MoveUnthrottled Code = "MOVE_UNTHROTTLED"
 	// BalancerMayOverride says that the balancer may undo a reassignment or a cancellation.
 	BalancerMayOverride Code = "BALANCER_MAY_OVERRIDE"
-	// LogDirsIgnored says that the log directories in a plan are not applied.
-	LogDirsIgnored Code = "LOG_DIRS_IGNORED"
 	// CancelDropsInSync says that a cancellation removes in-sync replicas, or may do so. It needs consent.
 	CancelDropsInSync Code = "CANCEL_DROPS_IN_SYNC"
 	// CancelLosesMessages says that a cancellation leaves no in-sync replica. It needs consent.
@@ -124,12 +122,6 @@ func ofReceiver(r report.ReceiverForecast, inactiveState string) (found []Risk) 
 		found = append(found, warning(DiskAboveLimit, "%s; a log directory may end up above the balancer's disk limit", figures))
 	}
 	return found
-}
-
-// IgnoredLogDirs returns the warning for a plan that names log directories.
-func IgnoredLogDirs() Risk {
-	return warning(LogDirsIgnored, "the plan's log_dirs are not applied: a replica stays in its directory, and a broker chooses "+
-		"that of a new one; to choose directories, use kafka-reassign-partitions.sh")
 }
 
 // A Cancellation is a running reassignment that is about to be cancelled.
