@@ -5,7 +5,7 @@ package controller
 // writer's queue. Each request is evidence that its broker lives, which package liveness (Controller.brokers) collects.
 //
 // A broker "waits" if it has committed records that this log lacks, as after a restore from an old backup. It then
-// cannot follow the log (docs/decisions/0027-no-broker-halts.md).
+// cannot follow the log (docs/design/migration.md#no-broker-halts).
 
 import (
 	"context"
@@ -55,7 +55,7 @@ func admitHeartbeat(c *Controller, op writer.Operation) {
 
 // answerOnceConfirmed passes the response to a steady heartbeat to done. It does so at once if a majority has lately
 // confirmed this node as the leader of a term, so a deposed leader may respond once more. No broker loses its session
-// because of that, see docs/decisions/0016-steady-heartbeats-need-no-majority.md.
+// because of that, see docs/design/broker-liveness.md#steady-heartbeats-need-no-majority.
 func (c *Controller) answerOnceConfirmed(term int32, resp *kmsg.BrokerHeartbeatResponse, done func(writer.Outcome)) {
 	answer := func(confirmationErr error) {
 		if confirmationErr != nil || !c.leads(term) {

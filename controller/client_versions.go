@@ -1,7 +1,7 @@
 package controller
 
 // This file lets a client at this node's port see what a broker would show it: the same nodes, APIs and configs
-// (docs/decisions/0002-clients-see-what-a-broker-would-show.md). Package clients has what that needs beside the image.
+// (docs/design/clients.md#clients-see-what-a-broker-would-show-them). Package clients has what that needs beside the image.
 
 import (
 	"cmp"

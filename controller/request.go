@@ -65,7 +65,7 @@ func (c *Controller) Begin(
 }
 
 // isClientChange reports whether a request is a client's change. Its response waits until the brokers
-// have fetched the change, because the client reads from them (docs/decisions/0029-read-your-writes.md).
+// have fetched the change, because the client reads from them (docs/design/clients.md#a-change-waits-for-the-brokers).
 func (c *Controller) isClientChange(from access.Caller, req kmsg.Request) bool {
 	// The changes that clients make are those that brokers may forward for them.
 	row, ok := apis[req.Key()]
@@ -253,7 +253,7 @@ func (c *Controller) refuseUnlessActive(op writer.Operation) (refused bool) {
 }
 
 // sourceOf returns the place of a caller's operations in the writer's queue, where shares, clients and
-// connections take turns (docs/decisions/0018-clients-take-turns.md).
+// connections take turns (docs/design/log-and-writer.md#clients-take-turns).
 func (c *Controller) sourceOf(from access.Caller, share fair.Share) fair.Source {
 	return fair.Source{Share: share, Client: c.clientOf(from), Port: from.Port}
 }

@@ -1,10 +1,10 @@
 package controller
 
 // This file checks the permissions that a request needs as a whole, before it runs. Permissions for single items, such
-// as topics, are checked by the request's plan or query (docs/decisions/0020-where-rights-are-checked.md).
+// as topics, are checked by the request's plan or query (docs/design/clients.md#where-permissions-are-checked).
 //
 // ACLs are part of the metadata, so a node that lags behind the log may have old ones
-// (docs/decisions/0026-logins-before-the-replay.md).
+// (docs/design/clients.md#without-a-leader-a-nodes-own-log-decides-on-access).
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -1,7 +1,8 @@
 package controller
 
 // This file connects the policy demote.after, which takes leadership from a sick broker, to the rest of the controller
-// (decision 40). Its rounds run beside the writer, and apart from those of the balancer, which can wait long for a sick broker.
+// (docs/design/broker-liveness.md#a-sick-broker-is-demoted). Its rounds run beside the writer, and apart from those of
+// the balancer, which can wait long for a sick broker.
 
 import (
 	"sync/atomic"

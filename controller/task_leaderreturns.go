@@ -1,7 +1,8 @@
 package controller
 
-// This file connects the automatic preferred leader elections to the rest of the controller (decision 42). Their rounds run
-// beside the writer, and apart from those of the balancer, which can plan for seconds.
+// This file connects the automatic preferred leader elections to the rest of the controller
+// (docs/design/goals-and-balancer.md#leaders-return-when-a-broker-is-ready). Their rounds run beside the writer, and
+// apart from those of the balancer, which can plan for seconds.
 
 import (
 	"sync/atomic"

@@ -1,6 +1,7 @@
 package controller
 
-// This file connects the review of the partitions after a loss of metadata to the rest of the controller (decision 44).
+// This file connects the review of the partitions after a loss of metadata to the rest of the controller
+// (docs/design/elections.md#a-restore-trusts-no-isr).
 
 import (
 	"context"

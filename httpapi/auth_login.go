@@ -2,7 +2,8 @@ package httpapi
 
 // This file authenticates requests. On a listener with SASL, each request carries its own credentials: a password
 // (RFC 7617) or a bearer token (RFC 6750). Only health checks need none, and connections that have logged in
-// with SASL (decision 23). On any other listener the connection decides who the sender is.
+// with SASL (docs/design/clients.md#authentication-comes-before-the-protocol). On any other listener the connection
+// decides who the sender is.
 //
 // The credentials never get past this file. If a request is forwarded to the leader, only the name of its principal
 // goes with it.

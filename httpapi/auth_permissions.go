@@ -2,7 +2,7 @@ package httpapi
 
 // This file finds out whose request it is, and checks permissions against Kafka's ACLs. The *sender* of a request is
 // the other end of its connection. The *caller* is the one whose permissions count. They differ if another controller
-// has forwarded the request for its client (decision 21).
+// has forwarded the request for its client (docs/design/raft-quorum.md#who-counts-as-a-controller).
 //
 // Changes need the permissions of the Kafka requests that they resemble, and the controller checks them. Reads are
 // checked here: most routes need permission to describe the cluster. Responses also leave out the topics and configs

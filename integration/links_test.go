@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -92,7 +91,7 @@ var (
 	codeInText = regexp.MustCompile("`([^`]+)`")
 	sourceFile = regexp.MustCompile(`^\.?[a-z][a-z0-9_./-]*/[a-z0-9_-]+\.(go|md)$`)
 	testName   = regexp.MustCompile(`^Test[A-Z]\w*$`)
-	decision   = regexp.MustCompile(`docs/[a-z0-9/-]+(\.md)?`)
+	docsPath   = regexp.MustCompile(`docs/[\w/.-]*\w(#[\w-]+)?`)
 )
 
 // functions returns the names of all functions in the repository.
@@ -142,14 +141,14 @@ func TestDocumentsNameExistingCode(t *testing.T) {
 	}
 }
 
-// TestCommentsNameExistingDocuments checks references to docs/. The number of a decision is enough.
+// TestCommentsNameExistingDocuments checks the references to pages of the manual, and to their sections.
 func TestCommentsNameExistingDocuments(t *testing.T) {
 	for _, s := range sources(t) {
 		for _, group := range s.tree.Comments {
-			for _, name := range decision.FindAllString(group.Text(), -1) {
-				found, err := filepath.Glob(path.Join("..", name) + "*")
-				if err != nil || len(found) == 0 {
-					t.Errorf("%s: there is no document %s", s.at(group.Pos()), name)
+			for _, reference := range docsPath.FindAllString(group.Text(), -1) {
+				file, _, _ := strings.Cut(reference, "#")
+				if !exists(file) || len(deadPointers(reference)) > 0 {
+					t.Errorf("%s: %s does not exist", s.at(group.Pos()), reference)
 				}
 			}
 		}

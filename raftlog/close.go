@@ -87,7 +87,8 @@ func (l *Log) resign() {
 
 // awaitAckToNextLeader lets a node that has resigned stay until it has acknowledged an entry of the next leader.
 // The node may come back at another address. A leader then admits it only if it knows how far the node's log was,
-// because an outdated copy of the directory has the same ids (docs/decisions/0015).
+// because an outdated copy of the directory has the same ids
+// (docs/design/raft-quorum.md#a-member-is-its-id-its-directory-and-its-address).
 func (l *Log) awaitAckToNextLeader() {
 	// storedAt is when this node was first seen to have an entry of the next leader.
 	var storedAt time.Time

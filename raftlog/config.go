@@ -137,7 +137,7 @@ type Config struct {
 
 	// LeaderTimeout sets two limits. The first is how long a majority waits for a silent leader, by default 1 s. The
 	// second is how long a leader waits for its majority or its disk, by default 2 s. A leader whose process ends is
-	// replaced at once (docs/decisions/0011).
+	// replaced at once (docs/design/raft-quorum.md#a-lost-leader-is-replaced-quickly).
 	LeaderTimeout time.Duration
 
 	// SnapshotBytes is the size of the new batches that cause a snapshot. The default is 20 MiB.

@@ -2,7 +2,7 @@ package raftlog
 
 // This file notices that a running node has lost files of its data directory. The log then stops, as after any failure,
 // so the node neither votes nor acknowledges. But the process stays, because its memory may have the last copy of the
-// metadata. See docs/decisions/0039-a-missing-file-is-noticed.md.
+// metadata. See docs/design/log-and-writer.md#a-missing-file-is-noticed.
 
 import (
 	"errors"

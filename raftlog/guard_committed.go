@@ -10,7 +10,7 @@ package raftlog
 // term, and InstallSnapshot replaces the log. So link passes both requests to this file before raft sees
 // them. If a request proves that its leader lacks an entry which is committed here, this node is
 // quarantined: it takes no more part in the quorum, and keeps its log as it is.
-// See docs/decisions/0034-voters-compare-their-logs.md.
+// See docs/design/raft-quorum.md#voters-compare-their-logs.
 
 import (
 	"bytes"

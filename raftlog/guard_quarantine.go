@@ -3,7 +3,7 @@ package raftlog
 // This file quarantines a node. That happens if its log differs from the quorum's, if it runs on a
 // clone of a member's directory, or if another restored node has won against it. The node then keeps its data
 // as it is, because the majority may be the damaged side, and this log the only one with some changes. An operator
-// decides. See docs/decisions/0034-voters-compare-their-logs.md.
+// decides. See docs/design/raft-quorum.md#voters-compare-their-logs.
 //
 // The stored value is the directory id followed by the reason. It counts only for that id, so it ends when
 // `yakt quorum recover` gives the directory a new one.

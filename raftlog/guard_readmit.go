@@ -3,7 +3,7 @@ package raftlog
 // A node is quarantined, with a stored reason, if the others reach another process at its address: it is
 // then taken for a copy of that member. This file has both ends of `yakt quorum readmit`, with which an operator ends
 // this one kind of quarantine. Package contact decides whether it may end: a majority must reach this very process at its
-// address, and no member may object (docs/decisions/0015).
+// address, and no member may object (docs/design/raft-quorum.md#a-member-is-its-id-its-directory-and-its-address).
 
 import (
 	"context"

@@ -7,7 +7,7 @@ package raftlog
 // separate clusters, and an operator has to choose.
 //
 // Package contact decides that. This file finds out whether the node has to ask, and whether a broker has used it. See
-// docs/decisions/0034-voters-compare-their-logs.md.
+// docs/design/raft-quorum.md#voters-compare-their-logs.
 
 import (
 	"fmt"

@@ -227,7 +227,7 @@ func (o *offsets) has(index uint64) bool {
 }
 
 // checksum returns the sum of the hashes of the batches in the visible part of a range. Members compare it to find
-// out whether their logs agree (docs/decisions/0034).
+// out whether their logs agree (docs/design/raft-quorum.md#voters-compare-their-logs).
 func (o *offsets) checksum(asked contact.Range) contact.Checksum {
 	o.mu.RLock()
 	defer o.mu.RUnlock()

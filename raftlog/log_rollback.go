@@ -5,7 +5,7 @@ package raftlog
 // The leader appends a special raft entry, called the "last entry", which names Apache's voters. records.Sequence lets
 // no batch after it into the metadata log, and no node takes a snapshot that includes it. So every later leader finds
 // the entry when it applies its log, before it can commit a record. Otherwise YAKt and Apache's controllers could both
-// continue the log. See docs/decisions/0031-a-last-entry-hands-back.md.
+// continue the log. See docs/design/migration.md#a-last-entry-starts-the-rollback.
 
 import (
 	"errors"

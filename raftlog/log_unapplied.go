@@ -2,7 +2,8 @@ package raftlog
 
 // This file reads the batches that this node has stored, but not applied. raft applies nothing after a start until a
 // leader says what is committed, and a follower may store an acknowledged change without ever hearing of its commit.
-// Such batches can revoke a user or a permission (docs/decisions/0026-logins-before-the-replay.md).
+// Such batches can revoke a user or a permission
+// (docs/design/clients.md#without-a-leader-a-nodes-own-log-decides-on-access).
 
 import (
 	"bytes"

@@ -180,7 +180,7 @@ func (n localNode) membersOf(servers []raft.Server) []quorum.Member {
 }
 
 // currentAddress returns where a member runs now. The address in raft's configuration may be out of date, so the
-// transport keeps a table of its own (docs/decisions/0015).
+// transport keeps a table of its own (docs/design/raft-quorum.md#a-member-is-its-id-its-directory-and-its-address).
 func (n localNode) currentAddress(key records.ReplicaKey, server raft.Server) string {
 	if key == n.log.self {
 		return n.log.config.Advertise

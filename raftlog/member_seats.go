@@ -3,7 +3,7 @@ package raftlog
 // A node that returns with another directory takes the place of its old one in three changes: the old directory is
 // removed, the new one is added without a vote, and it is promoted. In between, raft has a smaller quorum, which
 // looks healthy. So this file keeps a "seat" for the node id, which only an operator's removal ends.
-// See docs/decisions/0006-manual-quorum-changes.md.
+// See docs/design/raft-quorum.md#the-operator-changes-the-members.
 
 import (
 	"maps"

@@ -1,8 +1,8 @@
 package records
 
 // This file has the "last entry", with which a quorum of YAKt hands its log back to Apache's controllers
-// (docs/decisions/0031). The quorum commits it to raft's log, and commits no record after it. Each node then writes a
-// directory for Apache's controller from its own log.
+// (docs/design/migration.md#a-last-entry-starts-the-rollback). The quorum commits it to raft's log, and commits no
+// record after it. Each node then writes a directory for Apache's controller from its own log.
 //
 // The last entry is a batch with one record. That is no metadata record, and brokers never see it. Its value is:
 //

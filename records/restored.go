@@ -2,7 +2,7 @@ package records
 
 // This file has the records with which new controllers continue the log of old ones: after a migration from or to
 // Apache's controllers, after a recovery of the quorum, and after a restore from a backup. All of these share three
-// dangers (docs/decisions/0027):
+// dangers (docs/design/migration.md#no-broker-halts):
 //
 //   - An old controller may still run, and hold elections. So the new log continues in a much higher epoch.
 //   - A broker may have records of the old controllers that the new log lacks. So the log notes the place at which it

@@ -5,7 +5,7 @@ package records
 // are the same number.
 //
 // A batch "counts" if it becomes a part of the metadata log. Any other batch is dropped, and takes no offset.
-// docs/decisions/0001 and 0014 have the reasons.
+// docs/design/log-and-writer.md has the reasons.
 
 import (
 	"errors"

@@ -23,7 +23,7 @@ type EndTransaction struct {
 }
 
 // AbortTransaction discards the records of the open metadata transaction. Apache's controllers write it, but
-// YAKt never does (docs/decisions/0014).
+// YAKt never does (docs/design/log-and-writer.md#transactions-count-at-their-end).
 type AbortTransaction struct {
 	// Reason tells people why the transaction was aborted. It can be nil.
 	Reason *string

@@ -5,7 +5,7 @@ package wire
 //
 //   - A Kafka client does so within Kafka's protocol, on a conn.
 //   - A client of raft or HTTP sends LoginMagic, authenticates on a muxConn, and then speaks its own
-//     protocol. See docs/decisions/0023.
+//     protocol. See docs/design/clients.md#authentication-comes-before-the-protocol.
 //
 // The client sends SaslHandshake with a mechanism (KIP-43), and then its messages in SaslAuthenticate
 // (KIP-152). A Kafka client may do so again before its session ends (KIP-368).
@@ -242,7 +242,7 @@ func (s *session) refuse(ctx context.Context, resp *kmsg.SASLAuthenticateRespons
 	}
 
 	// A node that has not replayed its log may not know a new user yet. It only disconnects, because a
-	// client gives up after a refusal. See docs/decisions/0026.
+	// client gives up after a refusal. See docs/design/clients.md#without-a-leader-a-nodes-own-log-decides-on-access.
 	if unconfirmed {
 		return nil, err
 	}
@@ -317,7 +317,7 @@ func (c *conn) begin(req kmsg.Request) (finish func() (kmsg.Response, error), re
 
 // beginProvisional is begin for a client that has authenticated while this node had not caught up. The
 // node then only knew the users of its own log, so a deleted user could otherwise keep its session.
-// See docs/decisions/0026.
+// See docs/design/clients.md#without-a-leader-a-nodes-own-log-decides-on-access.
 //
 // The node may catch up while the request waits. So the credential is checked before the request begins,
 // before its finish function runs, and before its response is sent.
@@ -380,7 +380,7 @@ func (c *muxConn) authenticate(ctx context.Context) error {
 }
 
 // addNodeUser puts MuxConfig.User into the last response of an exchange. Another controller learns from it
-// which user answers at this address. See docs/decisions/0021.
+// which user answers at this address. See docs/design/raft-quorum.md#who-counts-as-a-controller.
 func (c *muxConn) addNodeUser(resp kmsg.Response) {
 	last, ok := resp.(*kmsg.SASLAuthenticateResponse)
 	if ok && c.peer.nodeUser != "" {

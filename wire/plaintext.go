@@ -2,7 +2,7 @@ package wire
 
 // While a running cluster changes between plain text and TLS, a port accepts both. This file tells the two
 // apart for the Mux, and lets a client find out whether a port still accepts plain text. See
-// docs/decisions/0024.
+// docs/design/raft-quorum.md#a-port-accepts-plaintext-beside-tls-for-a-while.
 
 import (
 	"bytes"

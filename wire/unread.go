@@ -4,7 +4,7 @@ package wire
 // connection holds only one, but thousands of clients that read nothing could still exhaust the memory.
 //
 // No response waits for that memory: clients that read nothing would hold it all, and brokers would queue
-// behind them. Slow connections are closed instead. See docs/decisions/0019.
+// behind them. Slow connections are closed instead. See docs/design/clients.md#unread-responses-do-not-wait.
 
 import (
 	"errors"

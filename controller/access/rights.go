@@ -2,7 +2,8 @@ package access
 
 // This file derives the *rights* of a node that has stored more records than it has applied: the ACLs, SCRAM credentials and
 // delegation tokens by which it checks callers. A record that is not known to be committed may be in force, or may never be.
-// So it takes away all that it would take away, and grants nothing (docs/decisions/0026-logins-before-the-replay.md).
+// So it takes away all that it would take away, and grants nothing
+// (docs/design/clients.md#without-a-leader-a-nodes-own-log-decides-on-access).
 //
 // Rights are an image whose other parts mean nothing. No response may show it.
 

@@ -2,7 +2,8 @@ package image
 
 // This file has the records with which a log continues after its end was lost: after a restore from a backup, a recovery of
 // the quorum, or a rebuild from a broker. The lost records may have changed any partition, so its leader, ISR and ELR are in
-// doubt until the running controller has evidence (decision 44). The epochs of a partition say how far that has come:
+// doubt until the running controller has evidence (docs/design/elections.md#a-restore-trusts-no-isr). The epochs of a
+// partition say how far that has come:
 //
 //	leader epoch           leader   state
 //	below Restore.Epoch    any      unreviewed: it keeps the leader that it had, and does not change

@@ -1,8 +1,9 @@
 package plan
 
-// This file writes what the balancer has decided (decision 33). A goal is a state that an operator has asked for, such
-// as "broker 104 is empty". A move gives one partition one new replica on the way there. Both are stored as configs of
-// a broker that does not exist (package goals).
+// This file writes what the balancer has decided
+// (docs/design/goals-and-balancer.md#the-balancer-stores-goals-not-plans). A goal is a state that an operator has asked
+// for, such as "broker 104 is empty". A move gives one partition one new replica on the way there. Both are stored as
+// configs of a broker that does not exist (package goals).
 //
 // The balancer decides on a goroutine of its own, from metadata that may be seconds old. So each plan here first checks
 // that what the balancer has seen is still true, and drops the decision otherwise.

@@ -1,8 +1,8 @@
 package plan
 
 // Apache's controller fences a dead broker when its session ends. YAKt can fence it early, as soon as its process seems
-// to have ended (decision 28), and it can be wrong. The rules in this file keep such a mistake from costing records, or
-// the broker its id:
+// to have ended (docs/design/broker-liveness.md#a-crashed-broker-is-fenced-early), and it can be wrong. The rules in
+// this file keep such a mistake from costing records, or the broker its id:
 //   - A crashed broker leaves a partition early only if enough survivors take it over (broker_earlyfencing.go). A survivor has
 //     proved that it was alive after the crash.
 //   - An unclean election, which may lose records, waits until the crashed broker's session would have ended.

@@ -1,7 +1,8 @@
 package plan
 
-// This file takes a crashed broker out of its partitions ahead of its session (decision 28). The successors are the
-// replicas that would then be trusted with its records. Each partition decides for itself, and releases the broker only if
+// This file takes a crashed broker out of its partitions ahead of its session
+// (docs/design/broker-liveness.md#a-crashed-broker-is-fenced-early). The successors are the replicas that would then be
+// trusted with its records. Each partition decides for itself, and releases the broker only if
 //   - at least two successors stay in the ISR. A single one could acknowledge records alone and then lose power, while
 //     under Apache's controller the partition would still wait for the session, and acknowledge nothing.
 //   - all of them are survivors. The last member of an ISR is trusted to have all records, and sessions end in about the

@@ -4,9 +4,9 @@ package plan
 // fenced broker is registered, but may neither lead nor be in a set of in-sync replicas (ISR). Kafka's counterparts are
 // BrokerHeartbeatManager and ReplicationControlManager.
 //
-// A broker can have more partitions than one operation may change, so such a change takes steps (decision 12). In the
-// functions below, from is the topic and partition where this step begins to search. A result called next is the place
-// for the following step, or nil if the work is done.
+// A broker can have more partitions than one operation may change, so such a change takes steps
+// (docs/design/log-and-writer.md#steps-are-pipelined). In the functions below, from is the topic and partition where
+// this step begins to search. A result called next is the place for the following step, or nil if the work is done.
 
 import (
 	"bytes"
@@ -122,7 +122,7 @@ func heartbeat(v *View, req *kmsg.BrokerHeartbeatRequest, from image.Place) Resu
 // SteadyHeartbeat returns the response to a heartbeat that changes nothing, or nil for any other.
 // The broker then stays fenced or in service, and has reported no new state of its directories.
 //
-// Such a heartbeat need not pass through the writer (decision 16).
+// Such a heartbeat need not pass through the writer (docs/design/broker-liveness.md#steady-heartbeats-need-no-majority).
 func SteadyHeartbeat(v *View, req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
 	b, refusal := v.checkHeartbeat(req)
 	if refusal != nil {

@@ -97,13 +97,14 @@ func (v *View) blocksRegistration(old *image.Broker, req *kmsg.BrokerRegistratio
 		return false
 	}
 
-	// The epoch that the old process has left on disk proves that it has ended (decision 9).
+	// The epoch that the old process has left on disk proves that it has ended
+	// (docs/design/broker-liveness.md#a-clean-restart-skips-the-session-timeout).
 	if old.Fenced && stoppedCleanly(req, old) {
 		return false
 	}
 
 	// After a crash, neither sign is enough alone: the controller can be wrong about the crash, and a cloned disk has
-	// the same directory ids (decision 28).
+	// the same directory ids (docs/design/broker-liveness.md#a-crashed-broker-is-fenced-early).
 	restartedAfterCrash := v.crashed(old) && hasDirectoriesOf(req, old)
 	if !restartedAfterCrash {
 		return true

@@ -3,9 +3,9 @@ package plan
 // When a broker leaves or returns, many partitions change at once: it leaves their sets of in-sync replicas (ISR), or
 // they elect another leader. This file finds those partitions and collects their records.
 //
-// One operation may write only so many records, so the work can take several steps (decision 12). A function that can
-// stop early returns an *image.Place, which is the topic and partition where the next step continues. Nil means that
-// the work is done.
+// One operation may write only so many records, so the work can take several steps
+// (docs/design/log-and-writer.md#steps-are-pipelined). A function that can stop early returns an *image.Place, which is
+// the topic and partition where the next step continues. Nil means that the work is done.
 
 import (
 	"cmp"

@@ -3,9 +3,10 @@ package plan
 // This file plans AssignReplicasToDirs (KIP-858), with which a broker tells the controller which of its log directories
 // holds each replica. The controller needs that to know which replicas are offline when a disk fails.
 //
-// YAKt adds a rule to those of Apache's controller (decision 36). A replica is new if its broker assigns it away from
-// a directory that it no longer registers, as after the replacement of a disk. Such a replica is probably empty, so its
-// assignment is deferred while the partition has no leader. directory_new.go has the rest of that rule.
+// YAKt adds a rule to those of Apache's controller (docs/design/elections.md#a-replica-in-a-new-directory-cannot-lead).
+// A replica is new if its broker assigns it away from a directory that it no longer registers, as after the replacement
+// of a disk. Such a replica is probably empty, so its assignment is deferred while the partition has no leader.
+// directory_new.go has the rest of that rule.
 
 import (
 	"math"

@@ -1,6 +1,7 @@
 package plan
 
-// This file keeps a replica on a replaced disk from being elected as if it still had its records (decision 36).
+// This file keeps a replica on a replaced disk from being elected as if it still had its records
+// (docs/design/elections.md#a-replica-in-a-new-directory-cannot-lead).
 //
 // The metadata of a partition names the log directory of each replica (KIP-858). A replica is new if its broker reports
 // it in another directory, and no longer registers the one that the partition names. That follows the replacement of a

@@ -130,7 +130,7 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 // defaultCandidate returns the broker that the metadata alone would elect if there is no clean leader, or NoLeader.
 func (c *partitionChange) defaultCandidate() int32 {
 	// The last known leader needs no permission and does not wait for a crashed broker, because no replica could return
-	// with a better claim (decision 28). Nor could one if all are new.
+	// with a better claim (docs/design/broker-liveness.md#a-crashed-broker-is-fenced-early). Nor could one if all are new.
 	for _, id := range c.claimants() {
 		if c.canLead(id) || (c.canLeadAsNew(id) && !c.othersMayHaveRecords(id)) {
 			return id

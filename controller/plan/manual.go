@@ -186,7 +186,8 @@ func (v *View) checkOtherCopies(broker int32) *Refusal {
 		broker, printed.Amount(endangered, "partition"), example, whyCommand, electCommand)
 }
 
-// The next part lets an operator end the suspension of the controller's queries to a broker (decision 41).
+// The next part lets an operator end the suspension of the controller's queries to a broker
+// (docs/design/broker-liveness.md#one-gate-for-all-queries-to-a-broker).
 
 // ResumeQueries clears the mark that suspends the queries to a broker. Without a mark, it succeeds and changes nothing.
 func ResumeQueries(v *View, broker int32) (ManualResponse, Result) {

@@ -1,7 +1,8 @@
 package plan
 
-// This file elects the leaders of partitions whose state is in doubt after a loss of metadata (decision 44). Until then, only
-// the directories of such a partition change. Package bestlog has the rule, and package recovery asks the brokers.
+// This file elects the leaders of partitions whose state is in doubt after a loss of metadata
+// (docs/design/elections.md#a-restore-trusts-no-isr). Until then, only the directories of such a partition change.
+// Package bestlog has the rule, and package recovery asks the brokers.
 
 import (
 	"slices"

@@ -1,7 +1,8 @@
 package plan
 
-// This file reviews the partitions after a loss of metadata (image.Restore, decision 44). A partition keeps its leader only
-// if the brokers show that no other can have led. Any other awaits the logs of its replicas (restore_elections.go).
+// This file reviews the partitions after a loss of metadata (image.Restore,
+// docs/design/elections.md#a-restore-trusts-no-isr). A partition keeps its leader only if the brokers show that no
+// other can have led. Any other awaits the logs of its replicas (restore_elections.go).
 
 import (
 	"maps"

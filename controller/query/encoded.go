@@ -1,8 +1,9 @@
 package query
 
-// This file lets responses share encoded topics (decision 17), because encoding took most of the time of Metadata and
-// DescribeTopicPartitions. These queries let kmsg encode their response without topics, and insert the topics' bytes
-// into the result. A layout is a number for one way to encode a topic, which depends on the API and its version.
+// This file lets responses share encoded topics (docs/design/clients.md#responses-share-encoded-topics), because
+// encoding took most of the time of Metadata and DescribeTopicPartitions. These queries let kmsg encode their response
+// without topics, and insert the topics' bytes into the result. A layout is a number for one way to encode a topic,
+// which depends on the API and its version.
 
 import (
 	"bytes"

@@ -1,7 +1,8 @@
 package query
 
 // This file checks the permissions of the caller inside a query, where they depend on the items of the request.
-// Permissions that a whole API needs are checked by the controller before it runs the query (decision 20).
+// Permissions that a whole API needs are checked by the controller before it runs the query
+// (docs/design/clients.md#where-permissions-are-checked).
 
 import (
 	"math"

@@ -58,7 +58,8 @@ type Account struct {
 }
 
 // BrokersWithNewReplicas returns the brokers that have reported replicas in a new log directory, which their partitions
-// do not name until they have a leader (decision 36). A broker stays in the result for some seconds after that.
+// do not name until they have a leader (docs/design/elections.md#a-replica-in-a-new-directory-cannot-lead). A broker
+// stays in the result for some seconds after that.
 func BrokersWithNewReplicas(img *image.Image) map[int32]bool { return deferred.Brokers(img) }
 
 // Condition is the reason why a node serves, does not serve, or is unknown.

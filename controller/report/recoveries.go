@@ -14,7 +14,8 @@ func IsCrashedLastMember(img *image.Image, broker int32) bool {
 	return lastknown.In(img).Has(lastknown.Crashed, broker)
 }
 
-// Recoveries is the active controller's report on the elections that go by the replicas' logs (decision 38).
+// Recoveries is the active controller's report on the elections that go by the replicas' logs
+// (docs/design/elections.md#unclean-recovery-elects-the-best-log).
 type Recoveries struct {
 	// Total counts the partitions whose logs have not given them a leader so far.
 	Total int `json:"total,omitzero"`
@@ -32,7 +33,8 @@ type Recoveries struct {
 	Restored RestoreWaits `json:"restored,omitzero"`
 }
 
-// RestoreWaits says why partitions whose metadata may be out of date have no leader yet (decision 44).
+// RestoreWaits says why partitions whose metadata may be out of date have no leader yet
+// (docs/design/elections.md#a-restore-trusts-no-isr).
 type RestoreWaits struct {
 	// Awaited counts for each broker the partitions that wait for its log.
 	Awaited map[int32]int `json:"awaited,omitempty"`

@@ -1,7 +1,8 @@
 package report
 
 // This file reads the balancer's goals from an image, for packages that cannot import the internal package goals. The
-// balancer stores its state as configs of one broker resource, ownstate.Resource, with a key for each goal (decision 33).
+// balancer stores its state as configs of one broker resource, ownstate.Resource, with a key for each goal
+// (docs/design/goals-and-balancer.md#the-balancer-stores-goals-not-plans).
 
 import (
 	"yakt/controller/image"

@@ -1,7 +1,7 @@
 package health
 
 // This file is about the elections that go by the replicas' logs, because no replica is known to have all acknowledged
-// records. See docs/decisions/0038-elections-by-the-logs.md.
+// records. See docs/design/elections.md#unclean-recovery-elects-the-best-log.
 
 import (
 	"fmt"

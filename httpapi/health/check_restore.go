@@ -1,7 +1,7 @@
 package health
 
 // This file is about the partitions that wait for the logs of their replicas after a restore, because their metadata may be
-// out of date. See docs/decisions/0044-a-restore-trusts-no-isr.md.
+// out of date. See docs/design/elections.md#a-restore-trusts-no-isr.
 
 import (
 	"slices"

@@ -6,7 +6,7 @@ package health
 //   - The disk has failed, and the replica is offline until the disk is repaired.
 //   - The broker has started the replica again in another directory, as after the replacement of the disk. Such a
 //     new replica may be empty. If it were elected, the other replicas would truncate their logs to match it, so no
-//     election relies on it. See docs/decisions/0036-a-new-directory-has-no-claim.md.
+//     election relies on it. See docs/design/elections.md#a-replica-in-a-new-directory-cannot-lead.
 
 import "fmt"
 

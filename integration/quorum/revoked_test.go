@@ -1,6 +1,7 @@
 package quorum
 
-// These tests ask a controller without a quorum, which has a revocation in its log (decision 26).
+// These tests ask a controller without a quorum, which has a revocation in its log
+// (docs/design/clients.md#without-a-leader-a-nodes-own-log-decides-on-access).
 
 import (
 	"errors"

@@ -70,7 +70,8 @@ func compareSeeds(t *testing.T, scenario Scenario, minFailures int) (worse, bett
 	return worse, better
 }
 
-// TestKillAndPowerLoss checks the promise of decision 28: after these two faults, early fencing has cost no partition a record.
+// TestKillAndPowerLoss checks the promise of early fencing: after these two faults, early fencing has cost no partition
+// a record.
 func TestKillAndPowerLoss(t *testing.T) {
 	tier.Gate(t)
 	compareSeeds(t, KillAndPowerLoss, 3)

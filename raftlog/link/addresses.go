@@ -4,7 +4,7 @@ package link
 //
 // raft's configuration holds an address too, but only the one at which the server joined or last led. In a copy of a
 // cluster, that is the address of the original. So it is used only for a server that the table in this file lacks.
-// See docs/decisions/0015-addresses-in-a-table.md.
+// See docs/design/raft-quorum.md#a-member-is-its-id-its-directory-and-its-address.
 
 import (
 	"sync"

@@ -7,7 +7,7 @@ package link
 // paused process and a cut network refuse nothing; silence.go handles those. An epoch is the term of a leader.
 //
 // A wrong guess costs an election and never data, because votes are counted as always.
-// See docs/decisions/0011-a-dead-leader-is-replaced-at-once.md.
+// See docs/design/raft-quorum.md#a-lost-leader-is-replaced-quickly.
 
 import (
 	"context"

@@ -5,7 +5,7 @@ package link
 // network and disk. So each voter first polls the others with a pre-vote, which writes nothing and changes no term.
 // Only the best candidate stands: the voter with the newest log, and of equal logs the one with the lowest id.
 //
-// An epoch is the term of a leader. See docs/decisions/0011-a-dead-leader-is-replaced-at-once.md.
+// An epoch is the term of a leader. See docs/design/raft-quorum.md#a-lost-leader-is-replaced-quickly.
 
 import (
 	"time"

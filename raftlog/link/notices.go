@@ -6,7 +6,7 @@ package link
 // A commit notice is the empty AppendEntries that raft would send after that time, so each release understands it. It
 // follows the entries in the follower's pipeline, and names the last of them both as its previous entry and as the
 // commit index. A follower refuses it unless it has that entry, and with it the leader's log up to there. So it never
-// commits an entry that the leader does not have. See docs/decisions/0029-read-your-writes.md.
+// commits an entry that the leader does not have. See docs/design/clients.md#standbys-are-told-of-a-commit.
 
 import (
 	"sync"

@@ -9,7 +9,7 @@ package link
 //
 // Silence is counted in ticks, and only while raft waits for a request. So a pause of this process,
 // a slow disk and a long snapshot add nothing to it. An epoch is the term of a leader.
-// See docs/decisions/0011-a-dead-leader-is-replaced-at-once.md.
+// See docs/design/raft-quorum.md#a-lost-leader-is-replaced-quickly.
 
 import (
 	"sync/atomic"

@@ -52,7 +52,7 @@ type Node interface {
 	Committed(index uint64)
 
 	// The next three methods keep a leader from replacing the node's committed entries.
-	// See docs/decisions/0034-voters-compare-their-logs.md.
+	// See docs/design/raft-quorum.md#voters-compare-their-logs.
 
 	// CheckEntries returns an error if raft must not see a request. One goroutine calls it.
 	CheckEntries(req *raft.AppendEntriesRequest) error

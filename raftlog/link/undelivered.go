@@ -5,7 +5,7 @@ package link
 // that the voters which answer can elect a leader without it.
 //
 // A link that is only slow is no reason, because the next leader would need as long. A probe of a few packets tells
-// the two apart. See docs/decisions/0011-a-dead-leader-is-replaced-at-once.md.
+// the two apart. See docs/design/raft-quorum.md#a-lost-leader-is-replaced-quickly.
 
 import (
 	"errors"

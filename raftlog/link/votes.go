@@ -15,7 +15,7 @@ package link
 // So this file removes the id by which the library would refuse an unknown candidate. It does that only if the
 // candidate's log is at least as new as this node's. The library still checks the leader, the term, the
 // log, and that it votes once in a term. A removed member that does not know of its removal is still refused,
-// because its log lacks the entry. See docs/decisions/0013-voters-accept-unknown-candidates.md.
+// because its log lacks the entry. See docs/design/raft-quorum.md#voters-accept-unknown-candidates.
 
 import (
 	"slices"

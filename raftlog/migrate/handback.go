@@ -1,9 +1,10 @@
 package migrate
 
-// In a hand-back, a running quorum of YAKt gives its log back to Apache's controllers (docs/decisions/0031). It commits
-// one last entry, which names the new voters and their first epoch. Each node then writes its own log into the
-// directory of the Apache controller that replaces it. This file has the state of that work on one node, its beginning
-// and its end. handbackfinish.go has the steps on disk, and handbackcheck.go rehearses them.
+// In a hand-back, a running quorum of YAKt gives its log back to Apache's controllers
+// (docs/design/migration.md#a-last-entry-starts-the-rollback). It commits one last entry, which names the new voters
+// and their first epoch. Each node then writes its own log into the directory of the Apache controller that replaces
+// it. This file has the state of that work on one node, its beginning and its end. handbackfinish.go has the steps on
+// disk, and handbackcheck.go rehearses them.
 
 import (
 	"crypto/sha256"

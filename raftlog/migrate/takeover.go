@@ -1,9 +1,9 @@
 package migrate
 
 // This file has the variants of seal.go and in.go for a take-over, in which nodes of YAKt replace Apache's controllers
-// one by one (docs/decisions/0032). Each node seals its own directory of Apache Kafka, long before one of them
-// continues its log. So the seal is a step of its own, and writing the new directory never lifts it: the seals are
-// what keeps the old quorum from a majority.
+// one by one (docs/design/migration.md#sealed-directories-elect-a-log). Each node seals its own directory of Apache
+// Kafka, long before one of them continues its log. So the seal is a step of its own, and writing the new directory
+// never lifts it: the seals are what keeps the old quorum from a majority.
 
 import (
 	"errors"

@@ -1,7 +1,7 @@
 package offline
 
 // This file is behind `yakt quorum recover`, which lets one node go on after its quorum has lost the majority. See
-// docs/decisions/0007-recovery-changes-the-directory-id.md.
+// docs/design/raft-quorum.md#a-recovery-changes-the-directory-id.
 
 import (
 	"crypto/rand"

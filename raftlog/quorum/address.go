@@ -10,7 +10,7 @@ package quorum
 //
 // The log's configuration also has an address for each member, its configured address. Nodes use it for a member that
 // they know nothing newer about. A leader corrects its own. It cannot correct another member's, because
-// raft 1.8.0 reads that one without a lock. See docs/decisions/0015-addresses-in-a-table.md.
+// raft 1.8.0 reads that one without a lock. See docs/design/raft-quorum.md#a-member-is-its-id-its-directory-and-its-address.
 
 import (
 	"context"

@@ -13,7 +13,7 @@ package quorum
 //
 // A second start is impossible while anything is left of the first one, because a node that has
 // joined says so. The first node stores the list with its identity, and later that a majority has
-// voted. After a crash it keeps waiting. See docs/decisions/0008-bootstrap-from-a-list-and-moving-members.md.
+// voted. After a crash it keeps waiting. See docs/design/raft-quorum.md#one-node-bootstraps-a-new-quorum.
 
 import (
 	"cmp"

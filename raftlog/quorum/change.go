@@ -7,7 +7,7 @@ package quorum
 // A removed node gets the entry that says so, once, and nothing after it. If it was down, it asks,
 // see removed.go. It cannot disturb the others: a node with that entry stands for no election, and
 // a voter refuses the pre-vote of a non-member with a shorter log. Its directory stays intact, so
-// an operator can add it again. See docs/decisions/0006-manual-quorum-changes.md.
+// an operator can add it again. See docs/design/raft-quorum.md#the-operator-changes-the-members.
 
 import (
 	"context"

@@ -2,7 +2,7 @@ package quorum
 
 // This file lets the leader make voters of new members, once they have caught up with its log. They must not vote
 // sooner: a vote counts at once, so members with empty logs could become the majority.
-// See docs/decisions/0006-manual-quorum-changes.md.
+// See docs/design/raft-quorum.md#the-operator-changes-the-members.
 
 import (
 	"slices"

@@ -3,7 +3,7 @@ package quorum
 // This file lets a node find out that an operator has removed it from the quorum. The leader sends a removed node the
 // entry that says so, and nothing after it. A node that was down then still finds itself in its own log, but never hears
 // a leader again. So a member that has heard none for long asks the others.
-// See docs/decisions/0006-manual-quorum-changes.md.
+// See docs/design/raft-quorum.md#the-operator-changes-the-members.
 
 import (
 	"context"

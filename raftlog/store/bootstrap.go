@@ -69,7 +69,7 @@ func (s *Store) TakeOver(t Takeover) error {
 
 // Recover appends a Takeover that has this node as the only member, and gives the database a new identity. Old members
 // that return do not know that identity, so they can neither use this node's vote nor replace its log
-// (docs/decisions/0007).
+// (docs/design/raft-quorum.md#a-recovery-changes-the-directory-id).
 //
 // All of that is one write. The caller closes the store afterwards, because LastIndex and Term do not reflect it.
 func (s *Store) Recover(newIdentity, formerIdentity Identity, takeover Takeover) error {

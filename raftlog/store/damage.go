@@ -1,7 +1,7 @@
 package store
 
 // This file finds the files that a data directory has lost, such as to a job that cleans up. It changes nothing. The same
-// rules apply before a start and while the node runs. See docs/decisions/0039-a-missing-file-is-noticed.md.
+// rules apply before a start and while the node runs. See docs/design/log-and-writer.md#a-missing-file-is-noticed.
 
 import (
 	"errors"

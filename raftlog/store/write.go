@@ -20,7 +20,7 @@ func writeSynced(s *Store, batch *pebble.Batch, operation string) error {
 	defer batch.Close()
 
 	// With one write at a time, an intact write proves that all earlier ones were synced. That is how the next start
-	// tells damage from an interrupted write (docs/decisions/0005).
+	// tells damage from an interrupted write (docs/design/log-and-writer.md#one-synced-write-at-a-time).
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
 

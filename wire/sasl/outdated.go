@@ -7,7 +7,7 @@ package sasl
 //   - It may still have deleted users. So a successful login is provisional: the caller asks Identity.Revoked at each
 //     request. Otherwise a deleted user would keep the session.
 //
-// See docs/decisions/0026.
+// See docs/design/clients.md#without-a-leader-a-nodes-own-log-decides-on-access.
 
 import (
 	"context"

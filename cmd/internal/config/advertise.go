@@ -129,7 +129,8 @@ func (s *Settings) voterAddrToAdvertise(stated statedAddr) string {
 
 	// Another voter's address, or another port than the entry's, suggests the file of another node. Taking the entry
 	// would hide that mistake. So the address stays, and a first start is refused because it differs from the entry.
-	// For an existing member, the quorum decides on it as on any move (docs/decisions/0015-addresses-in-a-table.md).
+	// For an existing member, the quorum decides on it as on any move
+	// (docs/design/raft-quorum.md#a-member-is-its-id-its-directory-and-its-address).
 	isOfOtherVoter := slices.ContainsFunc(voters, func(voter raftlog.Peer) bool { return SameAddr(voter.Addr, addr) })
 	if isOfOtherVoter || !hasPort(entry, stated.port) {
 		return ""

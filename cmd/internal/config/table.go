@@ -300,7 +300,8 @@ func brokerSection(s *Settings) section {
 func metadataLogSection(s *Settings) section {
 	return section{title: "Metadata log", rows: []row{
 		// Kafka writes one every 500 ms. Brokers report the age of the last record as their lag (KIP-835), but alerts
-		// on that use minutes, and each record costs an fsync on every controller. See decision 22.
+		// on that use minutes, and each record costs an fsync on every controller.
+		// See docs/design/log-and-writer.md#an-idle-cluster-gets-a-record-every-five-seconds.
 		{Key: "metadata.max.idle.interval.ms", Value: duration(&s.MaxIdleInterval, ms, 0, maxInt), Default: "5000",
 			Meaning: "Write a NoOp record after this time without a change, if a real broker is unfenced. 0: never."},
 		{Key: "metadata.log.max.record.bytes.between.snapshots", Value: number(&s.SnapshotBytes, 1, maxLong),

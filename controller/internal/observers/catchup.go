@@ -9,7 +9,7 @@ package observers
 // either. The response does not wait for such a broker.
 //
 // The wait holds no lock and no part of the writer, and ends after a fixed time whatever happens. So it cannot block
-// the Fetch that it waits for. See docs/decisions/0029-read-your-writes.md.
+// the Fetch that it waits for. See docs/design/clients.md#a-change-waits-for-the-brokers.
 
 import (
 	"context"

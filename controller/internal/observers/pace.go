@@ -5,7 +5,7 @@ package observers
 // brokers get the same bytes, and later records wait for the next round.
 //
 // The rounds are limited like a token bucket: unused ones are saved up, so the first changes after a quiet time leave
-// at once. See docs/decisions/0029-read-your-writes.md.
+// at once. See docs/design/clients.md#many-brokers-get-changes-in-rounds.
 
 import (
 	"context"

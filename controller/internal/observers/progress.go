@@ -6,7 +6,7 @@ package observers
 //
 // A broker that lets such a wait run out has a miss, and is not awaited until it has caught up. After the second miss
 // in a row, it must also have fetched a change promptly. So a frozen broker delays responses once, and a slow one
-// twice. See docs/decisions/0029-read-your-writes.md.
+// twice. See docs/design/clients.md#a-change-waits-for-the-brokers.
 
 import (
 	"sync"

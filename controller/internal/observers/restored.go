@@ -8,7 +8,7 @@ package observers
 //
 // If that record was committed, the broker must not follow. It halts when it has to truncate below its high
 // watermark. Even if a checkpoint spared it that, it would delete the data of topics that the checkpoint lacks. So it
-// gets empty responses and keeps serving clients: it waits (waiting.go). See docs/decisions/0027-no-broker-halts.md.
+// gets empty responses and keeps serving clients: it waits (waiting.go). See docs/design/migration.md#no-broker-halts.
 
 import (
 	"context"

@@ -1,6 +1,7 @@
 // Package recovery gathers the evidence for the elections without a clean claim, which KIP-966 calls unclean recovery.
 // It finds the partitions whose elections the plans have put off, asks their replicas for their logs, and keeps the time
-// of each wait. Package bestlog has the rule that decides, and decision 38 the reasons.
+// of each wait. Package bestlog has the rule that decides, and
+// docs/design/elections.md#unclean-recovery-elects-the-best-log the reasons.
 //
 // All that happens in rounds beside the writer, on the published image. No round waits for a broker.
 //

@@ -1,6 +1,7 @@
 package recovery
 
-// This file has what the rounds add for the partitions that await the logs after a restore (decision 44).
+// This file has what the rounds add for the partitions that await the logs after a restore
+// (docs/design/elections.md#a-restore-trusts-no-isr).
 
 import (
 	"slices"

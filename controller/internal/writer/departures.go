@@ -10,7 +10,7 @@ package writer
 // So there is one rule: a departure begins only after the one before it has planned its last step. Fencings wait in the
 // order of the deaths. Requests wait until no fencing is left, and then run in the order of their arrival. All other
 // operations run between the steps.
-// See docs/decisions/0028-a-crashed-broker-is-fenced-at-once.md.
+// See docs/design/broker-liveness.md#one-departure-at-a-time.
 
 import (
 	"slices"

@@ -1,7 +1,7 @@
 package writer
 
 // This file has the way into the writer for other goroutines. They pass it operations, which wait in a fair queue for
-// their plan (docs/decisions/0018-clients-take-turns.md), and events, which are functions that the run loop calls
+// their plan (docs/design/log-and-writer.md#clients-take-turns), and events, which are functions that the run loop calls
 // before it plans again.
 
 import (

@@ -18,7 +18,7 @@ import (
 // has committed them or has failed to. Only the run loop changes an operation.
 //
 // Large work takes several steps. The plan of one step returns that of the next (plan.Result.Rest), and
-// the same Operation goes through the queue again (docs/decisions/0012-steps-are-pipelined.md).
+// the same Operation goes through the queue again (docs/design/log-and-writer.md#steps-are-pipelined).
 //
 // An operation has either a Request with Decide, or a Name with Plan or Control.
 type Operation struct {

@@ -1,7 +1,7 @@
 package writer
 
 // This file decides when the writer holds back although operations are waiting: so that many clients share one
-// commit, and so that slow requests do not delay quick ones (docs/decisions/0018-clients-take-turns.md).
+// commit, and so that slow requests do not delay quick ones (docs/design/log-and-writer.md#clients-take-turns).
 // A flight is a group of planned operations that wait for the log, mostly for the commit of their batch.
 
 import "time"

@@ -1,6 +1,6 @@
 package writer
 
-// This file paces the steps of a mass change by the speed of the log (docs/decisions/0012-steps-are-pipelined.md).
+// This file paces the steps of a mass change by the speed of the log (docs/design/log-and-writer.md#steps-are-pipelined).
 // A request waits for the step that is being planned, so steps should be short. But each step costs a commit, so with
 // slow disks short steps would delay the change itself, while requests mainly wait for the disks anyway.
 

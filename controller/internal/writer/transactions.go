@@ -15,7 +15,7 @@ package writer
 //
 // The head, the image on which the writer plans, includes the whole transaction from the beginning. If one
 // batch is lost, the writer abandons the head as usual, and the next batch makes the log forget the others.
-// So there is no AbortTransaction record (docs/decisions/0014-transactions-count-at-their-end.md).
+// So there is no AbortTransaction record (docs/design/log-and-writer.md#transactions-count-at-their-end).
 
 import (
 	"errors"

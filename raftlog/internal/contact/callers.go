@@ -8,7 +8,7 @@ package contact
 // that cannot call anybody still replicates and votes.
 //
 // An older release names neither its address nor its process in the handshake, and does not check its own callers.
-// See docs/decisions/0015-addresses-in-a-table.md.
+// See docs/design/raft-quorum.md#a-member-is-its-id-its-directory-and-its-address.
 
 import (
 	"context"

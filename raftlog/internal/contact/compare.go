@@ -6,7 +6,7 @@ package contact
 //
 // A node only judges itself. It quarantines itself, which ends its part in the quorum but keeps its log, in two cases:
 // a majority of the voters agrees on another log, or a leader lacks entries that are committed here. Any smaller
-// difference is only reported. See docs/decisions/0034-voters-compare-their-logs.md.
+// difference is only reported. See docs/design/raft-quorum.md#voters-compare-their-logs.
 //
 // An index counts the entries of raft's log, and an offset the records of Kafka's metadata log. An entry may hold a
 // batch of records. A node "drops" a committed batch that does not continue the metadata log, and all nodes must

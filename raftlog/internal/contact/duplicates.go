@@ -9,7 +9,7 @@ package contact
 //     the duplicate quarantines itself, in countDuplicateProof: it stores the reason, and takes no part in the quorum.
 //
 // That quarantine lasts until an operator ends it (readmit.go). So it needs repeated, positive proof: a call that fails,
-// or that names no process, shows nothing. See docs/decisions/0015-addresses-in-a-table.md.
+// or that names no process, shows nothing. See docs/design/raft-quorum.md#a-member-is-its-id-its-directory-and-its-address.
 
 import (
 	"context"

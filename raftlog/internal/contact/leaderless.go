@@ -5,7 +5,7 @@ package contact
 // raft starts an election only after its timeout, which an operator may have set to minutes. That timeout is also the
 // leader's lease: a leader that is cut off keeps answering brokers for so long. So a voter stands sooner only if it has
 // asked every other voter, and none can be the leader. A voter that does not answer might be, and gets the whole timeout.
-// See docs/decisions/0011-a-dead-leader-is-replaced-at-once.md.
+// See docs/design/raft-quorum.md#a-lost-leader-is-replaced-quickly.
 
 import (
 	"context"

@@ -14,7 +14,7 @@ package contact
 //
 // The other nodes get the address from the leader. Two cases are no real move, and need none of these: a server that
 // has joined while this node was away (isNewcomer), and a member that only spells its address differently
-// (spellings.go). See docs/decisions/0015-addresses-in-a-table.md, whose limits name the copies that still pass.
+// (spellings.go). See docs/design/raft-quorum.md#limits-of-the-checks-for-clones, which names the copies that still pass.
 //
 // An "older release" is a YAKt from before the handshake named an address and a process (see isOlderRelease). It does
 // not answer this package's RPC, so it tells no NodeState.
@@ -161,7 +161,7 @@ func (m *Monitor) checkAddressChange(
 //   - A refusal of this node. This node may be part of a copied cluster: it then reaches the original member at the
 //     known address, and must still find the member's copy.
 //   - Another spelling of the address, which may be no move at all.
-//   - That of an older release, which accepts copies too. See the limits of decision 15.
+//   - That of an older release, which accepts copies too. See docs/design/raft-quorum.md#limits-of-the-checks-for-clones.
 //   - That the member is starting. This is a limit: a mover can pass while the original restarts.
 func (m *Monitor) stillAnswers(ctx context.Context, id raft.ServerID) bool {
 	record, finishedInTime := m.callBack(ctx, id, m.callbackTimeout(id))
@@ -196,7 +196,7 @@ func (m *Monitor) checkMover(ctx context.Context, mv move) error {
 	}
 
 	// The operator's word needs no equal term, unlike leaderVouches. So a copy that has grown in another cluster can
-	// pass. Decision 15 accepts that in its limits.
+	// pass. That risk is accepted; see docs/design/raft-quorum.md#limits-of-the-checks-for-clones.
 	if mv.source == ByOperator || mv.leaderVouches() {
 		return nil
 	}
@@ -285,7 +285,7 @@ func (m *Monitor) checkMoverBySettings(ctx context.Context, mv move) error {
 
 	// Any other mover passes, even under a leader that did not vouch, and even if it is behind, as after downtime. The
 	// settings count as the operator's word, or a quorum whose majority has moved could never elect a leader again.
-	// So a stale copy at a listed address can pass too; see the limits of decision 15.
+	// So a stale copy at a listed address can pass too; see docs/design/raft-quorum.md#limits-of-the-checks-for-clones.
 	return nil
 }
 
@@ -293,7 +293,8 @@ func (m *Monitor) checkMoverBySettings(ctx context.Context, mv move) error {
 // the member leaves does not count as such a name.
 func (m *Monitor) isListedUnderAlias(ctx context.Context, mv move) bool {
 	// A stale name may lead to a copy that was set up for another quorum, such as a staging cluster. Its settings then
-	// share no controller with this node's. A copy with unchanged settings passes; see the limits of decision 15.
+	// share no controller with this node's. A copy with unchanged settings passes;
+	// see docs/design/raft-quorum.md#limits-of-the-checks-for-clones.
 	listsOurController := slices.ContainsFunc(mv.mover.ListedAddresses, func(address string) bool {
 		return m.isListed(quorum.AnyNode, address) || sameAddress(address, m.config.Address)
 	})

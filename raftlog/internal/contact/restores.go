@@ -9,7 +9,7 @@ package contact
 //
 // Each node answers such calls before it makes its own. Of two that reach each other, at least one therefore learns
 // of the other. If they meet only later, one that no broker has used gives way then. Both decide by facts that never
-// revert, so they cannot both give way. See docs/decisions/0034-voters-compare-their-logs.md.
+// revert, so they cannot both give way. See docs/design/raft-quorum.md#voters-compare-their-logs.
 
 import (
 	"context"

@@ -6,7 +6,8 @@ package contact
 //
 // The danger is a stale name in DNS. It may lead from the known address to a copy of the member's data directory,
 // which has got the member's old IP address. That process answers at both addresses too, but may lack committed
-// entries. Most checks in this file keep it out. See docs/decisions/0015-addresses-in-a-table.md.
+// entries. Most checks in this file keep it out.
+// See docs/design/raft-quorum.md#a-member-is-its-id-its-directory-and-its-address.
 
 import (
 	"context"
@@ -66,7 +67,7 @@ func (m *Monitor) belongsToThisQuorum(ctx context.Context, own, theirs NodeState
 
 	// A copy with unchanged settings, such as the clone of a machine, passes here without a look at its log. It has taken
 	// over the member's address, in its own view of DNS too, so only a leader that knows entries which it lacks can
-	// refuse it (see checkMover). That risk is accepted; see the limits in docs/decisions/0015-addresses-in-a-table.md.
+	// refuse it (see checkMover). That risk is accepted; see docs/design/raft-quorum.md#limits-of-the-checks-for-clones.
 	if shareAnAddress(theirPeers, ownQuorum) || m.anyLeadsToAMember(ctx, theirPeers) {
 		return true
 	}

@@ -6,7 +6,7 @@ package contact
 // empty directory, it votes only once it has caught up.
 //
 // A copy at another address is never called, and neither is a node that an operator has removed. So both stay out.
-// See docs/decisions/0006-manual-quorum-changes.md.
+// See docs/design/raft-quorum.md#the-operator-changes-the-members.
 
 import (
 	"context"

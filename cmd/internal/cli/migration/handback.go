@@ -2,9 +2,9 @@ package migration
 
 // This file has `yakt migrate out --server`, which hands a running quorum back to Apache's controllers. The leader first
 // rehearses that on all nodes. With --yes it then commits a last entry, after which the log takes no more changes
-// (docs/decisions/0031). Each node then writes the directory on which Apache's controller will start. If the cluster
-// has come from combined nodes, which are broker and controller in one process, those get the log back instead.
-// Package handback does the work. This file starts it, waits, and prints the outcome.
+// (docs/design/migration.md#a-last-entry-starts-the-rollback). Each node then writes the directory on which Apache's
+// controller will start. If the cluster has come from combined nodes, which are broker and controller in one process,
+// those get the log back instead. Package handback does the work. This file starts it, waits, and prints the outcome.
 
 import (
 	"context"

@@ -2,8 +2,9 @@ package migration
 
 // This file has `yakt migrate take-over`, for clusters of combined nodes, which are broker and controller in one process.
 // YAKt's nodes wait beside them and follow their log. On this command one of them wins an election among Apache's
-// voters and retires them, so that no broker has to restart (docs/decisions/0035). That node does the checks and the
-// work, in package combined. The command only asks it, waits, and prints the outcome.
+// voters and retires them, so that no broker has to restart
+// (docs/design/migration.md#an-election-among-combined-nodes). That node does the checks and the work, in package
+// combined. The command only asks it, waits, and prints the outcome.
 
 import (
 	"context"

@@ -1,7 +1,8 @@
 package brokerclient
 
 // This file has the requests with which a controller tests its access to a broker. A broker answers them from memory, or
-// forwards them without waiting. So none can block a request handler, and standbys may send them too (decision 41).
+// forwards them without waiting. So none can block a request handler, and standbys may send them too
+// (docs/design/broker-liveness.md#one-gate-for-all-queries-to-a-broker).
 
 import (
 	"context"

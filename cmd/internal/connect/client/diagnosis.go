@@ -133,7 +133,7 @@ func (c *Client) checkLogin(ctx context.Context, addr string) error {
 	}
 	err := request()
 	if c.Login != nil && DialFailed(err) && wire.HungUp(err) {
-		return errLoginUnconfirmed // Such a node disconnects instead of refusing a password (decision 26).
+		return errLoginUnconfirmed // Such a node disconnects instead of refusing a password; see docs/design/clients.md.
 	}
 	if c.Login != nil || !wire.HungUp(err) {
 		return err

@@ -2,7 +2,8 @@ package client
 
 // This file authenticates the requests of http.go. Whoever writes SCRAM into a client's file expects that the password never
 // leaves the machine. HTTP's header Authorization has the password itself, and a loopback address can be a forwarded port or any
-// local program. So except over TLS to a verified host, the client logs in with SASL first, and then speaks HTTP (decision 23).
+// local program. So except over TLS to a verified host, the client logs in with SASL first, and then speaks HTTP
+// (docs/design/clients.md#authentication-comes-before-the-protocol).
 
 import (
 	"context"
@@ -110,7 +111,8 @@ func (c *Client) sendAfterUnansweredLogin(ctx context.Context, addr string, req 
 	case demandsLogin(err) && errors.Is(loginErr, wire.ErrHTTPOnly):
 		return nil, c.needsOwnPort(addr, loginErr)
 	case demandsLogin(err):
-		// Such a node disconnects instead of refusing a password (decision 26).
+		// Such a node disconnects instead of refusing a password
+		// (docs/design/clients.md#without-a-leader-a-nodes-own-log-decides-on-access).
 		return nil, &Problem{Addr: addr, Status: http.StatusServiceUnavailable, Detail: "This node has not accepted the login. " +
 			"The password is wrong, or the node has no active controller and its users are out of date."}
 	case isRead, err != nil && !Refused(err):

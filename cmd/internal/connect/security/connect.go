@@ -2,7 +2,8 @@ package security
 
 // This file opens connections. Connect only adds TLS, and serves for any server. Listener.Dial is for connections
 // between controllers: it proves that this node is one, and checks that the other end is one too. Both directions
-// need that check, because the response to a request for a vote is a vote (decision 21).
+// need that check, because the response to a request for a vote is a vote
+// (docs/design/raft-quorum.md#who-counts-as-a-controller).
 
 import (
 	"context"
@@ -100,7 +101,8 @@ func (l *Listener) dialOnce(ctx context.Context, addr string, login *sasl.Login)
 	conn, err := ConnectWith(ctx, addr, l.TLS, l.resolver.dial)
 
 	// A controller that has no TLS yet hangs up during the handshake. While the cluster turns on TLS, it gets plain
-	// text, and no login, so that the password is never sent in the clear (decision 24). Each new connection tries TLS
+	// text, and no login, so that the password is never sent in the clear
+	// (docs/design/raft-quorum.md#a-port-accepts-plaintext-beside-tls-for-a-while). Each new connection tries TLS
 	// first, because the other node may have restarted with it.
 	if l.acceptsPlaintext && wire.HungUp(err) {
 		return ConnectWith(ctx, addr, nil, l.resolver.dial)

@@ -3,7 +3,8 @@ package security
 // This file decides whether the other end of a connection is a controller. Only controllers may vote, join the quorum
 // or send entries. A voter can write any record, so a controller needs no ACL either.
 //
-// On a listener with authentication, a peer is a controller if it meets both of these conditions (decision 21):
+// On a listener with authentication, a peer is a controller if it meets both of these conditions
+// (docs/design/raft-quorum.md#who-counts-as-a-controller):
 //
 //  1. It is entitled: yakt.controller.principals lists its principal, or its login may do everything anyway. So being a
 //     controller gives nobody rights that the settings do not give them. An ACL does not count, because the ACLs are in

@@ -1,7 +1,7 @@
 package security
 
 // Without authentication every caller is User:ANONYMOUS, and an authorizer can only tell hosts apart. This file decides by
-// the host who may act as a controller then (decision 21):
+// the host who may act as a controller then (docs/design/raft-quorum.md#who-counts-as-a-controller):
 //
 //   - To join, a host needs the ACLs that Apache's controller demands: CLUSTER_ACTION for the log, and ALTER for a new voter.
 //   - Votes and entries must come from the host of a member, or from one with CLUSTER_ACTION in this node's own log. They

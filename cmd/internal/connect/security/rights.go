@@ -2,7 +2,8 @@ package security
 
 // This file finds the rights by which a node checks its callers: its users, delegation tokens and ACLs. With a leader they are
 // those of the published image. Without one, the node's own log may be far ahead of that image, and must not be ignored: a
-// deleted super user could otherwise take a backup from any controller that restarts first (decision 26).
+// deleted super user could otherwise take a backup from any controller that restarts first
+// (docs/design/clients.md#without-a-leader-a-nodes-own-log-decides-on-access).
 
 import (
 	"context"

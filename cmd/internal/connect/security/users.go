@@ -2,7 +2,7 @@ package security
 
 // SCRAM users and delegation tokens are stored in the metadata log. This file looks them up for SASL, in the rights of
 // rights.go. A node that is starting or has no leader may have missed changes. Its answers are then provisional, and
-// come with an error that says so (decision 26).
+// come with an error that says so (docs/design/clients.md#without-a-leader-a-nodes-own-log-decides-on-access).
 
 import (
 	"cmp"

@@ -6,7 +6,7 @@ package security
 //
 // Every connection that this node opens to a controller shows who answers there. If an unknown caller claims to be a
 // controller, the node probes the addresses again. Nothing is stored, so a renewed certificate needs no step by the
-// operator. Decision 21 has the reasons.
+// operator. docs/design/raft-quorum.md#who-counts-as-a-controller has the reasons.
 
 import (
 	"bytes"

@@ -21,7 +21,7 @@
 //     directory back to Apache.
 //   - No log wins that ends before a high watermark which somebody has shown.
 //
-// docs/decisions/0032-a-majority-of-sealed-directories.md has the reasons.
+// docs/design/migration.md#sealed-directories-elect-a-log has the reasons.
 package agreement
 
 // The structs with JSON names are stored in notes, and sent between nodes of different releases. Those names must stay.

@@ -3,7 +3,7 @@ package agreement
 // A quorum of YAKt hands its log back to Apache's controllers by committing one last entry, which names them as the
 // voters. A node that was down may miss that entry, and later find Apache's controllers at its peers' addresses. This
 // file decides when that proves the commit. Without a proof the node must not hand back, because YAKt's quorum may
-// still run. See docs/decisions/0031-a-last-entry-hands-back.md.
+// still run. See docs/design/migration.md#a-last-entry-starts-the-rollback.
 
 // ApachePeer is one of Apache's controllers, which a node of YAKt finds at the address of a peer.
 type ApachePeer struct {

@@ -11,7 +11,7 @@ import (
 )
 
 // These files are a model of the whole migration. It has the effects, and takes each decision from the
-// code that a node runs. docs/decisions/0032-a-majority-of-sealed-directories.md says what it assumes.
+// code that a node runs. docs/design/migration.md#the-model-of-the-migration says what it assumes.
 //
 //	world_test.go     logs, volumes and hosts, and the properties
 //	quorums_test.go   Apache's quorum, YAKt's, and a broker

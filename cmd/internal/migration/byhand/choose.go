@@ -2,7 +2,7 @@ package byhand
 
 // `yakt migrate in` gets the directories of one or more of Apache's stopped controllers. This file opens them, chooses
 // the newest log, and decides whether that is proven to have every acknowledged change. As in Raft, each such change is
-// in the logs of a majority. See docs/decisions/0025-a-move-needs-a-complete-log.md.
+// in the logs of a majority. See docs/design/migration.md#an-offline-migration-needs-a-complete-log.
 
 import (
 	"cmp"

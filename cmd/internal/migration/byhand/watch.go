@@ -4,7 +4,7 @@ package byhand
 // the operator which one to stop next, and notices when all have stopped.
 //
 // It also observes the order. If the leader still ran when the others could no longer elect a new one, its directory
-// alone has every acknowledged change. See docs/decisions/0025-a-move-needs-a-complete-log.md.
+// alone has every acknowledged change. See docs/design/migration.md#an-offline-migration-needs-a-complete-log.
 
 import (
 	"context"

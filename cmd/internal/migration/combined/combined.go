@@ -4,7 +4,7 @@
 // A node of YAKt has an id and a port of its own. While it waits, it keeps a copy of their metadata log, the local log.
 // On the operator's command it wins an election among them, and retires them: it makes them store a record that names
 // it as the only voter. Then it writes its own data directory from the local log, and YAKt's other nodes join it.
-// Package election has the rules, and decision 35 the reasons.
+// Package election has the rules, and docs/design/migration.md#an-election-among-combined-nodes the reasons.
 //
 //	combined.go    a waiting node: its start, its end, and how it follows the log
 //	join.go        when it joins a peer that has taken over

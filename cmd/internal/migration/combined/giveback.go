@@ -1,8 +1,8 @@
 package combined
 
 // This file gives the log back to the combined nodes. YAKt's quorum first commits a last entry, whose batch names them
-// as the voters again (decision 31). Then one of YAKt's nodes wins an election among them, serves them the log up to
-// that batch, and resigns, so that they elect one of their own.
+// as the voters again (docs/design/migration.md#a-last-entry-starts-the-rollback). Then one of YAKt's nodes wins an
+// election among them, serves them the log up to that batch, and resigns, so that they elect one of their own.
 
 import (
 	"cmp"

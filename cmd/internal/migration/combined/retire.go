@@ -14,7 +14,7 @@ package combined
 // earlier attempt, which this node then has to finish (see attemptDue).
 //
 // If YAKt continued the log before phase 3 ends, the old voters might still elect a leader, and the cluster would have
-// two active controllers. See docs/decisions/0035-an-election-among-combined-nodes.md.
+// two active controllers. See docs/design/migration.md#an-election-among-combined-nodes.
 
 import (
 	"context"
@@ -245,7 +245,7 @@ func describeWait(t *election.Term) string {
 //
 // The first batch may replace uncommitted records of an earlier leader. The confirmation is a plain append for every
 // voter, because the filler puts it election.Margin offsets further on. That no voter has had a longer uncommitted tail
-// is an accepted assumption; see "The model" in docs/decisions/0035-an-election-among-combined-nodes.md.
+// is an accepted assumption; see docs/design/migration.md#the-model-of-the-election.
 //
 // The voters get these batches only once they are on disk, so that after a crash this node's log is still as new as
 // theirs, and it can win again.

@@ -2,7 +2,7 @@
 //
 // The leader first rehearses on all nodes. It then commits one last entry, which names Apache's voters, and after which
 // YAKt commits nothing. Each node that learns of that entry closes its log, and writes a directory on which Apache's
-// controller can start. See docs/decisions/0031-a-last-entry-hands-back.md.
+// controller can start. See docs/design/migration.md#a-last-entry-starts-the-rollback.
 //
 //	question.go  what the command and the nodes ask each other
 //	command.go   the command: it finds the leader, and asks it to rehearse and to commit

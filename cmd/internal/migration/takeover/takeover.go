@@ -5,7 +5,7 @@
 // The node locks the directory of the stopped controller, rehearses the migration, and seals the directory, so that
 // Apache cannot start on it again. Once a majority has done that, the nodes elect the newest of their logs. The winner
 // converts it to a data directory, and the others join its quorum. Package agreement makes these decisions, and this
-// package carries them out. See docs/decisions/0032-a-majority-of-sealed-directories.md.
+// package carries them out. See docs/design/migration.md#sealed-directories-elect-a-log.
 //
 //	takeover.go   the steps of one node
 //	facts.go      what the node knows, and its form for package agreement

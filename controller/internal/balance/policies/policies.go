@@ -2,9 +2,10 @@
 // broker that has been dead for repair.after. A relief takes replicas off a disk that is fuller than relieve.above.
 // docs/reference/policy-rules.md describes both.
 //
-// A policy moves nothing itself. It sets a goal, and removes the goal when its cause is gone (decision 33). Package
-// balance gets the tasks for those goals from Plan, and asks WhyMoveWaits before it starts each. Nothing here writes to
-// the metadata: each decision is a value that the caller may store.
+// A policy moves nothing itself. It sets a goal, and removes the goal when its cause is gone
+// (docs/design/goals-and-balancer.md#the-balancer-stores-goals-not-plans). Package balance gets the tasks for those
+// goals from Plan, and asks WhyMoveWaits before it starts each. Nothing here writes to the metadata: each decision is a
+// value that the caller may store.
 //
 //	policies.go     what the policies remember, and one pass over all of them
 //	holds.go        the conditions under which no automatic move may start

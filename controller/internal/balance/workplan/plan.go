@@ -1,8 +1,9 @@
 package workplan
 
 // This file describes the cluster to package planner, and turns its result into tasks. A plan is never stored: it is
-// made again after a failover, and whenever the goals or the brokers change (decision 33). It counts running moves and
-// reassignments as done.
+// made again after a failover, and whenever the goals or the brokers change
+// (docs/design/goals-and-balancer.md#the-balancer-stores-goals-not-plans). It counts running moves and reassignments as
+// done.
 
 import (
 	"fmt"

@@ -1,5 +1,6 @@
 // Package demotion is the policy demote.after. It finds a broker that sends heartbeats but keeps clients from writing, has
-// package plan demote it, and ends the demotion once the broker has been healthy for a while (decision 40).
+// package plan demote it, and ends the demotion once the broker has been healthy for a while
+// (docs/design/broker-liveness.md#a-sick-broker-is-demoted).
 //
 //	demotion.go     the rounds of the policy
 //	evidence.go     blames an unreachable leader, and has what speaks against any demotion

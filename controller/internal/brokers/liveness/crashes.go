@@ -8,7 +8,7 @@ package liveness
 //
 // The operating system gives both within a millisecond of the end of a process. A frozen process or a lost machine
 // gives neither, and a fault of one network path gives only one. See
-// docs/decisions/0028-a-crashed-broker-is-fenced-at-once.md.
+// docs/design/broker-liveness.md#a-crashed-broker-is-fenced-early.
 
 import (
 	"time"

@@ -1,7 +1,7 @@
 package liveness
 
 // This file fences a broker as soon as its process has ended (crashes.go), instead of at the end of its session.
-// See docs/decisions/0028-a-crashed-broker-is-fenced-at-once.md. Two things can go wrong:
+// See docs/design/broker-liveness.md#a-crashed-broker-is-fenced-early. Two things can go wrong:
 //
 //   - A partition could pass to a single replica, or to a broker that died unnoticed before. So it retains the crashed broker
 //     unless two successors remain (plan.FenceEarly), and all have proved that they were alive after the crash (proofs.go).

@@ -3,7 +3,7 @@ package liveness
 // This file keeps a stall of this node from fencing healthy brokers. While the process is paused or short of CPU,
 // heartbeats lie unread in its sockets, and its ticks come late. So a session ends only after enough ticks too: the
 // gap between two of them counts for at most a tenth of a session. Each tick counts, so a dead broker is fenced however
-// long the shortage lasts. See docs/decisions/0037-the-quorum-comes-first-in-a-storm.md.
+// long the shortage lasts. See docs/design/broker-liveness.md#the-quorum-comes-first-in-a-storm.
 
 import (
 	"cmp"

@@ -2,7 +2,7 @@ package shared
 
 // This file bounds the memory and the processors that large responses take, such as Metadata for all topics. Such a
 // response is built only when its connection is about to send it, and only a few are built at a time. See
-// docs/decisions/0019-unread-responses-do-not-wait.md.
+// docs/design/clients.md#unread-responses-do-not-wait.
 
 import (
 	"context"

@@ -2,7 +2,7 @@ package shared
 
 // This file keeps topics as the bytes that they have in responses to Metadata and DescribeTopicPartitions, because
 // encoding them takes most of the time of these requests. A layout is one way to encode a topic: a version of
-// Metadata, or the form of DescribeTopicPartitions. See docs/decisions/0017-responses-share-encoded-topics.md.
+// Metadata, or the form of DescribeTopicPartitions. See docs/design/clients.md#responses-share-encoded-topics.
 
 import (
 	"encoding/binary"

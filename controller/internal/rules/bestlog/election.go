@@ -1,6 +1,7 @@
 package bestlog
 
-// This file has the rule of all elections without a clean claim (decision 38). The other replicas truncate their logs to the
+// This file has the rule of all elections without a clean claim
+// (docs/design/elections.md#unclean-recovery-elects-the-best-log). The other replicas truncate their logs to the
 // winner's, which cannot be undone. So a log that is unknown never counts as empty, and only proof overrules the metadata.
 
 import (

@@ -1,7 +1,8 @@
 package bestlog
 
-// This file has the rule for a partition whose metadata may be out of date, as after a restore (decision 44). No replica has
-// a claim, and none is known to be the last leader. So there is no default candidate, no rule for forks and no timer.
+// This file has the rule for a partition whose metadata may be out of date, as after a restore
+// (docs/design/elections.md#a-restore-trusts-no-isr). No replica has a claim, and none is known to be the last leader.
+// So there is no default candidate, no rule for forks and no timer.
 
 import (
 	"cmp"

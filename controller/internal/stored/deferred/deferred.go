@@ -1,8 +1,9 @@
 // Package deferred stores the assignments of replicas to log directories (KIP-858) that a controller has deferred.
 //
 // A broker that returns with a new disk starts its replicas again there, empty, and reports the new directory. While a
-// partition has no leader, its metadata must not name that directory, or the empty replica could be elected (decision
-// 36). But the broker does not repeat a report that was acknowledged, so every later controller has to know it.
+// partition has no leader, its metadata must not name that directory, or the empty replica could be elected
+// (docs/design/elections.md#a-replica-in-a-new-directory-cannot-lead).
+// But the broker does not repeat a report that was acknowledged, so every later controller has to know it.
 //
 // The assignments are therefore stored apart from their partitions, beside the balancer's goals: as configs of a broker
 // that does not exist. Brokers, Apache's controller and older releases keep such configs, and ignore them. Every broker

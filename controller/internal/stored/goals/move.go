@@ -1,7 +1,8 @@
 package goals
 
 // This file describes one move of the balancer. How far a move is, is never stored: it is read from the partition.
-// So a failover, a lost batch and a cancellation by another tool need no case of their own (decision 33).
+// So a failover, a lost batch and a cancellation by another tool need no case of their own
+// (docs/design/goals-and-balancer.md#the-balancer-stores-goals-not-plans).
 
 import (
 	"fmt"

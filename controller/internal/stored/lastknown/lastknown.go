@@ -1,4 +1,5 @@
-// Package lastknown stores the facts about brokers that decide for whom an unclean recovery waits (decision 38).
+// Package lastknown stores the facts about brokers that decide for whom an unclean recovery waits
+// (docs/design/elections.md#unclean-recovery-elects-the-best-log).
 //
 // In KIP-966, the last known ELR has the replicas that left the ISR or the ELR through an unclean restart, since the
 // partition last had min.insync.replicas in sync. The metadata no longer vouches for their logs, but after a crash of all

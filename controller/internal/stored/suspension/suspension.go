@@ -1,5 +1,6 @@
 // Package suspension stores to which broker processes the controllers send no more routine requests, because two of them
-// are unanswered (decision 41). Without that, each new active controller would block two more request handlers.
+// are unanswered (docs/design/broker-liveness.md#one-gate-for-all-queries-to-a-broker). Without that, each new active
+// controller would block two more request handlers.
 //
 // Package brokergate sets and clears the marks. They are configs beside the balancer's goals, which brokers, Apache's
 // controller and older releases keep and ignore:

@@ -5,7 +5,7 @@
 package fair
 
 // This file has the Queue. It is hierarchical fair queueing by the worker's time: a tree of lanes, in which each lane
-// serves the child that has used the least time. See docs/decisions/0018-clients-take-turns.md.
+// serves the child that has used the least time. See docs/design/log-and-writer.md#clients-take-turns.
 
 import (
 	"container/heap"

@@ -6,7 +6,7 @@
 // wins such an election again, and serves a log whose last batch names them as the voters.
 //
 // The package does no I/O. Package combined carries the decisions out, and the tests run them in a model.
-// Decision 35 has the reasons.
+// docs/design/migration.md#an-election-among-combined-nodes has the reasons.
 //
 //	election.go  who votes, and in which epoch a node is a candidate
 //	term.go      what the winner sends to each voter, and when it is done
