@@ -20,9 +20,6 @@ type brokerConfigs struct {
 	cache *brokerinfo.ConfigCache
 	// reader asks for all configs, when a person wants to see them.
 	reader *brokerinfo.ConfigReader
-	// hasAll says that the answers have more than the min.insync.replicas in a broker's file: the value in effect, and
-	// the defaults of topics and groups.
-	hasAll bool
 	// lastWatch is when watch last ran. Only the run loop uses it.
 	lastWatch time.Time
 }
@@ -31,29 +28,22 @@ func newBrokerConfigs(cfg *Config, gate *brokergate.Gate) brokerConfigs {
 	cache := brokerinfo.NewConfigCache(cfg.configsRequest(gate), cfg.Logger)
 	cache.ReadsOnce = cfg.NoPeriodicQueries
 	cache.Reachability = gate.Reachability
+	cache.Scheduler = cfg.Scheduler
 	return brokerConfigs{
 		cache:  cache,
 		reader: &brokerinfo.ConfigReader{Ask: gate.DescribeConfigs},
-		hasAll: cfg.AskConfigs != nil,
 	}
 }
 
-// configsRequest returns the function that asks a broker for its configs, or nil if the Config has none.
+// configsRequest returns the function that asks a broker for its configs, or nil without Config.Brokers.
 func (cfg *Config) configsRequest(gate *brokergate.Gate) func(context.Context, *image.Broker) (brokerinfo.Configs, error) {
-	if cfg.AskConfigs != nil {
-		names := brokerinfo.ConfigNames()
-		return func(ctx context.Context, b *image.Broker) (brokerinfo.Configs, error) {
-			entries, err := gate.DescribeConfigs(ctx, b, names)
-			return brokerinfo.ReadConfigs(entries, names), err
-		}
-	}
-
-	if cfg.AskMinISR == nil {
+	if cfg.Brokers == nil {
 		return nil
 	}
-	return func(ctx context.Context, b *image.Broker) (answer brokerinfo.Configs, err error) {
-		answer.StaticMinISR, err = cfg.AskMinISR(ctx, b)
-		return answer, err
+	names := brokerinfo.ConfigNames()
+	return func(ctx context.Context, b *image.Broker) (brokerinfo.Configs, error) {
+		entries, err := gate.DescribeConfigs(ctx, b, names)
+		return brokerinfo.ReadConfigs(entries, names), err
 	}
 }
 
@@ -65,7 +55,7 @@ func (state *brokerConfigs) watch(img *image.Image, now time.Time, isActive func
 	state.lastWatch = now
 
 	state.cache.Observe(img, now)
-	if state.hasAll && isActive() {
+	if isActive() {
 		state.cache.Refresh(img, now)
 	}
 }
@@ -74,9 +64,6 @@ func (state *brokerConfigs) watch(img *image.Image, now time.Time, isActive func
 func (state *brokerConfigs) defaults(
 	ctx context.Context, img *image.Image, now time.Time,
 ) (broker int32, defaults map[string]string, ok bool) {
-	if !state.hasAll {
-		return 0, nil, false
-	}
 	return state.cache.Defaults(ctx, img, now)
 }
 
@@ -86,16 +73,16 @@ func (state *brokerConfigs) staticMinISRs(img *image.Image) func(broker int32) i
 }
 
 // BrokerMinISRs compares the stored min.insync.replicas with what each broker has reported, by broker id. Only the active
-// controller keeps that up to date, and only with Config.AskConfigs.
+// controller keeps that up to date, and only with Config.Brokers.
 func (c *Controller) BrokerMinISRs() map[int32]report.BrokerMinISR {
-	if !c.brokerConfigs.hasAll {
+	if !c.brokerConfigs.cache.CanAsk() {
 		return nil
 	}
 	return c.brokerConfigs.cache.MinISRs(c.Image())
 }
 
 // AuthorizingBrokers returns the brokers that have an authorizer, each with the evidence. Only the active controller keeps
-// that up to date, and only with Config.AskConfigs.
+// that up to date, and only with Config.Brokers.
 func (c *Controller) AuthorizingBrokers() map[int32]string {
 	return c.brokerConfigs.cache.Authorizers(c.Image())
 }

@@ -17,7 +17,7 @@ func TestActiveControllerFindsABrokerWithALowerMinISR(t *testing.T) {
 		c := startWithOrders(t, func(cfg *Config) {
 			cfg.Clock = time.Now
 			cfg.Settings.SessionTimeout = time.Hour
-			cfg.AskConfigs = func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+			brokersOf(cfg).Configs = func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 				return []kmsg.DescribeConfigsResponseResourceConfig{{Name: configs.MinISR, Value: new("1")}}, nil
 			}
 		})
@@ -40,7 +40,7 @@ func TestPlansKnowTheMinISRInABrokersFile(t *testing.T) {
 		c := startWithOrders(t, func(cfg *Config) {
 			cfg.Clock = time.Now
 			cfg.Settings.SessionTimeout = time.Hour
-			cfg.AskConfigs = func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+			brokersOf(cfg).Configs = func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 				inFile := kmsg.DescribeConfigsResponseResourceConfig{Name: configs.MinISR, Value: new("2")}
 				inFile.Source = kmsg.ConfigSourceStaticBrokerConfig
 				return []kmsg.DescribeConfigsResponseResourceConfig{inFile}, nil

@@ -15,7 +15,7 @@ import (
 	"yakt/controller/report"
 )
 
-// SendingToBroker is for the functions of a Config that query a broker. They call it once they have a connection at which the
+// SendingToBroker is for the methods of Config.Brokers. They call it once they have a connection at which the
 // broker has just answered, and use the result for the request and its response. That context outlives the caller's timeout:
 // a request that hangs occupies one of the broker's request handlers, and only its response shows that the handler is free.
 func SendingToBroker(ctx context.Context) context.Context { return brokergate.Sending(ctx) }
@@ -32,14 +32,7 @@ type querying struct {
 
 func newGate(cfg *Config) *brokergate.Gate {
 	return brokergate.New(brokergate.Config{
-		Transport: brokergate.Transport{
-			LogDirs:  cfg.AskLogDirs,
-			Disks:    cfg.AskDisks,
-			Offsets:  cfg.AskOffsets,
-			Epochs:   cfg.AskEpochs,
-			Configs:  cfg.AskConfigs,
-			Versions: cfg.AskVersions,
-		},
+		Brokers:   cfg.Brokers,
 		Watches:   !cfg.NoPeriodicQueries,
 		Logger:    cfg.Logger,
 		Clock:     cfg.Clock,
@@ -72,7 +65,7 @@ func (c *Controller) storeSuspensions(now time.Time) {
 // the permissions, and forward such reads to the active controller.
 
 // ReplicaSizes returns recent sizes from the balancer's cache, and collects them if necessary. It waits only a few seconds
-// for a broker. If topic is not nil, the sizes are from after its creation. The result is nil without Config.AskLogDirs.
+// for a broker. If topic is not nil, the sizes are from after its creation. The result is nil without Config.Brokers.
 // A standby reports a failure for each broker, because only the active controller may send requests that can block a handler.
 func (c *Controller) ReplicaSizes(ctx context.Context, topic *image.Topic) *report.Sizes {
 	collector := &c.balancing.collector
@@ -99,9 +92,9 @@ func sizesOfStandby(img *image.Image) *report.Sizes {
 }
 
 // BrokerConfigs asks some brokers for all their configs. It waits only a few seconds for a broker. The result is nil without
-// Config.AskConfigs.
+// Config.Brokers.
 func (c *Controller) BrokerConfigs(ctx context.Context, brokers []int32) *report.ConfigAnswers {
-	if !c.brokerConfigs.hasAll {
+	if !c.brokerConfigs.cache.CanAsk() {
 		return nil
 	}
 	return new(c.brokerConfigs.reader.Read(ctx, c.balancing.collector.Runner, c.Image(), brokers))

@@ -41,17 +41,17 @@ func inPooledSite(t *testing.T, ordersHang bool, change func(*Config), test func
 	}
 
 	configure := func(cfg *Config) {
-		listOffsets := cfg.AskOffsets
-		cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+		listOffsets := brokersOf(cfg).Offsets
+		brokersOf(cfg).Offsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 			if err := clients[b.ID].Request(ctx, ordersHang); err != nil {
 				return nil, err
 			}
 			return listOffsets(ctx, b, req)
 		}
-		cfg.AskLogDirs = describeDirs(true)
-		cfg.AskDisks = describeDirs(false)
-		cfg.AskVersions = func(ctx context.Context, b *image.Broker) error { return clients[b.ID].Connect(ctx) }
-		cfg.AskConfigs = func(ctx context.Context, b *image.Broker, _ []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+		brokersOf(cfg).LogDirs = describeDirs(true)
+		brokersOf(cfg).Disks = describeDirs(false)
+		brokersOf(cfg).Versions = func(ctx context.Context, b *image.Broker) error { return clients[b.ID].Connect(ctx) }
+		brokersOf(cfg).Configs = func(ctx context.Context, b *image.Broker, _ []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 			return nil, clients[b.ID].Request(ctx, false)
 		}
 		if change != nil {
@@ -277,8 +277,8 @@ func TestRecoveryWaitsForTheLateAnswersAboutARequiredLog(t *testing.T) {
 
 func TestSlowBrokerThatAlwaysFailsDoesNotKeepAPartitionOffline(t *testing.T) {
 	alwaysFails := func(cfg *Config) {
-		ask := cfg.AskOffsets
-		cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+		ask := brokersOf(cfg).Offsets
+		brokersOf(cfg).Offsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 			resp, err := ask(ctx, b, req)
 			if b.ID == 12 && err == nil {
 				return nil, errors.New("the response is malformed")

@@ -253,7 +253,7 @@ func TestOnlyClientsAreToldOfTheAPIsOfBrokers(t *testing.T) {
 
 // answerWithFile lets each broker answer DescribeConfigs with the properties that read returns as those in its file.
 func answerWithFile(cfg *Config, read func() (map[string]string, error)) {
-	cfg.AskConfigs = func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	brokersOf(cfg).Configs = func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 		file, err := read()
 		var entries []kmsg.DescribeConfigsResponseResourceConfig
 		for name, value := range file {

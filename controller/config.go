@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/controller/transport"
 	"yakt/records"
 )
 
@@ -93,40 +94,11 @@ type Config struct {
 	// broker is then pinged before it is fenced. It must not block, and may be nil.
 	CutOff func() bool
 
-	// The functions from AskLogDirs to AskVersions query a broker. Their errors tell an operator what to change. Those that
-	// return a response of Kafka's protocol should call SendingToBroker. An error can show more by one of these methods:
-	//
-	//	Unanswered()                the request was sent, and has ended without any part of a response
-	//	SilentOnEstablished() bool  the broker has accepted a new connection, and has answered nothing on it; the result says
-	//	                            whether it is silent on an established connection too
-	//	Refused() bool              each further attempt would fail until an operator acts
-
-	// AskLogDirs asks a broker for all its log directories. With nil, the balancer knows no sizes, and works by counts of replicas.
-	AskLogDirs func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
-	// AskDisks asks a broker for its log directories without any partition. With nil, the brokers' disks are
-	// not watched.
-	AskDisks func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
-	// AskConfigs sends DescribeConfigs to a broker for some of its own configs, with their synonyms. Its error tells an
-	// operator what to change. With nil, nothing checks that the brokers apply the stored min.insync.replicas, and
-	// clients are not told the configs that topics and groups may inherit from a broker's file.
-	AskConfigs func(ctx context.Context, b *image.Broker, names []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error)
-	// AskMinISR is used if AskConfigs is nil. It asks a broker for the min.insync.replicas in its own file. Without both,
-	// the balancer assumes that the brokers have the value of the controller's settings.
-	AskMinISR func(ctx context.Context, b *image.Broker) (int, error)
-	// AskOffsets sends ListOffsets to a broker, in the way that AskLogDirs sends its request. With nil, the
-	// balancer trusts an ISR once it has been steady for a while.
-	AskOffsets func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
-	// AskEpochs sends a Fetch to a broker in the same way. It asks where leader epochs end, and gets no records. With nil,
-	// logs are compared by the answers to AskOffsets alone.
-	AskEpochs func(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
-	// AskVersions sends ApiVersions to a broker in the same way. With nil, nothing shows whether a broker whose queries are
-	// suspended still answers its clients.
-	AskVersions func(ctx context.Context, b *image.Broker) error
+	// Brokers queries the brokers for their logs, disks and configs. With nil, the metadata alone decides: the balancer works by
+	// counts of replicas, trusts an ISR once it has been steady for a while, and assumes the controller's min.insync.replicas.
+	Brokers transport.Brokers
 	// NoPeriodicQueries turns off the queries that only watch the brokers. Elections, goals and people still cause queries.
 	NoPeriodicQueries bool
-	// CanAsk returns an error if the settings allow no such request to a broker, for example for lack of credentials.
-	// It must not block. Elections do not wait for such a broker. With nil, all brokers are tried.
-	CanAsk func(b *image.Broker) error
 	// MayReadLogs returns false if a broker is known to deny the controller the logs of a topic. It must not block, and may be nil.
 	MayReadLogs func(img *image.Image, b *image.Broker, topic *image.Topic) bool
 	// Scheduler lets a simulator run the queries to brokers, with their limits and timeouts, in simulated time. It is only for a
@@ -135,7 +107,7 @@ type Config struct {
 
 	// RecoveryTimeout is how long an election waits for the replicas' logs, if no replica is known to have all acknowledged
 	// records. It does not run while a replica that may have the only copy of some is down or starting. With 0, or without
-	// AskOffsets, such elections go by the metadata alone.
+	// Brokers, such elections go by the metadata alone.
 	RecoveryTimeout time.Duration
 	// RecoveryStartupTimeout limits the wait for such a replica, at the risk of its records. With 0 there is no limit.
 	// The replica still gets at least RecoveryTimeout, like any other.

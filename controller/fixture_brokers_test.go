@@ -17,6 +17,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/integration/harness/brokerstub"
 	"yakt/records"
 )
 
@@ -43,6 +44,14 @@ func inSite(t *testing.T, change func(*Config), test func(*site)) {
 		})
 		test(s)
 	})
+}
+
+// brokersOf returns the stub that answers a controller's queries, and gives the config one if it has none.
+func brokersOf(cfg *Config) *brokerstub.Brokers {
+	if cfg.Brokers == nil {
+		cfg.Brokers = new(brokerstub.Brokers)
+	}
+	return cfg.Brokers.(*brokerstub.Brokers)
 }
 
 func (s *site) probe(_ context.Context, addr string, done func(string, error)) {

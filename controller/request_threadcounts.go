@@ -29,7 +29,7 @@ func admitConfigs(c *Controller, op writer.Operation) {
 		return
 	}
 
-	if !c.brokerConfigs.hasAll {
+	if !c.brokerConfigs.cache.CanAsk() {
 		admitClient(c, op)
 		return
 	}

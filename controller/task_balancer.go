@@ -48,7 +48,7 @@ type balancing struct {
 func (b *balancing) configure(cfg *Config, gate *brokergate.Gate, configs *brokerinfo.ConfigCache) {
 	b.collector.Client = gate.Routine()
 	b.collector.RecoveryClient = gate.Recovery()
-	if cfg.AskConfigs != nil || cfg.AskMinISR != nil {
+	if cfg.Brokers != nil {
 		b.collector.Configs = configs
 	}
 	b.collector.Reachability = gate.Reachability

@@ -46,21 +46,17 @@ type recovering struct {
 func (r *recovering) configure(
 	cfg *Config, collector *brokerinfo.Collector, account func(*image.Broker, time.Time) report.Account,
 ) {
-	if cfg.AskOffsets == nil || cfg.RecoveryTimeout <= 0 {
+	if cfg.Brokers == nil || cfg.RecoveryTimeout <= 0 {
 		return
 	}
 
-	canAsk := cfg.CanAsk
-	if canAsk == nil {
-		canAsk = func(*image.Broker) error { return nil }
-	}
 	r.cfg = &recovery.Config{
 		Timeout:    cfg.RecoveryTimeout,
 		Limit:      cfg.RecoveryStartupTimeout,
 		ChecksOnce: cfg.NoPeriodicQueries,
 		Collector:  collector,
 		Account:    account,
-		CanAsk:     canAsk,
+		CanAsk:     cfg.Brokers.CanAsk,
 		MayRead:    cfg.MayReadLogs,
 	}
 }

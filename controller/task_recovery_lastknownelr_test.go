@@ -313,7 +313,7 @@ func TestEachWayOutOfTheWaitWorks(t *testing.T) {
 func TestNobodyWaitsForABrokerThatCannotBeAsked(t *testing.T) {
 	for _, unaskable := range []int32{11, 12} {
 		lacksListener := func(cfg *Config) {
-			cfg.CanAsk = func(b *image.Broker) error {
+			brokersOf(cfg).Refusal = func(b *image.Broker) error {
 				if b.ID == unaskable {
 					return errors.New("no such listener")
 				}

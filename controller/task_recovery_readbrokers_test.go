@@ -27,7 +27,7 @@ func (o *blackout) crashWithControllers() {
 func TestNoTimerSkipsARequiredReplicaThatWasReadBefore(t *testing.T) {
 	for name, obstruct := range map[string]func(*blackout){
 		"requests time out": func(o *blackout) { o.fail(context.DeadlineExceeded, 12) },
-		"logins fail":       func(o *blackout) { o.fail(failedLogin{}, 12) },
+		"logins fail":       func(o *blackout) { o.fail(errFailedLogin, 12) },
 		"a new controller has never reached it": func(o *blackout) {
 			o.fail(syscall.EHOSTUNREACH, 12)
 			o.failOver()

@@ -45,7 +45,7 @@ func inBlackout(t *testing.T, change func(*Config), test func(*blackout)) {
 	configure := func(cfg *Config) {
 		cfg.Settings.MinISR = 2
 		cfg.RecoveryTimeout = time.Minute
-		cfg.AskOffsets = o.listOffsets
+		brokersOf(cfg).Offsets = o.listOffsets
 		if change != nil {
 			change(cfg)
 		}
@@ -315,8 +315,8 @@ func TestChangeAtTheEndOfTheWaitMakesNoElectionBlind(t *testing.T) {
 
 // answerSlowly lets each request to a broker take two seconds.
 func answerSlowly(cfg *Config) {
-	ask := cfg.AskOffsets
-	cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	ask := brokersOf(cfg).Offsets
+	brokersOf(cfg).Offsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 		select {
 		case <-time.After(2 * time.Second):
 		case <-ctx.Done():
@@ -338,8 +338,8 @@ func TestRequestWithShortTimeoutOutlastsTheFirstQuestions(t *testing.T) {
 func TestFailedRetryDoesNotCostAnUnfinishedAnswer(t *testing.T) {
 	var interrupted atomic.Bool
 	failsAfterItsEnd := func(cfg *Config) {
-		ask := cfg.AskOffsets
-		cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+		ask := brokersOf(cfg).Offsets
+		brokersOf(cfg).Offsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 			resp, err := ask(ctx, b, req)
 			switch {
 			case b.ID != 12 || err != nil:

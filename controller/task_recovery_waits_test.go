@@ -15,14 +15,12 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/transport"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
-type failedLogin struct{}
-
-func (failedLogin) Error() string { return "wrong password" }
-func (failedLogin) Refused() bool { return true }
+var errFailedLogin error = transport.RefusalError{Err: errors.New("wrong password")}
 
 // wantObstacle checks that the report gives a reason why each broker cannot be asked.
 func (o *blackout) wantObstacle(reason string) {
@@ -47,7 +45,9 @@ func TestCleanRestartOfAllBrokersDoesNotWait(t *testing.T) {
 }
 
 func TestClusterWithoutCredentialsDoesNotWait(t *testing.T) {
-	noCredentials := func(cfg *Config) { cfg.CanAsk = func(*image.Broker) error { return errors.New("no such listener") } }
+	noCredentials := func(cfg *Config) {
+		brokersOf(cfg).Refusal = func(*image.Broker) error { return errors.New("no such listener") }
+	}
 	inBlackout(t, noCredentials, func(o *blackout) {
 		o.kill(13, 12, 11)
 		o.failOver()
@@ -85,7 +85,7 @@ func TestSilenceEndsNoWaitWithoutAFullCalmMinuteOfThisTerm(t *testing.T) {
 		"half a minute":        func(o *blackout) { block(o); o.wait(30); o.kill(13, 12, 11) },
 		"an earlier term":      func(o *blackout) { block(o); o.wait(90); o.kill(13, 12, 11); o.failOver() },
 		"an earlier answer":    func(o *blackout) { o.wait(3); block(o); o.wait(370); o.kill(13, 12, 11) },
-		"refusals before":      func(o *blackout) { o.fail(failedLogin{}, 11, 12, 13); o.wait(90); o.kill(13, 12, 11); block(o) },
+		"refusals before":      func(o *blackout) { o.fail(errFailedLogin, 11, 12, 13); o.wait(90); o.kill(13, 12, 11); block(o) },
 		"all go down together": func(o *blackout) { o.wait(3); o.failOver(); block(o); o.kill(13, 12, 11) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -105,7 +105,7 @@ func TestSilenceEndsNoWaitWithoutAFullCalmMinuteOfThisTerm(t *testing.T) {
 
 func TestWrongCredentialsCostTenSeconds(t *testing.T) {
 	for reason, obstruct := range map[string]func(*blackout){
-		"wrong password": func(o *blackout) { o.fail(failedLogin{}, 11, 12, 13) },
+		"wrong password": func(o *blackout) { o.fail(errFailedLogin, 11, 12, 13) },
 		"allow Describe": func(o *blackout) { o.change(func() { o.denied = true }) },
 	} {
 		inBlackout(t, nil, func(o *blackout) {
@@ -124,9 +124,9 @@ func TestWrongCredentialsCostTenSeconds(t *testing.T) {
 func TestRefusalsWithBreaksDoNotEndTheWait(t *testing.T) {
 	inBlackout(t, nil, func(o *blackout) {
 		o.beginWait()
-		o.fail(failedLogin{}, 13)
+		o.fail(errFailedLogin, 13)
 		o.boot(13, 100)
-		for _, failure := range slices.Repeat([]error{failedLogin{}, syscall.ECONNREFUSED}, 3) {
+		for _, failure := range slices.Repeat([]error{errFailedLogin, syscall.ECONNREFUSED}, 3) {
 			o.fail(failure, 13)
 			o.wantLeaderAfter(7, records.NoLeader)
 		}
@@ -162,8 +162,8 @@ func TestTimeWithoutTheLastLeaderDoesNotCount(t *testing.T) {
 
 func TestBrokerThatNeedsLongerThanOneRequestIsHeard(t *testing.T) {
 	needsEightSeconds := func(cfg *Config) {
-		ask := cfg.AskOffsets
-		cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+		ask := brokersOf(cfg).Offsets
+		brokersOf(cfg).Offsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 			select {
 			case <-time.After(8 * time.Second):
 				return ask(ctx, b, req)
@@ -183,8 +183,8 @@ func TestBrokerThatNeedsLongerThanOneRequestIsHeard(t *testing.T) {
 // delayAnswers lets broker 13 take some time for each kind of ListOffsets request that it gets.
 func delayAnswers(delayOf func(what int64) time.Duration) func(*Config) {
 	return func(cfg *Config) {
-		ask := cfg.AskOffsets
-		cfg.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+		ask := brokersOf(cfg).Offsets
+		brokersOf(cfg).Offsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 			resp, err := ask(ctx, b, req)
 			if b.ID != 13 || err != nil {
 				return resp, err

@@ -93,7 +93,7 @@ func TestNewClusterAdoptsTheMinISRInItsBrokersFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startWithOrders(t, func(cfg *Config) {
 			withoutMinISR(cfg)
-			cfg.AskConfigs = func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+			brokersOf(cfg).Configs = func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 				inFile := kmsg.DescribeConfigsResponseResourceConfig{Name: configs.MinISR, Value: new("3")}
 				inFile.Source = kmsg.ConfigSourceStaticBrokerConfig
 				return []kmsg.DescribeConfigsResponseResourceConfig{inFile}, nil

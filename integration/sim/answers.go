@@ -1,13 +1,17 @@
 package sim
 
 import (
+	"cmp"
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/transport"
 )
 
 // Brokers answer the controller's pings, and its questions about their logs. They tell no more than Apache's: no
@@ -70,43 +74,99 @@ func (n *node) pinger() func(context.Context, *image.Broker, func(proved bool)) 
 	}
 }
 
-// versions returns controller.Config.AskVersions.
-func (w *world) versions() func(context.Context, *image.Broker) error {
-	if w.offsets() == nil {
-		return nil
-	}
-	return func(ctx context.Context, asked *image.Broker) error { return w.broker(asked.ID).answerVersions(ctx) }
-}
+// brokerClient is the transport.Brokers of all controllers.
+type brokerClient struct{ *world }
 
-// offsets returns controller.Config.AskOffsets.
-func (w *world) offsets() func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+// brokerClient returns controller.Config.Brokers. Without unclean recovery, the controllers of Chaos query nobody.
+func (w *world) brokerClient() transport.Brokers {
 	if w.scenario == Chaos && w.recoveryTimeout == 0 {
 		return nil
 	}
-	return func(ctx context.Context, asked *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
-		b := w.broker(asked.ID)
-		work := b.handicaps.overload
-		if readsLogs(req) {
-			work += b.handicaps.coldDisk
-		}
-		if err := b.receive(ctx, waitsForLogs, work); err != nil {
-			return nil, err
-		}
+	return brokerClient{w}
+}
 
-		resp := &kmsg.ListOffsetsResponse{ThrottleMillis: b.throttleMillis()}
-		for _, topic := range req.Topics {
-			t, exists := w.oracle.head.TopicByName(topic.Topic)
-			if !exists {
-				continue
-			}
-			out := kmsg.ListOffsetsResponseTopic{Topic: topic.Topic}
-			for _, p := range topic.Partitions {
-				out.Partitions = append(out.Partitions, b.listOffset(partitionKey{t.ID, p.Partition}, p))
-			}
-			resp.Topics = append(resp.Topics, out)
-		}
-		return resp, nil
+// CanAsk implements transport.Brokers.
+func (brokerClient) CanAsk(*image.Broker) error { return nil }
+
+// AskVersions implements transport.Brokers.
+func (w brokerClient) AskVersions(ctx context.Context, asked *image.Broker) error {
+	return w.broker(asked.ID).answerVersions(ctx)
+}
+
+// AskLogDirs implements transport.Brokers.
+func (w brokerClient) AskLogDirs(ctx context.Context, asked *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	return w.describeLogDirs(ctx, asked, waitsForLogs)
+}
+
+// AskDisks implements transport.Brokers.
+func (w brokerClient) AskDisks(ctx context.Context, asked *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	return w.describeLogDirs(ctx, asked, fromMemory)
+}
+
+func (w *world) describeLogDirs(ctx context.Context, asked *image.Broker, needs requestKind) (*kmsg.DescribeLogDirsResponse, error) {
+	b := w.broker(asked.ID)
+	if err := b.receive(ctx, needs, 0); err != nil {
+		return nil, err
 	}
+	var dir kmsg.DescribeLogDirsResponseDir
+	dir.TotalBytes, dir.UsableBytes = b.space()
+	for _, r := range b.storage.replicas {
+		t, exists := w.oracle.head.Topic(r.key.topic)
+		if !exists {
+			continue
+		}
+		log := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.key.id, Size: int64(r.held()) * recordBytes}
+		dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
+			Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{log},
+		})
+	}
+	return &kmsg.DescribeLogDirsResponse{ThrottleMillis: b.throttleMillis(), Dirs: []kmsg.DescribeLogDirsResponseDir{dir}}, nil
+}
+
+// AskConfigs implements transport.Brokers. A broker's only config is min.insync.replicas.
+func (w brokerClient) AskConfigs(ctx context.Context, asked *image.Broker, _ []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	if err := w.broker(asked.ID).receive(ctx, fromMemory, 0); err != nil {
+		return nil, err
+	}
+	if w.minISRInFiles != 0 && w.refusesQuestions() {
+		return nil, kerr.ClusterAuthorizationFailed
+	}
+
+	inFile := strconv.Itoa(cmp.Or(w.minISRInFiles, int(w.settings.MinISR), 1))
+	stored, _ := w.oracle.head.Config(image.ConfigBroker, "", configs.MinISR)
+	return []kmsg.DescribeConfigsResponseResourceConfig{{
+		Name:  configs.MinISR,
+		Value: new(cmp.Or(stored, inFile)),
+		ConfigSynonyms: []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
+			{Name: configs.MinISR, Value: &inFile, Source: kmsg.ConfigSourceStaticBrokerConfig},
+		},
+	}}, nil
+}
+
+// AskOffsets implements transport.Brokers.
+func (w brokerClient) AskOffsets(ctx context.Context, asked *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	b := w.broker(asked.ID)
+	work := b.handicaps.overload
+	if readsLogs(req) {
+		work += b.handicaps.coldDisk
+	}
+	if err := b.receive(ctx, waitsForLogs, work); err != nil {
+		return nil, err
+	}
+
+	resp := &kmsg.ListOffsetsResponse{ThrottleMillis: b.throttleMillis()}
+	for _, topic := range req.Topics {
+		t, exists := w.oracle.head.TopicByName(topic.Topic)
+		if !exists {
+			continue
+		}
+		out := kmsg.ListOffsetsResponseTopic{Topic: topic.Topic}
+		for _, p := range topic.Partitions {
+			out.Partitions = append(out.Partitions, b.listOffset(partitionKey{t.ID, p.Partition}, p))
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	return resp, nil
 }
 
 // readsLogs reports whether a request needs the disk. A broker has the starts, ends and epochs of its logs in memory.
@@ -139,30 +199,28 @@ func (b *broker) listOffset(key partitionKey, asked kmsg.ListOffsetsRequestTopic
 	return answer
 }
 
-// epochs returns controller.Config.AskEpochs.
-func (w *world) epochs() func(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+// AskEpochs implements transport.Brokers.
+func (w brokerClient) AskEpochs(ctx context.Context, asked *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	if w.obstacles.noFetch {
-		return nil
+		return nil, transport.ErrNotAsked
 	}
-	return func(ctx context.Context, asked *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
-		b := w.broker(asked.ID)
-		if err := b.receive(ctx, waitsForLogs, b.handicaps.overload); err != nil {
-			return nil, err
-		}
+	b := w.broker(asked.ID)
+	if err := b.receive(ctx, waitsForLogs, b.handicaps.overload); err != nil {
+		return nil, err
+	}
 
-		resp := &kmsg.FetchResponse{ThrottleMillis: b.throttleMillis()}
-		if resp.ThrottleMillis > 0 {
-			return resp, nil // As in Kafka, the response to a throttled Fetch is empty.
-		}
-		for _, topic := range req.Topics {
-			out := kmsg.FetchResponseTopic{TopicID: topic.TopicID}
-			for _, p := range topic.Partitions {
-				out.Partitions = append(out.Partitions, b.endOfEpoch(partitionKey{topic.TopicID, p.Partition}, p))
-			}
-			resp.Topics = append(resp.Topics, out)
-		}
-		return resp, nil
+	resp := &kmsg.FetchResponse{ThrottleMillis: b.throttleMillis()}
+	if resp.ThrottleMillis > 0 {
+		return resp, nil // As in Kafka, the response to a throttled Fetch is empty.
 	}
+	for _, topic := range req.Topics {
+		out := kmsg.FetchResponseTopic{TopicID: topic.TopicID}
+		for _, p := range topic.Partitions {
+			out.Partitions = append(out.Partitions, b.endOfEpoch(partitionKey{topic.TopicID, p.Partition}, p))
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	return resp, nil
 }
 
 // endOfEpoch answers a Fetch beyond the end of a log, with the offset at which the sender's last epoch ends.

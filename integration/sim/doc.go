@@ -315,8 +315,7 @@
 //
 // # Limits
 //
-// The tests with records have no failed disks and no certificates. No controller sends DescribeConfigs through its gate, and only
-// in the scenarios with goals does it probe the brokers. In TestPolicies, a broker has one log directory and keeps
+// The tests with records have no failed disks and no certificates. In TestPolicies, a broker has one log directory and keeps
 // running when it is full. The simulator calls the functions that decide a health status or an event, but not the code that
 // collects facts from other controllers or stores the history. Its quorum changes only after every voter has the previous
 // change. It also excludes these real effects:

@@ -58,12 +58,7 @@ func (n *node) boot() {
 		MaxBatch:     w.maxBatch,
 		OlderCluster: n.olderCluster,
 		ProbeBroker:  n.prober(),
-		AskLogDirs:   w.logDirs(waitsForLogs),
-		AskDisks:     w.logDirs(fromMemory),
-		AskMinISR:    w.askMinISR(),
-		AskOffsets:   w.offsets(),
-		AskEpochs:    w.epochs(),
-		AskVersions:  w.versions(),
+		Brokers:      w.brokerClient(),
 
 		Scheduler:              n.tasks,
 		PingRegistered:         n.pinger(),

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -9,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
@@ -257,48 +255,6 @@ func (w *world) setConfig(kind int8, resource, name, value string) {
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
 	}}
 	w.carryOut(req, func() bool { set, _ := w.oracle.head.Config(kind, resource, name); return set == value })
-}
-
-// logDirs returns controller.Config.AskLogDirs or AskDisks.
-func (w *world) logDirs(needs requestKind) func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
-	if w.moves == nil {
-		return nil
-	}
-	return func(ctx context.Context, asked *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
-		b := w.broker(asked.ID)
-		if err := b.receive(ctx, needs, 0); err != nil {
-			return nil, err
-		}
-		var dir kmsg.DescribeLogDirsResponseDir
-		dir.TotalBytes, dir.UsableBytes = b.space()
-		for _, r := range b.storage.replicas {
-			t, exists := w.oracle.head.Topic(r.key.topic)
-			if !exists {
-				continue
-			}
-			log := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.key.id, Size: int64(r.held()) * recordBytes}
-			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
-				Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{log},
-			})
-		}
-		return &kmsg.DescribeLogDirsResponse{ThrottleMillis: b.throttleMillis(), Dirs: []kmsg.DescribeLogDirsResponseDir{dir}}, nil
-	}
-}
-
-// askMinISR returns controller.Config.AskMinISR. It takes no time, and runs on another goroutine while the simulation waits.
-func (w *world) askMinISR() func(context.Context, *image.Broker) (int, error) {
-	if w.minISRInFiles == 0 {
-		return nil
-	}
-	return func(_ context.Context, asked *image.Broker) (int, error) {
-		switch {
-		case !w.broker(asked.ID).serves():
-			return 0, errNoBroker
-		case w.moves.shy:
-			return 0, kerr.ClusterAuthorizationFailed
-		}
-		return w.minISRInFiles, nil
-	}
 }
 
 // checkHandover checks that the successor of a working leader has its records. Without offsets, the

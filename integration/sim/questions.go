@@ -7,9 +7,11 @@ package sim
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"yakt/controller"
+	"yakt/controller/transport"
 )
 
 const (
@@ -46,27 +48,14 @@ func (l *load) responseTime() time.Duration { return l.queueTime + l.throttleTim
 
 func (b *broker) throttleMillis() int32 { return int32(b.load.throttleTime.Milliseconds()) }
 
-// These are the errors of the controller's client. controller.Config describes their methods.
+// These are the errors of the controller's client.
 var (
-	errNoBroker = errors.New("connection refused")
-	errNoRoute  = errors.New("no such host")
+	errNoBroker   = errors.New("connection refused")
+	errNoRoute    = errors.New("no such host")
+	errLogin      = transport.RefusalError{Err: errors.New("authentication failed")}
+	errSilent     = transport.SilentError{Err: fmt.Errorf("it accepts connections, but does not answer: %w", context.DeadlineExceeded), OnEstablished: true}
+	errUnanswered = transport.UnansweredError{Err: errors.New("the connection has ended")}
 )
-
-type loginError struct{}
-
-func (loginError) Error() string { return "authentication failed" }
-func (loginError) Refused() bool { return true }
-
-type silentError struct{}
-
-func (silentError) Error() string             { return "it accepts connections, but does not answer" }
-func (silentError) Unwrap() error             { return context.DeadlineExceeded }
-func (silentError) SilentOnEstablished() bool { return true }
-
-type unansweredError struct{}
-
-func (unansweredError) Error() string { return "the connection has ended" }
-func (unansweredError) Unanswered()   {}
 
 // answerVersions returns once the broker has answered ApiVersions.
 func (b *broker) answerVersions(ctx context.Context) error {
@@ -80,12 +69,12 @@ func (b *broker) answerVersions(ctx context.Context) error {
 		return errNoRoute
 	case b.sickness.threadsBlocked && b.serves():
 		w.sleep(ctx, forever)
-		return silentError{}
+		return errSilent
 	case !b.listens():
 		return errNoBroker
 	case b.rejectsLogins():
 		w.count("logins rejected")
-		return loginError{}
+		return errLogin
 	}
 
 	incarnation := b.incarnation
@@ -95,7 +84,7 @@ func (b *broker) answerVersions(ctx context.Context) error {
 	}
 	if !w.sleep(ctx, wait) {
 		w.count("questions timed out")
-		return silentError{}
+		return errSilent
 	}
 	if b.incarnation != incarnation {
 		return errNoBroker
@@ -122,12 +111,12 @@ func (b *broker) receive(ctx context.Context, kind requestKind, work time.Durati
 		b.blockHandler()
 		for closesAt := w.now + maxIdle; b.load.logsLocked && isConnected(); w.sleep(ctx, time.Second) {
 			if w.now >= closesAt {
-				return unansweredError{}
+				return errUnanswered
 			}
 		}
 	}
 	if !isConnected() {
-		return unansweredError{}
+		return errUnanswered
 	}
 	return nil
 }

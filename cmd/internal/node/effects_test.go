@@ -60,7 +60,6 @@ var leftUnset = map[string]string{
 	"controller.Config.Rand":      onlyForTests,
 	"controller.Config.MaxBatch":  onlyForTests,
 	"controller.Config.Scheduler": onlyForTests,
-	"controller.Config.AskMinISR": "only the simulator sets it, in the place of AskConfigs",
 	"controller.Config.Waiting":   "persistWaitingBrokers reads it from a file that a new directory lacks",
 
 	"plan.Settings.ClusterID":     "the controller takes it from the log",

@@ -11,6 +11,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/report"
+	"yakt/controller/transport"
 	"yakt/records"
 )
 
@@ -86,7 +87,7 @@ func (a *access) observe(img *image.Image, b *image.Broker, account report.Accou
 	switch {
 	case reach.LastErr == nil:
 		a.lastErr = nil
-	case brokerinfo.IsRefusal(reach.LastErr) || (a.failingFor >= reportAfter && reach.FailedAt.Sub(reach.FailingSince) >= reportAfter):
+	case transport.IsRefusal(reach.LastErr) || (a.failingFor >= reportAfter && reach.FailedAt.Sub(reach.FailingSince) >= reportAfter):
 		a.lastErr = fmt.Errorf("cannot fetch the offsets of broker %d: %w", b.ID, reach.LastErr)
 	}
 

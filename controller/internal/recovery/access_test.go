@@ -12,6 +12,7 @@ import (
 	"yakt/controller/internal/brokers/brokergate"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/report"
+	"yakt/integration/harness/brokerstub"
 	"yakt/records"
 )
 
@@ -39,7 +40,7 @@ func newWatchedBroker() *watchedBroker {
 	listOffsets := func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 		return nil, w.outcome
 	}
-	w.gate = brokergate.New(brokergate.Config{Transport: brokergate.Transport{Offsets: listOffsets}, Clock: func() time.Time { return w.now }})
+	w.gate = brokergate.New(brokergate.Config{Brokers: &brokerstub.Brokers{Offsets: listOffsets}, Clock: func() time.Time { return w.now }})
 	w.Recovery = New(Config{
 		Collector: &brokerinfo.Collector{Reachability: w.gate.Reachability},
 		Account:   func(*image.Broker, time.Time) report.Account { return report.Account{Condition: w.condition} },

@@ -13,6 +13,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/plan"
+	"yakt/controller/transport"
 )
 
 const (
@@ -230,7 +231,7 @@ func requestTimeout(failingFor time.Duration) time.Duration {
 // readFailure notes that a broker has not answered about some partitions at all.
 func (r *Recovery) readFailure(img *image.Image, b *image.Broker, subjects []subject, err error, now time.Time) {
 	r.noteFailure(img, b, now)
-	failure := brokerinfo.LogAnswer{Err: err, Refused: brokerinfo.IsRefusal(err)}
+	failure := brokerinfo.LogAnswer{Err: err, Refused: transport.IsRefusal(err)}
 	for _, s := range subjects {
 		s.read(b, &failure, now)
 	}
@@ -289,7 +290,7 @@ func (s *subject) read(b *image.Broker, response *brokerinfo.LogAnswer, now time
 		return // A later process of the broker has been asked meanwhile.
 	}
 	keepsRefusing := w.logRequests[i].noteRefusal(response.Refused, now)
-	denied := keepsRefusing && !brokerinfo.IsRefusal(response.Err)
+	denied := keepsRefusing && !transport.IsRefusal(response.Err)
 	withheld := brokerinfo.IsWithheld(response.Err)
 	if response.Err == nil {
 		w.forgetRequest(b.ID)

@@ -15,6 +15,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/plan"
+	"yakt/integration/harness/brokerstub"
 	"yakt/records"
 )
 
@@ -225,7 +226,7 @@ func newFakeBrokers(t *testing.T, partitions int32, b behavior) *fakeBrokers {
 
 	cfg := withoutRequests
 	cfg.CanAsk = func(*image.Broker) error { return nil }
-	gate := brokergate.New(brokergate.Config{Transport: brokergate.Transport{Offsets: f.ListOffsets, Epochs: f.FetchEpochs}})
+	gate := brokergate.New(brokergate.Config{Brokers: &brokerstub.Brokers{Offsets: f.ListOffsets, Epochs: f.FetchEpochs}})
 	cfg.Collector = &brokerinfo.Collector{Client: gate.Routine(), Reachability: gate.Reachability, Runner: f}
 	f.Recovery = New(cfg, f.view.Now)
 	f.view.Inquiry.Status = func(b *image.Broker) bestlog.BrokerStatus { return f.Status(b, f.view.Now) }

@@ -5,9 +5,12 @@ package handlerpool
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"sync"
 	"time"
+
+	"yakt/controller/transport"
 )
 
 const (
@@ -100,15 +103,8 @@ type Client struct {
 	established bool
 }
 
-type unansweredError struct{ error }
-
-func (unansweredError) Unanswered() {}
-
-type silentError struct{ onEstablished bool }
-
-func (silentError) Error() string               { return "it accepts connections, but does not answer" }
-func (silentError) Unwrap() error               { return context.DeadlineExceeded }
-func (e silentError) SilentOnEstablished() bool { return e.onEstablished }
+// errSilent is the cause of a transport.SilentError.
+var errSilent = fmt.Errorf("it accepts connections, but does not answer: %w", context.DeadlineExceeded)
 
 // Connect returns once the broker has answered ApiVersions.
 func (c *Client) Connect(ctx context.Context) error {
@@ -129,7 +125,7 @@ func (c *Client) Connect(ctx context.Context) error {
 	case b.faults.NetworkDown:
 		return ctx.Err()
 	}
-	return silentError{onEstablished: c.established}
+	return transport.SilentError{Err: errSilent, OnEstablished: c.established}
 }
 
 // Disconnect closes the idle connection.
@@ -165,7 +161,7 @@ func (c *Client) Request(ctx context.Context, touchesSickDisk bool) error {
 	defer stop()
 	b.await(working, func() bool { return false })
 	if !b.await(ctx, func() bool { return !isLost && !hangs() && !b.faults.NetworkDown }) {
-		return unansweredError{io.EOF}
+		return transport.UnansweredError{Err: io.EOF}
 	}
 	return nil
 }

@@ -32,6 +32,7 @@ import (
 	"yakt/cmd/internal/connect/dialer"
 	"yakt/controller"
 	"yakt/controller/image"
+	"yakt/controller/transport"
 	"yakt/wire/ssl"
 )
 
@@ -173,15 +174,15 @@ func (bc *Client) ReloadCertificates() error {
 	return nil
 }
 
-// AskLogDirs asks a broker for its log directories, with the sizes of all replicas in them. It implements
-// controller.Config.AskLogDirs.
+var _ transport.Brokers = (*Client)(nil)
+
+// AskLogDirs asks a broker for its log directories, with the sizes of all replicas in them.
 func (bc *Client) AskLogDirs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	var allTopics []kmsg.DescribeLogDirsRequestTopic // In this request, nil means all, and an empty list means none.
 	return bc.describeLogDirs(ctx, b, allTopics)
 }
 
-// AskDisks asks a broker how full its log directories are, without any replicas. It implements
-// controller.Config.AskDisks.
+// AskDisks asks a broker how full its log directories are, without any replicas.
 func (bc *Client) AskDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	noTopics := []kmsg.DescribeLogDirsRequestTopic{}
 	return bc.describeLogDirs(ctx, b, noTopics)
@@ -204,8 +205,7 @@ func (bc *Client) describeLogDirs(
 	return dirs, kerr.ErrorForCode(dirs.ErrorCode)
 }
 
-// AskOffsets sets the timeout and the version of a ListOffsets request, and sends it to a broker. It implements
-// controller.Config.AskOffsets.
+// AskOffsets sets the timeout and the version of a ListOffsets request, and sends it to a broker.
 func (bc *Client) AskOffsets(
 	ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest,
 ) (*kmsg.ListOffsetsResponse, error) {
@@ -219,7 +219,7 @@ func (bc *Client) AskOffsets(
 	return offsets, nil
 }
 
-// AskEpochs sends a Fetch to a broker. It implements controller.Config.AskEpochs.
+// AskEpochs sends a Fetch to a broker.
 func (bc *Client) AskEpochs(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	resp, _, err := bc.request(ctx, b, req, fetchWithTopicIDs)
 	if err != nil {
@@ -228,7 +228,7 @@ func (bc *Client) AskEpochs(ctx context.Context, b *image.Broker, req *kmsg.Fetc
 	return resp.(*kmsg.FetchResponse), nil
 }
 
-// AskVersions returns once a broker has answered ApiVersions. It implements controller.Config.AskVersions.
+// AskVersions returns once a broker has answered ApiVersions.
 func (bc *Client) AskVersions(ctx context.Context, b *image.Broker) error {
 	c, err := bc.connect(ctx, b)
 	if err == nil {
@@ -249,7 +249,7 @@ func (bc *Client) request(
 	if !c.offers(kmsg.Key(req.Key()), minVersion) {
 		bc.pool.put(b, c)
 		err := fmt.Errorf("its listener %s supports no version of %s that YAKt can use", c.listener, kmsg.NameForKey(req.Key()))
-		return nil, "", refusalError{err}
+		return nil, "", transport.RefusalError{Err: err}
 	}
 
 	ctx = controller.SendingToBroker(ctx)

@@ -18,7 +18,7 @@ import (
 // describeConfigsWithSynonyms is the first version of DescribeConfigs that lists the overridden values too (KIP-226).
 const describeConfigsWithSynonyms = 1
 
-// AskConfigs asks a broker for some of its own configs, with their synonyms. It implements controller.Config.AskConfigs.
+// AskConfigs asks a broker for some of its own configs, with their synonyms.
 func (bc *Client) AskConfigs(
 	ctx context.Context, b *image.Broker, names []string,
 ) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {

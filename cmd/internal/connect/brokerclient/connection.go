@@ -18,6 +18,7 @@ import (
 	"yakt/cmd/internal/connect/dialer"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/image"
+	"yakt/controller/transport"
 	"yakt/raftlog/link"
 	"yakt/wire"
 )
@@ -88,7 +89,7 @@ func (c *connection) query(ctx context.Context, req kmsg.Request) (kmsg.Response
 	watched := &watchedConn{Conn: c.Conn}
 	resp, err := exchange(ctx, watched, req)
 	if err != nil && !watched.received {
-		return nil, unansweredError{err}
+		return nil, transport.UnansweredError{Err: err}
 	}
 	return resp, err
 }
@@ -114,12 +115,12 @@ func exchange(ctx context.Context, conn net.Conn, req kmsg.Request) (kmsg.Respon
 func (bc *Client) connect(ctx context.Context, b *image.Broker) (*connection, error) {
 	// Whoever may use the HTTP API has chosen the addresses of such a broker, and must not get the credentials.
 	if b.Manual() {
-		return nil, refusalError{errors.New("it was registered through YAKt's HTTP API, " +
+		return nil, transport.RefusalError{Err: errors.New("it was registered through YAKt's HTTP API, " +
 			"so the controller does not connect to it or send it credentials")}
 	}
 
 	if err := bc.CanAsk(b); err != nil {
-		return nil, refusalError{err}
+		return nil, transport.RefusalError{Err: err}
 	}
 	return bc.reuseOrConnect(ctx, b, bc.addressesOn(b, bc.Routes(b)[0]))
 }
@@ -139,8 +140,8 @@ func (bc *Client) reuseOrConnect(ctx context.Context, b *image.Broker, addresses
 		return c, nil
 	}
 
-	if errors.As(newErr, new(silentError)) && idleErr != errNotReusable {
-		return nil, silentError{error: newErr, onEstablished: true}
+	if transport.IsSilence(newErr) && idleErr != errNotReusable {
+		return nil, transport.SilentError{Err: newErr, OnEstablished: true}
 	}
 	return nil, newErr
 }
@@ -207,7 +208,7 @@ func (bc *Client) connectToAny(ctx context.Context, broker int32, addresses []ad
 		switch {
 		case errors.As(err, new(wrongBrokerError)):
 			wrongBroker = err
-		case !errors.As(unreachable, new(silentError)):
+		case !transport.IsSilence(unreachable):
 			// An address that accepts connections says more about the broker than one that is closed to this node.
 			unreachable = err
 		}
@@ -231,7 +232,7 @@ func (bc *Client) connectAndIdentify(ctx context.Context, broker int32, at addre
 	d.OnAccepted = func() { accepted = true }
 	explain := func(err error) error {
 		if accepted && ctx.Err() != nil {
-			return silentError{error: fmt.Errorf("its listener %s accepts connections, but does not answer: %w", at.Name, ctx.Err())}
+			return transport.SilentError{Err: fmt.Errorf("its listener %s accepts connections, but does not answer: %w", at.Name, ctx.Err())}
 		}
 		return listenerError(at.Name, err)
 	}
@@ -257,7 +258,7 @@ func (bc *Client) connectAndIdentify(ctx context.Context, broker int32, at addre
 // rejected credentials as a refusal.
 func listenerError(listener string, err error) error {
 	if dialer.RejectsCredentials(err) {
-		err = refusalError{err}
+		err = transport.RefusalError{Err: err}
 	}
 	return fmt.Errorf("its listener %s: %w; check %s and %s", listener, err, config.BrokerClientListenerKey, config.BrokerClientConfigKey)
 }

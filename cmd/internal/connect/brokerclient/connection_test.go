@@ -11,21 +11,22 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/transport"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 )
 
 // diagnose says what the controller concludes from the result of a query.
 func diagnose(_ *kmsg.DescribeLogDirsResponse, err error) string {
-	var silence interface{ SilentOnEstablished() bool }
+	var silence transport.SilentError
 	switch {
 	case err == nil:
 		return "answered"
-	case errors.As(err, new(interface{ Unanswered() })):
+	case transport.IsUnanswered(err):
 		return "unanswered"
 	case !errors.As(err, &silence):
 		return "failed"
-	case silence.SilentOnEstablished():
+	case silence.OnEstablished:
 		return "silent on all connections"
 	}
 	return "silent on new connections"

@@ -90,7 +90,7 @@ func (bc *Client) addressesOn(b *image.Broker, wanted Route) []address {
 	})
 }
 
-// CanAsk returns an error if a broker has no listener that the settings allow. It implements controller.Config.CanAsk.
+// CanAsk returns an error if a broker has no listener that the settings allow.
 func (bc *Client) CanAsk(b *image.Broker) error {
 	isAllowed := func(e records.Endpoint) bool {
 		_, allowed := bc.routeOf(e)

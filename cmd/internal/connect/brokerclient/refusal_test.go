@@ -2,20 +2,15 @@ package brokerclient_test
 
 import (
 	"crypto/tls"
-	"errors"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/transport"
 	"yakt/integration/harness"
 	"yakt/records"
 )
-
-func isRefusal(err error) bool {
-	var refusal interface{ Refused() bool }
-	return errors.As(err, &refusal) && refusal.Refused()
-}
 
 func TestOnlyFailuresThatNeedAnOperatorAreRefusals(t *testing.T) {
 	ca := harness.NewCA(t)
@@ -41,8 +36,8 @@ func TestOnlyFailuresThatNeedAnOperatorAreRefusals(t *testing.T) {
 		case tc.closed:
 			tc.broker.received()
 		}
-		if _, err := askDirs(t, onInternal, credentials(t, ca), b); err == nil || isRefusal(err) != tc.want {
-			t.Errorf("%s: expected an error for which Refused is %t: %v", name, tc.want, err)
+		if _, err := askDirs(t, onInternal, credentials(t, ca), b); err == nil || transport.IsRefusal(err) != tc.want {
+			t.Errorf("%s: expected an error for which IsRefusal is %t: %v", name, tc.want, err)
 		}
 	}
 }
@@ -50,7 +45,7 @@ func TestOnlyFailuresThatNeedAnOperatorAreRefusals(t *testing.T) {
 func TestBrokerWithoutFetchRefusesToTellEpochs(t *testing.T) {
 	var open mockListener
 	l, _ := logDirs(t, "", "")
-	if _, err := l.AskEpochs(t.Context(), brokerAt(open.start(t, "A", plaintext)), kmsg.NewPtrFetchRequest()); !isRefusal(err) {
+	if _, err := l.AskEpochs(t.Context(), brokerAt(open.start(t, "A", plaintext)), kmsg.NewPtrFetchRequest()); !transport.IsRefusal(err) {
 		t.Errorf("expected a refusal: %v", err)
 	}
 }

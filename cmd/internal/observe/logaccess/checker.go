@@ -8,7 +8,6 @@ package logaccess
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/controller/transport"
 )
 
 const (
@@ -242,8 +242,8 @@ func (s *brokerState) noteResult(r result, began time.Time) {
 		s.failingSince = began
 	}
 	switch {
-	case !isRefusal(r.err) && began.Sub(s.failingSince) < reportAfter:
-	case isSilence(r.err):
+	case !transport.IsRefusal(r.err) && began.Sub(s.failingSince) < reportAfter:
+	case transport.IsSilence(r.err):
 		s.access, s.failure = nil, nil // The broker may hang, which says nothing about the access.
 	default:
 		s.access, s.failure = &report.LogAccess{Error: r.err.Error()}, r.err
@@ -256,11 +256,7 @@ func (s *brokerState) noteFenced() {
 	s.failingSince = time.Time{}
 	s.checkedAt = time.Time{}
 	s.backoff = 0
-	if s.failure != nil && !isRefusal(s.failure) {
+	if s.failure != nil && !transport.IsRefusal(s.failure) {
 		s.access, s.failure = nil, nil
 	}
 }
-
-// isRefusal and isSilence recognize the errors of package brokerclient by their methods; see controller.Config.
-func isRefusal(err error) bool { return errors.As(err, new(interface{ Refused() bool })) }
-func isSilence(err error) bool { return errors.As(err, new(interface{ SilentOnEstablished() bool })) }

@@ -24,6 +24,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/controller/transport"
 	"yakt/integration/harness"
 	"yakt/records"
 	"yakt/wire"
@@ -372,27 +373,19 @@ func TestQueriesMoveToTheListenerThatWorks(t *testing.T) {
 	}
 }
 
-type refusal struct{ error }
-
-func (refusal) Refused() bool { return true }
-
-type silence struct{ error }
-
-func (silence) SilentOnEstablished() bool { return false }
-
 func TestRefusalCountsAtOnceAndSilenceNever(t *testing.T) {
 	now := time.Now()
 	var s brokerState
 	s.noteResult(result{}, now)
-	s.noteResult(result{err: refusal{errors.New("wrong password")}}, now)
+	s.noteResult(result{err: transport.RefusalError{Err: errors.New("wrong password")}}, now)
 	s.noteFenced()
 	if s.access == nil || s.access.Error != "wrong password" {
 		t.Errorf("after a refusal and a fencing, got %+v", s.access)
 	}
 
 	s.noteResult(result{}, now)
-	s.noteResult(result{err: silence{context.DeadlineExceeded}}, now)
-	s.noteResult(result{err: silence{context.DeadlineExceeded}}, now.Add(reportAfter))
+	s.noteResult(result{err: transport.SilentError{Err: context.DeadlineExceeded}}, now)
+	s.noteResult(result{err: transport.SilentError{Err: context.DeadlineExceeded}}, now.Add(reportAfter))
 	if s.access != nil {
 		t.Errorf("after a long silence, got %+v", s.access)
 	}

@@ -64,21 +64,20 @@ func (g *Gate) dueCheck(img *image.Image, b *image.Broker, p *process, now time.
 		}
 	}
 
-	if l := &p.lanes[routineLane]; g.canProbe() && l.isFree() && !p.isSuspended() && g.isProbeDue(img, b, p, now) {
+	if l := &p.lanes[routineLane]; l.isFree() && !p.isSuspended() && g.isProbeDue(img, b, p, now) {
 		probe := func(ctx context.Context) (any, error) { return g.listLogs(ctx, b) }
 		return &check{lane: l, request: probe, isProbe: true}
 	}
 
-	if g.cfg.Transport.Versions != nil && g.isPingDue(img, p, now) {
-		ping := func(ctx context.Context) (any, error) { return nil, g.cfg.Transport.Versions(ctx, b) }
+	if g.isPingDue(img, p, now) {
+		ping := func(ctx context.Context) (any, error) { return nil, g.cfg.Brokers.AskVersions(ctx, b) }
 		return &check{lane: &lane{isForPing: true}, request: ping}
 	}
 	return nil
 }
 
-func (g *Gate) canProbe() bool {
-	return g.isStarted() && g.cfg.Transport.LogDirs != nil && g.cfg.Transport.Disks != nil
-}
+// canProbe reports whether the gate sends requests of its own.
+func (g *Gate) canProbe() bool { return g.isStarted() && g.cfg.Brokers != nil }
 
 func (g *Gate) isProbeDue(img *image.Image, b *image.Broker, p *process, now time.Time) bool {
 	c := &p.contact
@@ -128,7 +127,7 @@ func (g *Gate) beginCheck(p *process, due *check, now time.Time) {
 
 // listLogs sends DescribeLogDirs for all partitions. It counts as a probe, even if somebody wants the sizes.
 func (g *Gate) listLogs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
-	resp, err := g.cfg.Transport.LogDirs(ctx, b)
+	resp, err := g.cfg.Brokers.AskLogDirs(ctx, b)
 	if !g.canProbe() {
 		return resp, err
 	}

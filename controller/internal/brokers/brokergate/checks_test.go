@@ -24,13 +24,13 @@ func (w *world) countChecks(d time.Duration) int32 {
 		}
 	}
 
-	transport := &w.gate().cfg.Transport
-	original := *transport
-	transport.LogDirs = func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	stub := w.stub()
+	original := *stub
+	stub.LogDirs = func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 		count(b)
 		return original.LogDirs(ctx, b)
 	}
-	transport.Versions = func(ctx context.Context, b *image.Broker) error {
+	stub.Versions = func(ctx context.Context, b *image.Broker) error {
 		count(b)
 		return original.Versions(ctx, b)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/transport"
 )
 
 // Routine returns the client for sizes, disks and log offsets.
@@ -22,7 +23,7 @@ func (g *Gate) Recovery() brokerinfo.Client { return client{g, []laneID{routineL
 func (g *Gate) DescribeConfigs(ctx context.Context, b *image.Broker, names []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	c := client{g, []laneID{configsLane}}
 	return sendAs(ctx, c, b, func(ctx context.Context) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
-		return g.cfg.Transport.Configs(ctx, b, names)
+		return g.cfg.Brokers.AskConfigs(ctx, b, names)
 	})
 }
 
@@ -32,7 +33,7 @@ type client struct {
 	lanes []laneID
 }
 
-func (c client) CanDescribeReplicas() bool { return c.gate.cfg.Transport.LogDirs != nil }
+func (c client) CanDescribeReplicas() bool { return c.gate.cfg.Brokers != nil }
 
 func (c client) DescribeReplicas(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	return sendAs(ctx, c, b, func(ctx context.Context) (*kmsg.DescribeLogDirsResponse, error) {
@@ -41,33 +42,35 @@ func (c client) DescribeReplicas(ctx context.Context, b *image.Broker) (*kmsg.De
 }
 
 func (c client) CanDescribeDisks() bool {
-	return c.gate.cfg.Transport.Disks != nil && c.gate.cfg.Watches
+	return c.gate.cfg.Brokers != nil && c.gate.cfg.Watches
 }
 
 func (c client) DescribeDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	return sendAs(ctx, c, b, func(ctx context.Context) (*kmsg.DescribeLogDirsResponse, error) {
-		return c.gate.cfg.Transport.Disks(ctx, b)
+		return c.gate.cfg.Brokers.AskDisks(ctx, b)
 	})
 }
 
 func (c client) ListOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
-	resp, err := sendCopy(ctx, c, b, req, c.gate.cfg.Transport.Offsets)
+	resp, err := sendCopy(ctx, c, b, req, transport.Brokers.AskOffsets)
 	c.gate.noteOutcome(b, err)
 	return resp, err
 }
 
 func (c client) FetchEpochs(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
-	return sendCopy(ctx, c, b, req, c.gate.cfg.Transport.Epochs)
+	return sendCopy(ctx, c, b, req, transport.Brokers.AskEpochs)
 }
 
-// sendCopy gives each attempt its own copy of a request, because the transport sets the version. ask may be nil.
+// sendCopy gives each attempt its own copy of a request, because the transport sets the version.
 func sendCopy[Request, Response any](
-	ctx context.Context, c client, b *image.Broker, req *Request, ask func(context.Context, *image.Broker, *Request) (*Response, error),
+	ctx context.Context, c client, b *image.Broker, req *Request,
+	ask func(transport.Brokers, context.Context, *image.Broker, *Request) (*Response, error),
 ) (*Response, error) {
-	if ask == nil {
-		return nil, brokerinfo.ErrNotAsked
+	brokers := c.gate.cfg.Brokers
+	if brokers == nil {
+		return nil, transport.ErrNotAsked
 	}
-	return sendAs(ctx, c, b, func(ctx context.Context) (*Response, error) { return ask(ctx, b, new(*req)) })
+	return sendAs(ctx, c, b, func(ctx context.Context) (*Response, error) { return ask(brokers, ctx, b, new(*req)) })
 }
 
 // sendAs is Gate.send for one type of response.

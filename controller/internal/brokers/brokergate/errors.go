@@ -5,10 +5,10 @@ package brokergate
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/transport"
 )
 
 var (
@@ -23,18 +23,13 @@ var (
 
 func withheld(reason string) error { return &brokerinfo.PendingError{Reason: reason, Withheld: true} }
 
-// isUnanswered reports whether a request was sent, and has ended without any part of a response.
-func isUnanswered(err error) bool {
-	return errors.As(err, new(interface{ Unanswered() }))
-}
-
 // connectTimedOut returns the error for a caller whose time has ended before its request could be sent. Some callers wait
 // only for a second, so a ping then finds out whether the broker is out of reach.
 func (g *Gate) connectTimedOut(p *process, err error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	isSilent := brokerinfo.IsSilence(err)
+	isSilent := transport.IsSilence(err)
 	mayAnswer := g.isWithinReach(p) || (isSilent && g.anyAnswers)
 	p.contact.needsPing = p.contact.needsPing || mayAnswer || isSilent
 	switch {
@@ -60,6 +55,5 @@ func (g *Gate) whyStillBusy(p *process, l *lane) error {
 // isWithinReach reports whether this node's network and settings allow requests to a broker. Until its first result after a
 // failover, the answers of other brokers count for that. The caller holds mu.
 func (g *Gate) isWithinReach(p *process) bool {
-	canVerify := g.cfg.Transport.Versions != nil
-	return canVerify && (p.contact.answers || g.isSilentByItself(p) || (g.awaitsProbe(p) && g.anyAnswers))
+	return p.contact.answers || g.isSilentByItself(p) || (g.awaitsProbe(p) && g.anyAnswers)
 }

@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/transport"
 )
 
 // Evidence is what the requests show about a broker. The zero value means that nothing speaks against it.
@@ -80,11 +81,11 @@ func (c *contact) noteConnect(err error, now time.Time) {
 	c.answers = false
 	c.lastFailure = err
 
-	silence, isSilent := errors.AsType[brokerinfo.SilentError](err)
+	silence, isSilent := errors.AsType[transport.SilentError](err)
 	switch {
 	case isSilent:
 		c.silentChecks++
-		c.silentOnEstablished = silence.SilentOnEstablished()
+		c.silentOnEstablished = silence.OnEstablished
 	case brokerinfo.IsTimeout(err):
 		// The listen backlog of a silent broker fills up, and it then accepts nothing. That must not end the suspicion.
 	default:

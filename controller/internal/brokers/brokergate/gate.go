@@ -22,26 +22,16 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/brokers/scheduler"
+	"yakt/controller/transport"
 )
-
-// Transport has the functions that send requests. Each may be nil. controller.Config describes them.
-type Transport struct {
-	LogDirs  func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
-	Disks    func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
-	Offsets  func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
-	Epochs   func(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
-	Configs  func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error)
-	Versions func(context.Context, *image.Broker) error
-}
 
 // Config has the settings of a Gate.
 type Config struct {
-	Transport Transport
+	// Brokers sends the requests. With nil, the gate sends none.
+	Brokers transport.Brokers
 	// Watches lets the gate probe and ping healthy brokers. Without it, the gate only follows up on requests that time out,
 	// and on the end of a suspension.
 	Watches bool
@@ -130,7 +120,7 @@ func (g *Gate) Tick(img *image.Image) {
 	defer g.mu.Unlock()
 
 	g.observe(img)
-	if g.active && g.isStarted() {
+	if g.active && g.canProbe() {
 		g.beginChecks(img, g.tasks.Now())
 	}
 }

@@ -119,7 +119,7 @@ func TestEachRoundTripOfANewConnectionGetsTheWholeTimeout(t *testing.T) {
 
 func TestThrottleOfAResponseIsReported(t *testing.T) {
 	inWorldThat(t, false, func(w *world) {
-		w.gate().cfg.Transport.Offsets = func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+		w.stub().Offsets = func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 			return &kmsg.ListOffsetsResponse{ThrottleMillis: 900}, nil
 		}
 		w.wantResult(w.gate().Routine(), onHealthyDisk, "answered")

@@ -11,6 +11,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/brokers/scheduler"
+	"yakt/controller/transport"
 	"yakt/wire/minrate"
 )
 
@@ -70,19 +71,11 @@ func (g *Gate) admit(ctx context.Context, b *image.Broker, lanes []laneID, req r
 			return nil, nil, g.whyClosed(p, lanes[0])
 		}
 
-		g.awaitChange(ctx, p)
+		p.changed.Wait(ctx, g.tasks, &g.mu)
 		if ctx.Err() != nil {
 			return nil, nil, g.whyStillBusy(p, busy)
 		}
 	}
-}
-
-// awaitChange waits until a lane may have become free or stuck, or ctx ends. The caller holds mu, which is released meanwhile.
-func (g *Gate) awaitChange(ctx context.Context, p *process) {
-	changed := p.changed.Next()
-	g.mu.Unlock()
-	defer g.mu.Lock()
-	g.tasks.Wait(changed, ctx.Done())
 }
 
 // whyClosed returns the reason why it is no use to wait for a lane, or nil. The caller holds mu.
@@ -199,7 +192,7 @@ func (g *Gate) noteEnd(p *process, l *lane, a *attempt) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	answered := a.err == nil || (scheduler.IsClosed(a.sent) && !isUnanswered(a.err))
+	answered := a.err == nil || (scheduler.IsClosed(a.sent) && !transport.IsUnanswered(a.err))
 	if answered && a.lifetime.Err() == nil {
 		p.noteResponse(l, a, g.tasks.Now())
 	}
@@ -210,7 +203,7 @@ func (g *Gate) noteEnd(p *process, l *lane, a *attempt) {
 	case answered:
 		p.mark.hangEnded = p.mark.hangEnded || l.isExhausted()
 		l.clear()
-	case isUnanswered(a.err) && g.tasks.Now().Sub(a.since) >= rejectionTime:
+	case transport.IsUnanswered(a.err) && g.tasks.Now().Sub(a.since) >= rejectionTime:
 		p.noteOverdue(a)
 	default:
 		// The broker has not got the request. That is why a network outage uses up no repeat, and leaves no mark.

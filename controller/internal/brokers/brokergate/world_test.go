@@ -14,6 +14,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/suspension"
+	"yakt/integration/harness/brokerstub"
 	"yakt/integration/harness/handlerpool"
 	"yakt/records"
 )
@@ -60,7 +61,7 @@ func inWorldThat(t *testing.T, watches bool, test func(*world)) {
 
 func (w *world) startNode(i int) {
 	clients := map[int32]*handlerpool.Client{1: {Broker: w.sick, Sending: Sending}, 2: {Broker: w.other, Sending: Sending}}
-	transport := Transport{
+	brokers := &brokerstub.Brokers{
 		LogDirs: func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 			topic := kmsg.DescribeLogDirsResponseDirTopic{Partitions: make([]kmsg.DescribeLogDirsResponseDirTopicPartition, w.logs.Load())}
 			dir := kmsg.DescribeLogDirsResponseDir{Topics: []kmsg.DescribeLogDirsResponseDirTopic{topic}}
@@ -79,11 +80,14 @@ func (w *world) startNode(i int) {
 	}
 
 	ctx, stop := context.WithCancel(w.Context())
-	w.nodes[i] = node{New(Config{Transport: transport, Watches: w.watches, Logger: slog.New(slog.DiscardHandler)}), stop}
+	w.nodes[i] = node{New(Config{Brokers: brokers, Watches: w.watches, Logger: slog.New(slog.DiscardHandler)}), stop}
 	w.nodes[i].Start(ctx)
 }
 
 func (w *world) gate() *Gate { return w.nodes[w.leader].Gate }
+
+// stub returns the transport of the active controller.
+func (w *world) stub() *brokerstub.Brokers { return w.gate().cfg.Brokers.(*brokerstub.Brokers) }
 
 func (w *world) broker() *image.Broker {
 	b, _ := w.img.Broker(1)

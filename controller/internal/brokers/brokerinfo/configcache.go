@@ -11,7 +11,6 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/scheduler"
-	"yakt/wire/minrate"
 )
 
 const (
@@ -29,6 +28,8 @@ type ConfigCache struct {
 	ReadsOnce bool
 	// Reachability is that of the Collector. It may be nil.
 	Reachability func(*image.Broker) Reachability
+	// Scheduler is nil outside a simulation.
+	Scheduler scheduler.Scheduler
 
 	// ask sends one request. With nil, no configs are ever known.
 	ask    func(ctx context.Context, b *image.Broker) (Configs, error)
@@ -110,7 +111,7 @@ func (c *ConfigCache) Defaults(ctx context.Context, img *image.Image, now time.T
 		}
 	}
 	for ctx.Err() == nil && c.findBroker(img, isUnfencedWithConfigs) == nil && c.findBroker(img, mayAnswerSoon) != nil {
-		c.changed.Wait(ctx, &c.mu)
+		c.changed.Wait(ctx, c.tasks(), &c.mu)
 	}
 
 	source := c.findBroker(img, isUnfencedWithConfigs)
@@ -169,7 +170,7 @@ func (c *ConfigCache) fetch(ctx context.Context, b *image.Broker, now time.Time)
 		if err := ctx.Err(); err != nil {
 			return Configs{}, err
 		}
-		c.changed.Wait(ctx, &c.mu)
+		c.changed.Wait(ctx, c.tasks(), &c.mu)
 	}
 
 	if e.configs == nil {
@@ -177,6 +178,8 @@ func (c *ConfigCache) fetch(ctx context.Context, b *image.Broker, now time.Time)
 	}
 	return *e.configs, nil
 }
+
+func (c *ConfigCache) tasks() scheduler.Scheduler { return scheduler.OrReal(c.Scheduler) }
 
 // entryOf returns the entry of a broker's process, and creates it if necessary. The caller holds mu.
 func (c *ConfigCache) entryOf(b *image.Broker) *configsEntry {
@@ -207,7 +210,7 @@ func (c *ConfigCache) askIfOlder(b *image.Broker, now time.Time, maxAge time.Dur
 
 	e.asking = true
 	e.askedAt = now
-	go c.request(b, e)
+	c.tasks().Go(func() { c.request(b, e) })
 }
 
 // request asks a broker, and stores the outcome in its entry.
@@ -216,17 +219,17 @@ func (c *ConfigCache) request(b *image.Broker, e *configsEntry) {
 	if c.Reachability != nil {
 		timeout += c.Reachability(b).Allowance()
 	}
-	ctx, cancel := minrate.WithTimeout(c.ctx, timeout)
+	ctx, cancel := c.tasks().WithTimeout(c.ctx, timeout)
 	defer cancel()
 
-	releaseClients := time.AfterFunc(clientWait, func() {
+	stopTimer := c.tasks().AfterFunc(clientWait, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		e.slow = true
 		c.changed.Broadcast()
 	})
 	configs, err := c.ask(ctx, b)
-	wasQuick := releaseClients.Stop()
+	wasQuick := stopTimer()
 
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -2,20 +2,14 @@ package brokerinfo
 
 // This file has the errors by which a Client says what to expect of a broker that has not answered.
 
-import "errors"
+import (
+	"errors"
+
+	"yakt/controller/transport"
+)
 
 // ErrNotAsked is the error of a request that this controller has no means to send.
-var ErrNotAsked = errors.New("this controller has no connection to the brokers")
-
-// IsRefusal reports whether a broker cannot be asked until an operator acts, unlike one whose port is closed or that is
-// slow. A Client says so with ErrNotAsked, or with an error whose method Refused returns true.
-func IsRefusal(err error) bool {
-	var refusal interface{ Refused() bool }
-	if errors.As(err, &refusal) {
-		return refusal.Refused()
-	}
-	return errors.Is(err, ErrNotAsked)
-}
+var ErrNotAsked = transport.ErrNotAsked
 
 // PendingError says that a broker can be queried, but that its answer is not known yet. A decision must wait for that answer.
 // If it fell back on weaker evidence, it would do so for the very broker that is most likely to lack records.

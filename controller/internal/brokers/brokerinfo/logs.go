@@ -15,6 +15,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/scheduler"
 	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/transport"
 )
 
 // LogsTimeout is the usual limit of one request about logs, apart from the time for its bytes. A broker that has just
@@ -139,7 +140,7 @@ func (l *openLog) giveUp() {
 		return
 	}
 	l.answer.Err = l.failure
-	l.answer.Refused = IsRefusal(l.failure)
+	l.answer.Refused = transport.IsRefusal(l.failure)
 	l.answer.Unfinished = true
 }
 

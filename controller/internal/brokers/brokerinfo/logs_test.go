@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/transport"
 	"yakt/records"
 )
 
@@ -212,10 +213,7 @@ func TestSearchForTheEpochEndsWhateverTheBrokerSays(t *testing.T) {
 	}
 }
 
-type failedLogin struct{}
-
-func (failedLogin) Error() string { return "wrong password" }
-func (failedLogin) Refused() bool { return true }
+var errFailedLogin error = transport.RefusalError{Err: errors.New("wrong password")}
 
 func TestColdDiskHidesNoEpochThatFetchCanTell(t *testing.T) {
 	b := logBroker{logs: []storedLog{{epochs: []int32{2, 5, 7}, latestEpoch: 7}, {epochs: []int32{0}}}, lookupErr: context.DeadlineExceeded}
@@ -276,7 +274,7 @@ func TestWideRangeIsFinalOnlyIfAnotherAttemptCannotHelp(t *testing.T) {
 		"no Fetch":             {err: fmt.Errorf("wrapped: %w", ErrNotAsked), final: true},
 		"no permission":        {code: kerr.TopicAuthorizationFailed.Code, final: true},
 		"no list of epochs":    {code: kerr.OffsetOutOfRange.Code, final: true},
-		"a failed login":       {err: failedLogin{}},
+		"a failed login":       {err: errFailedLogin},
 		"a broken connection":  {err: errors.New("connection reset by peer")},
 		"another leader epoch": {code: kerr.FencedLeaderEpoch.Code},
 	} {

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"yakt/controller/transport"
 )
 
 const (
@@ -67,7 +69,7 @@ func (r *Reachability) NoteOutcome(err error, now time.Time) {
 		r.PendingAt = now
 		r.endFailures()
 	default:
-		r.Reached = r.Reached || IsRefusal(err)
+		r.Reached = r.Reached || transport.IsRefusal(err)
 		r.LastErr = err
 		r.FailedAt = now
 		if r.failures == 0 {
@@ -153,7 +155,7 @@ func (r Reachability) RulesOutAnswers(err error) bool {
 		return false // A stall of either side causes one timeout.
 	}
 	// A broker that accepts connections may only be slow. The gate's ping finds that out within this time.
-	return !IsSilence(err) || r.FailedAt.Sub(r.FailingSince) >= MaxAnswerTimeout
+	return !transport.IsSilence(err) || r.FailedAt.Sub(r.FailingSince) >= MaxAnswerTimeout
 }
 
 // isInBackoff reports whether LastErr stands for another request.
@@ -173,17 +175,4 @@ func (r Reachability) HasOnlyFailedSince(since time.Time) bool {
 func IsTimeout(err error) bool {
 	failure, found := errors.AsType[net.Error](err)
 	return found && failure.Timeout()
-}
-
-// SilentError is the error of a broker that has accepted a new connection, and has answered nothing on it.
-type SilentError interface {
-	error
-	// SilentOnEstablished reports whether it is also silent on a connection at which it has answered before.
-	SilentOnEstablished() bool
-}
-
-// IsSilence reports whether an error is or wraps a SilentError.
-func IsSilence(err error) bool {
-	_, found := errors.AsType[SilentError](err)
-	return found
 }

@@ -32,22 +32,14 @@ func (c *Cond) Broadcast() {
 	}
 }
 
-// Next returns the channel that the next Broadcast closes.
-func (c *Cond) Next() <-chan struct{} {
+// Wait suspends a task of a scheduler until the next Broadcast, or until ctx ends. It releases mu meanwhile.
+func (c *Cond) Wait(ctx context.Context, tasks Scheduler, mu *sync.Mutex) {
 	if c.wake == nil {
 		c.wake = make(chan struct{})
 	}
-	return c.wake
-}
+	wake := c.wake
 
-// Wait waits for the next Broadcast, or until ctx ends. It releases mu meanwhile.
-func (c *Cond) Wait(ctx context.Context, mu *sync.Mutex) {
-	wake := c.Next()
 	mu.Unlock()
 	defer mu.Lock()
-
-	select {
-	case <-wake:
-	case <-ctx.Done():
-	}
+	tasks.Wait(wake, ctx.Done())
 }

@@ -1,0 +1,79 @@
+// Package brokerstub lets a test answer some of the controller's queries to brokers.
+package brokerstub
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/transport"
+)
+
+// Brokers is a transport.Brokers with a function for each method. A query without one fails with transport.ErrNotAsked.
+type Brokers struct {
+	// Refusal is the result of CanAsk. With nil, each broker may be asked.
+	Refusal  func(*image.Broker) error
+	Versions func(context.Context, *image.Broker) error
+	LogDirs  func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	Disks    func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	Configs  func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error)
+	Offsets  func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
+	Epochs   func(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
+}
+
+// CanAsk calls Refusal.
+func (s *Brokers) CanAsk(b *image.Broker) error {
+	if s.Refusal == nil {
+		return nil
+	}
+	return s.Refusal(b)
+}
+
+// AskVersions calls Versions.
+func (s *Brokers) AskVersions(ctx context.Context, b *image.Broker) error {
+	if s.Versions == nil {
+		return transport.ErrNotAsked
+	}
+	return s.Versions(ctx, b)
+}
+
+// AskLogDirs calls LogDirs.
+func (s *Brokers) AskLogDirs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	if s.LogDirs == nil {
+		return nil, transport.ErrNotAsked
+	}
+	return s.LogDirs(ctx, b)
+}
+
+// AskDisks calls Disks.
+func (s *Brokers) AskDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	if s.Disks == nil {
+		return nil, transport.ErrNotAsked
+	}
+	return s.Disks(ctx, b)
+}
+
+// AskConfigs calls Configs.
+func (s *Brokers) AskConfigs(ctx context.Context, b *image.Broker, names []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	if s.Configs == nil {
+		return nil, transport.ErrNotAsked
+	}
+	return s.Configs(ctx, b, names)
+}
+
+// AskOffsets calls Offsets.
+func (s *Brokers) AskOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	if s.Offsets == nil {
+		return nil, transport.ErrNotAsked
+	}
+	return s.Offsets(ctx, b, req)
+}
+
+// AskEpochs calls Epochs.
+func (s *Brokers) AskEpochs(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	if s.Epochs == nil {
+		return nil, transport.ErrNotAsked
+	}
+	return s.Epochs(ctx, b, req)
+}
