@@ -169,7 +169,7 @@ var defects = []struct {
 	}, "no-throttle-remains"},
 	{harness.Defect{
 		Name: "trust-the-isr", // the balancer elects a replica as soon as it is in the ISR
-		File: "controller/internal/balance/comparison.go",
+		File: "controller/internal/balance/handover/comparison.go",
 		Old:  "return max(q.target.Offset-answer.Offset, 0)",
 		New:  "return 0",
 	}, "goals-lose-no-records"},
@@ -363,18 +363,18 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "never-fall-back", // late answers never suffice for an automatic election
 		File: "controller/internal/balance/returnbatches.go",
-		Old:  "h.needsFreshEvidence = !b.dueByTimer[at]",
-		New:  "h.needsFreshEvidence = true",
+		Old:  "h.NeedsFreshEvidence = !b.dueByTimer[at]",
+		New:  "h.NeedsFreshEvidence = true",
 	}, "due-elections-happen"},
 	{harness.Defect{
 		Name: "fall-back-early", // they suffice before the timer has fired
 		File: "controller/internal/balance/returnbatches.go",
-		Old:  "h.needsFreshEvidence = !b.dueByTimer[at]",
-		New:  "h.needsFreshEvidence = false",
+		Old:  "h.NeedsFreshEvidence = !b.dueByTimer[at]",
+		New:  "h.NeedsFreshEvidence = false",
 	}, "late-answers-lose-no-records"},
 	{harness.Defect{
 		Name: "overlook-late-lag", // a late answer shows no lag
-		File: "controller/internal/balance/comparison.go",
+		File: "controller/internal/balance/handover/comparison.go",
 		Old:  "lag > ends.lag {",
 		New:  "lag > ends.lag && !cmp.isSlow {",
 	}, "late-answers-lose-no-records"},

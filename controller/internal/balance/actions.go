@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"yakt/controller/internal/balance/handover"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/collections"
 )
@@ -135,21 +136,18 @@ func (r *round) requestHandover(p partition, leader int32, replicas, replacement
 		replicas = slices.Concat([]int32{leader}, collections.Without(replicas, leader))
 	}
 
-	h := newHandover(r.cluster, p, leader, replicas)
-	h.addReplacements(r.cluster, replacements)
-	if r.cluster.AnyUnheard(h.successors...) {
+	h := handover.New(r.cluster, p.at, leader, replicas)
+	h.AddReplacements(r.cluster, replacements)
+	if r.cluster.AnyUnheard(h.Successors()...) {
 		return outcome{status: awaitingBroker}
 	}
 
 	// A leader that has stopped working may never tell its log end, or let a follower reach it. So the ISR alone decides, as
 	// after a crash. That keeps all records that were written with acks=all.
 	if r.cluster.OustsLeader(r.state, p.Partition) && slices.Equal(replicas, p.Replicas) {
-		h.successors = nil
+		h.WaiveEvidence()
 	}
 	r.changed[p.at] = true
-	r.handovers = append(r.handovers, h)
-	if r.balancer.waitingHandovers[p.at].isSlow {
-		r.slowHandovers++
-	}
+	r.balancer.handovers.Add(h)
 	return outcome{status: proceeding}
 }

@@ -3,8 +3,8 @@
 // Only the goals are stored, never a plan, so a new active controller plans again and continues (decision 33).
 // No decision is made on the writer: each is made on a published image, and the writer drops it if that is out of date.
 //
-// Package brokerinfo asks the brokers, package workplan turns goals into tasks, and package policies sets goals
-// without an operator. This package connects them, and carries out the tasks:
+// Package brokerinfo asks the brokers, package workplan turns goals into tasks, package policies sets goals without an
+// operator, and package handover says whether a change would lose records. This package connects them, and carries out the tasks:
 //
 //	propose.go     checks an operator's change of the goals; goalchange.go applies it, and preview.go describes it
 //	balancer.go    when to plan again, and the order of a round
@@ -14,12 +14,10 @@
 //	automatic.go   what is different for the moves of policies
 //	leaders.go     decides which partitions get another leader without a move
 //	actions.go     applies those decisions to the step
-//	handover.go    the evidence that a replica has its leader's records; isrhistory.go has it without the brokers' help
-//	flapping.go    notices an ISR that never becomes steady
 //	reached.go     removes the goals that are reached
 //	progress.go    tells operators how far the goals are
 //	watch.go       polls the disks, and runs the policies; trial.go shows what they would do
-//	elections.go   the same evidence for an operator's elections; unclean.go finds the best log for an unclean one
+//	elections.go   the handovers of an operator's elections; unclean.go finds the best log for an unclean one
 //	returns.go     when leaders return to a broker without a goal; readiness.go and returnbatches.go have its parts
 package balance
 
@@ -29,6 +27,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/balance/handover"
 	"yakt/controller/internal/balance/planner"
 	"yakt/controller/internal/balance/policies"
 	"yakt/controller/internal/balance/workplan"
@@ -36,6 +35,7 @@ import (
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/records"
 	"yakt/records/collections"
 )
 
@@ -90,22 +90,20 @@ type Balancer struct {
 	// copying has what has been seen of each move that copies, by its new replica.
 	copying map[brokerinfo.Replica]*moveProgress
 
-	// checker asks the brokers whether a handover would lose records.
-	checker handoverChecker
-	// waitingHandovers has the finding of the latest check on each handover that it did not let pass.
-	waitingHandovers map[image.PartitionKey]handoverFinding
-	// lastWaitingCheck is when a check last found such a handover.
+	// handovers has the changes that join a step only if there is evidence that they lose no records.
+	handovers *handover.Queue
+	// lastWaitingCheck is when a check last held up a handover that is not slow.
 	lastWaitingCheck time.Time
 	// bySteadyISR has the partitions that were changed without a fresh comparison, for the goals that an operator has agreed to at
 	// the offset agreedAt.
 	bySteadyISR map[image.PartitionKey]bool
 	agreedAt    int64
-	// electChecker has the comparisons of `yakt elect`, whose next attempt continues them. It is nil while a request uses it.
-	electChecker atomic.Pointer[handoverChecker]
-	// settleWaits says for how long handovers have waited for a steady ISR.
-	settleWaits settleWaits
+	// electHandovers has those of `yakt elect`, whose next attempt continues their comparisons. It is nil while a request uses it.
+	electHandovers atomic.Pointer[handover.Queue]
 	// isrHistory knows which ISRs have changed lately.
-	isrHistory *isrHistory
+	isrHistory *handover.ISRHistory
+	// termStart is when this node became the active controller.
+	termStart time.Time
 
 	// disks knows how full the brokers' disks are.
 	disks brokerinfo.DiskMonitor
@@ -122,15 +120,20 @@ type Balancer struct {
 
 // New returns the balancer for a term that begins with an image. lagTime is the brokers' replica.lag.time.max.ms.
 func New(img *image.Image, now time.Time, lagTime time.Duration) *Balancer {
-	history := newISRHistory(img, now, lagTime)
+	history := handover.NewISRHistory(img, now, lagTime)
 	b := &Balancer{
-		checker:     handoverChecker{history: history},
-		isrHistory:  history,
-		settleWaits: settleWaits{},
-		policies:    policies.NewEngine(now),
+		handovers:  handover.NewQueue(history),
+		isrHistory: history,
+		termStart:  now,
+		policies:   policies.NewEngine(now),
 	}
 	b.policyMemory.Store(b.policies.ForTrial())
 	return b
+}
+
+// PrepareNote is that of the term's handover.ISRHistory.
+func (b *Balancer) PrepareNote(before Cluster, recs []records.Record, fromLeader bool) (note func()) {
+	return b.isrHistory.PrepareNote(before, recs, fromLeader)
 }
 
 // Round returns the next step towards the goals, or nil if there is nothing to write. look returns the present cluster.
@@ -194,9 +197,9 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 }
 
 // noteFallback remembers a handover that is written on a steady ISR, so that the operator learns of it.
-func (b *Balancer) noteFallback(h *handover) {
-	if h.finding.fallbackCause != "" {
-		collections.Put(&b.bySteadyISR, h.partition.at, true)
+func (b *Balancer) noteFallback(h *handover.Handover) {
+	if h.State == handover.Presumed {
+		collections.Put(&b.bySteadyISR, h.Key(), true)
 	}
 }
 

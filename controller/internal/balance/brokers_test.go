@@ -113,7 +113,7 @@ func (w *world) end(at image.PartitionKey, p *image.Partition, broker int32) int
 
 // mayLose returns what producers write in the last moments before an election.
 func (w *world) mayLose(t *image.Topic) int64 {
-	return w.inflow[t.Name] * int64(maxLogEndAge/time.Second)
+	return w.inflow[t.Name] * int64(brokerinfo.MaxLogEndAge/time.Second)
 }
 
 // garbage is a replica that has moved away. Its broker no longer lists it, and deletes it a minute later.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/balance/handover"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
@@ -47,60 +48,55 @@ func (b *Balancer) Choose(
 func (b *Balancer) choosePreferred(
 	ctx context.Context, look func() Cluster, collector *brokerinfo.Collector, req *kmsg.ElectLeadersRequest, result Choices,
 ) {
-	// The balancer's own checker belongs to its rounds, which may run at the same time.
-	checker := b.electChecker.Swap(nil)
-	if checker == nil {
-		checker = &handoverChecker{history: b.isrHistory}
+	// The balancer's own queue belongs to its rounds, which may run at the same time.
+	queue := b.electHandovers.Swap(nil)
+	if queue == nil {
+		queue = handover.NewQueue(b.isrHistory)
 	}
-	defer b.electChecker.Store(checker)
-	handovers := checkPreferred(look(), checker, collector, req)
+	handovers := checkPreferred(look(), queue, collector, req)
 
 	// The follower of a busy partition needs a second check, in which it can reach the log end from the first.
-	mayPassSoon := func(h *handover) bool { return h.finding.blockedReason != "" && h.finding.timeToSettle == 0 }
+	mayPassSoon := func(h *handover.Handover) bool { return h.State == handover.Blocked || h.State == handover.Comparing }
 	if slices.ContainsFunc(handovers, mayPassSoon) {
 		select {
-		case <-time.After(recheckInterval):
-			handovers = checkPreferred(look(), checker, collector, req)
+		case <-time.After(handover.RecheckInterval):
+			handovers = checkPreferred(look(), queue, collector, req)
 		case <-ctx.Done():
 		}
 	}
+	b.electHandovers.Store(queue)
 
 	for _, h := range handovers {
-		result.Leaders[h.partition.at] = goals.Choice{Change: h.change, Objection: h.finding.blockedReason}
-		if finding := h.finding.forOperator(); finding != (report.Finding{}) {
-			result.Findings[h.partition.place()] = finding
+		result.Leaders[h.Key()] = goals.Choice{Change: h.Change, Objection: h.Reason}
+		if h.State != handover.Confirmed {
+			result.Findings[h.Place()] = operatorsFinding(h)
 		}
 	}
 }
 
-// forOperator returns when to try a refused election again, or on what weaker evidence it is held.
-func (f handoverFinding) forOperator() report.Finding {
-	switch {
-	case f.mayPassLater:
-		return report.Finding{Wait: recheckInterval, Slow: true}
-	case f.blockedReason != "":
-		return report.Finding{Wait: max(f.timeToSettle, recheckInterval)}
-	case f.fallbackCause != "":
+// operatorsFinding returns when to try a refused election again, or on what weaker evidence it is held.
+func operatorsFinding(h *handover.Handover) report.Finding {
+	switch h.State {
+	case handover.Presumed:
 		return report.Finding{Text: fmt.Sprintf("The election relies on a steady ISR, and may lose records with acks=1, because %s.",
-			f.fallbackCause)}
+			h.FallbackCause)}
+	case handover.Comparing, handover.Late:
+		return report.Finding{Wait: handover.RecheckInterval, Slow: true}
 	}
-	return report.Finding{}
+	return report.Finding{Wait: max(h.TimeToSettle, handover.RecheckInterval)}
 }
 
 // checkPreferred checks the handover to the preferred leader for each partition of a request that has a leader.
-func checkPreferred(c Cluster, checker *handoverChecker, collector *brokerinfo.Collector, req *kmsg.ElectLeadersRequest) []*handover {
-	var handovers []*handover
+func checkPreferred(c Cluster, queue *handover.Queue, collector *brokerinfo.Collector, req *kmsg.ElectLeadersRequest) []*handover.Handover {
 	for _, p := range namedPartitions(c.Image, req) {
 		if p.HasLeader() {
-			handovers = append(handovers, newHandover(&c, p, p.Preferred(), p.Replicas))
+			queue.Add(handover.New(&c, p.at, p.Preferred(), p.Replicas))
 		}
 	}
-	checker.check(&c, collector, handovers)
-	return handovers
+	return queue.Check(&c, collector)
 }
 
-// namedPartitions returns the partitions that a request names, as far as they exist. It returns each only once,
-// because the checker keeps one comparison for a partition.
+// namedPartitions returns the partitions that a request names, as far as they exist. It returns each only once.
 func namedPartitions(img *image.Image, req *kmsg.ElectLeadersRequest) (all []partition) {
 	seen := map[image.PartitionKey]bool{}
 	for _, topic := range req.Topics {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/balance/handover"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/internal/stored/ownstate"
@@ -226,7 +227,7 @@ func TestEvidenceExpires(t *testing.T) {
 	w.topic("orders", mib, []int32{1, 2})
 	w.store(add(demote(1)))
 	step := w.balancer.Round(w.cluster, w.collector)
-	w.now = w.now.Add(maxLogEndAge + time.Millisecond)
+	w.now = w.now.Add(brokerinfo.MaxLogEndAge + time.Millisecond)
 	if w.do(func(v *plan.View) plan.Result { return plan.Balance(v, *step) }); len(step.Changes) != 1 {
 		t.Errorf("the step is %+v", step)
 	}
@@ -360,13 +361,14 @@ func TestBlockedHandoverNamesTheSuccessorThatHasNotAnswered(t *testing.T) {
 	w.topic("orders", mib, []int32{1, 2, 3})
 	w.outOfDate = []int32{3}
 	c := w.cluster()
-	req := &kmsg.ElectLeadersRequest{Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
-	h := newHandover(&c, namedPartitions(w.img, req)[0], 2, []int32{2, 3, 1})
+	topic, _ := w.img.TopicByName("orders")
+	h := handover.New(&c, image.PartitionKey{Topic: topic.ID}, 2, []int32{2, 3, 1})
 
-	w.balancer.checker.check(&c, w.collector, []*handover{h})
+	w.balancer.handovers.Add(h)
+	w.balancer.handovers.Check(&c, w.collector)
 
 	const want = "It is unknown whether broker 3 has all records, because broker 3 answers UNKNOWN_LEADER_EPOCH."
-	if got := h.finding.blockedReason; got != want {
+	if got := h.Reason; got != want {
 		t.Errorf("the handover is blocked with %q, expected %q", got, want)
 	}
 }

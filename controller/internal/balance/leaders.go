@@ -10,10 +10,6 @@ import (
 	"yakt/controller/image"
 )
 
-// checksPerTurn is the number of checks for which a partition keeps its place at the front of the queue. It lets the
-// follower of a busy partition reach the log end from the first of them.
-const checksPerTurn = 4
-
 // moveLeaders requests elections for the partitions that have a wrong leader, as many as the round can take. They form a
 // queue and take turns, since some may wait for long.
 func (r *round) moveLeaders() {
@@ -42,7 +38,7 @@ func (r *round) moveLeaders() {
 		}
 
 		r.count(&r.taskCounts, p, o)
-		if o.status == proceeding && !r.balancer.waitingHandovers[at].endsTurn() {
+		if o.status == proceeding && !r.balancer.handovers.Latest(at).EndsTurn() {
 			keepTheirTurn = append(keepTheirTurn, at)
 		} else {
 			queue = append(queue, at)
@@ -65,12 +61,6 @@ func (r *round) needsElection(p partition, replicasAreDone bool) bool {
 
 	rebalances := replicasAreDone && r.state.Rebalances(p.topic.Name)
 	return r.cluster.HasWrongLeader(r.state, p.Partition, rebalances)
-}
-
-// endsTurn reports whether a partition whose handover waits has to go to the end of its queue: it has had its checks, or
-// further ones are of no use until its ISR has settled. One that waits for a slow broker keeps no other from its turn.
-func (f handoverFinding) endsTurn() bool {
-	return !f.isSlow && (f.timeToSettle > 0 || f.checks >= checksPerTurn)
 }
 
 // decideLeader returns the action that gives a partition the leader that it should have. It elects only a replica in the

@@ -65,12 +65,12 @@ func (r *round) goalState(hasObstacle bool) report.GoalState {
 	switch {
 	case len(r.step.Changes) > 0 || moves[proceeding] > 0:
 		return report.GoalsMoving
-	case allMovesAreBlocked && len(r.handovers) == 0:
+	case allMovesAreBlocked && !r.hasHandovers:
 		// Tasks that wait for a slot count as proceeding, but they wait for these moves.
 		return report.GoalsBlocked
 	case tasks[proceeding] > 0 || cleansUp:
 		return report.GoalsMoving
-	case len(r.handovers) > 0:
+	case r.hasHandovers:
 		// None of them counts as proceeding any more, so all have waited for too long.
 		return report.GoalsBlocked
 	case r.balancer.workedSincePlan || awaitsBrokers || !r.step.After.SameGoals(r.state):

@@ -6,11 +6,11 @@ package balance
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/balance/handover"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
@@ -27,35 +27,32 @@ const (
 	clusterBatchSize = 500
 )
 
-// nextBatch checks the first partitions in the queues of some brokers. It returns the plan for those that pass, or nil.
+// nextBatch checks the next partitions of some brokers. It returns the plan for those that pass, or nil.
 func (r *LeaderReturner) nextBatch(c *Cluster, collector *brokerinfo.Collector, ready []*returningBroker) func(*plan.View) plan.Result {
-	var handovers []*handover
+	inTurn := r.handovers.InTurn()
 	room := map[int32]int{}
 	for _, b := range ready {
 		_, preferred := c.Image.NumReplicas(b.id)
 		size := max(brokerBatchSize, preferred/maxBatchesPerBroker)
 		share := max(1, clusterBatchSize/len(ready))
 		room[b.id] = min(size, share)
-		handovers = append(handovers, b.dequeue(c, room[b.id])...)
+		r.addHandovers(c, b, inTurn[b.id], room[b.id])
 	}
-	r.checker.check(c, collector, handovers)
 
-	var passed []*handover
-	for _, h := range quickFirst(handovers) {
-		b := r.brokers[h.change.Leader]
+	var passed []*handover.Handover
+	for _, h := range r.handovers.Check(c, collector) {
+		b := r.brokers[h.Change.Leader]
 		switch {
-		case h.finding.blockedReason == "" && room[b.id] > 0:
+		case h.MayBeWritten() && room[b.id] > 0:
 			room[b.id]--
 			passed = append(passed, h)
-		case h.finding.isSlow || h.finding.blockedReason == "":
-			b.slow = append(b.slow, h.partition.at)
-			b.responseTime = max(b.responseTime, h.finding.responseTime)
-			b.obstacle = cmp.Or(h.finding.blockedReason, b.obstacle)
-		case h.finding.endsTurn():
-			b.obstacle = h.finding.blockedReason
-			r.checker.endTurn(h.partition.at)
-		default:
-			b.queue = slices.Insert(b.queue, 0, h.partition.at)
+			r.handovers.Finish(h.Key())
+		case h.Slow:
+			b.responseTime = max(b.responseTime, h.ResponseTime)
+			b.obstacle = cmp.Or(h.Reason, b.obstacle)
+		case !h.MayBeWritten() && h.EndsTurn():
+			b.obstacle = h.Reason
+			r.handovers.EndTurn(h.Key())
 		}
 	}
 	if len(passed) == 0 {
@@ -64,36 +61,29 @@ func (r *LeaderReturner) nextBatch(c *Cluster, collector *brokerinfo.Collector, 
 	return electPreferred(passed)
 }
 
-// dequeue takes the handovers that wait for a slow broker, and then partitions from the queue until it has n more.
-// It takes each partition once, even if the queue has it twice: the checker keeps one comparison for a partition, and the first
-// handover would end it under the second.
-func (b *returningBroker) dequeue(c *Cluster, n int) (handovers []*handover) {
-	taken := make(map[image.PartitionKey]bool, len(b.slow))
-	for _, at := range b.slow {
-		taken[at] = true
+// addHandovers queues the partitions of a broker whose turn goes on, and then further candidates until it has n quick handovers.
+func (r *LeaderReturner) addHandovers(c *Cluster, b *returningBroker, inTurn []image.PartitionKey, n int) {
+	add := func(at image.PartitionKey) {
 		if h := b.handoverOf(c, at); h != nil {
-			handovers = append(handovers, h)
+			r.handovers.Add(h)
+		} else {
+			r.handovers.EndTurn(at)
 		}
 	}
-	b.slow = nil
 
-	for limit := len(handovers) + n; len(b.queue) > 0 && len(handovers) < limit; {
-		at := b.queue[0]
-		b.queue = b.queue[1:]
-		if taken[at] {
-			continue
-		}
-		taken[at] = true
-		if h := b.handoverOf(c, at); h != nil {
-			handovers = append(handovers, h)
-		}
+	limit := r.handovers.NumQuick() + n
+	for _, at := range inTurn {
+		add(at)
 	}
-	return handovers
+	for len(b.candidates) > 0 && r.handovers.NumQuick() < limit {
+		add(b.candidates[0])
+		b.candidates = b.candidates[1:]
+	}
 }
 
 // handoverOf returns the handover of a partition to the broker. If that is not worth a check, it returns nil, and notes why.
-func (b *returningBroker) handoverOf(c *Cluster, at image.PartitionKey) *handover {
-	t, p := c.Partition(at)
+func (b *returningBroker) handoverOf(c *Cluster, at image.PartitionKey) *handover.Handover {
+	_, p := c.Partition(at)
 	if isAway := p != nil && p.Preferred() == b.id && p.HasLeader() && p.Leader != b.id; !isAway {
 		return nil
 	}
@@ -108,9 +98,9 @@ func (b *returningBroker) handoverOf(c *Cluster, at image.PartitionKey) *handove
 		b.obstacle = fmt.Sprintf("Broker %d has replicas of some of them, and is not known to be healthy.", troubled)
 		b.progressAt = c.Now // The early return is kept for them.
 	default:
-		h := newHandover(c, partition{Partition: p, at: at, topic: t}, b.id, p.Replicas)
+		h := handover.New(c, at, b.id, p.Replicas)
 		// Apache's controller would not elect before its timer does, so weaker evidence could lose records that it keeps.
-		h.needsFreshEvidence = !b.dueByTimer[at]
+		h.NeedsFreshEvidence = !b.dueByTimer[at]
 		return h
 	}
 	return nil
@@ -129,13 +119,13 @@ func troubledReplica(c *Cluster, p *image.Partition) int32 {
 
 // electPreferred returns the plan that `yakt elect` would have for some handovers. It skips each partition that has changed
 // since its check, or whose evidence has expired. A later survey finds that again.
-func electPreferred(handovers []*handover) func(*plan.View) plan.Result {
+func electPreferred(handovers []*handover.Handover) func(*plan.View) plan.Result {
 	req := &kmsg.ElectLeadersRequest{ElectionType: preferredElection}
 	choices := map[image.PartitionKey]goals.Choice{}
 	for _, h := range handovers {
-		p := h.partition
-		req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: p.topic.Name, Partitions: []int32{p.at.ID}})
-		choices[p.at] = goals.Choice{Change: h.change}
+		place := h.Place()
+		req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: place.Topic, Partitions: []int32{place.Partition}})
+		choices[h.Key()] = goals.Choice{Change: h.Change}
 	}
 	return func(v *plan.View) plan.Result {
 		elected := plan.ElectChosen(v, req, choices)

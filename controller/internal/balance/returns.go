@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/balance/handover"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
@@ -25,7 +26,7 @@ import (
 
 const (
 	// ReturnRoundInterval is the time between two calls of LeaderReturner.Round.
-	ReturnRoundInterval = recheckInterval
+	ReturnRoundInterval = handover.RecheckInterval
 	// earlyReturnInterval is the least time between two early returns of a broker. One that fails whenever it leads would
 	// otherwise interrupt its clients all the time.
 	earlyReturnInterval = time.Hour
@@ -48,9 +49,11 @@ type LeaderReturner struct {
 	allowsEarly bool
 	// settleTime is brokerSettleTime, unless the operator's interval asks for quicker elections.
 	settleTime time.Duration
+	// handoverTimeout is how long a return with quick brokers may gain no leader. It covers a wait for a steady ISR.
+	handoverTimeout time.Duration
 
-	// checker is its own, because the balancer's rounds run at the same time.
-	checker handoverChecker
+	// handovers has the partitions whose turn it is. It is not the balancer's queue, because those rounds run at the same time.
+	handovers *handover.Queue
 	// brokers has those that are active, and lack some of their leaders or have offline partitions.
 	brokers map[int32]*returningBroker
 	// lastEarly has the start of each broker's latest early return.
@@ -81,11 +84,10 @@ type returningBroker struct {
 	id        int32
 	phase     returnPhase
 	readiness readiness
-	// away counts those partitions, and queue has the ones that have yet to take their turn.
-	away  int
-	queue []image.PartitionKey
-	// slow has those that wait for a slow broker, and are part of each check. responseTime is the longest among their brokers.
-	slow         []image.PartitionKey
+	// away counts those partitions, and candidates has the ones that have yet to take their turn.
+	away       int
+	candidates []image.PartitionKey
+	// responseTime is the longest among the slow brokers for which their handovers have waited.
 	responseTime time.Duration
 	// dueByTimer has those that Apache's controller would have elected when the timer last fired.
 	dueByTimer map[image.PartitionKey]bool
@@ -104,11 +106,12 @@ func (b *returningBroker) isReturning() bool {
 // NewLeaderReturner returns the LeaderReturner for the balancer's term, which begins with an image.
 func (b *Balancer) NewLeaderReturner(img *image.Image, settings *plan.Settings) *LeaderReturner {
 	r := &LeaderReturner{
-		interval:    settings.LeaderImbalanceInterval,
-		firedAt:     b.isrHistory.termStart,
-		allowsEarly: settings.EarlyLeaderReturn,
-		settleTime:  min(brokerSettleTime, settings.LeaderImbalanceInterval),
-		checker:     handoverChecker{history: b.isrHistory},
+		interval:        settings.LeaderImbalanceInterval,
+		firedAt:         b.termStart,
+		allowsEarly:     settings.EarlyLeaderReturn,
+		settleTime:      min(brokerSettleTime, settings.LeaderImbalanceInterval),
+		handoverTimeout: handover.Timeout + b.isrHistory.SettleTime(),
+		handovers:       handover.NewQueue(b.isrHistory),
 	}
 	// Any broker may have rejoined just before the failover.
 	for broker := range img.Brokers() {
@@ -224,7 +227,7 @@ func (r *LeaderReturner) survey(c *Cluster, timerFires bool) {
 		replicas, _ := c.Image.NumReplicas(id)
 		b.readiness.observe(behind[id], replicas, c.Now)
 		if timerFires {
-			b.queue = nil
+			b.candidates = nil
 		}
 		b.noteAway(away[id], c.Now)
 		collections.Put(&r.brokers, id, b)
@@ -242,18 +245,18 @@ func (b *returningBroker) noteAway(away []image.PartitionKey, now time.Time) {
 	}
 	b.away = len(away)
 
-	// A return first works through its queue, or stuck partitions at the front would keep the others from their turn.
-	if len(b.queue) == 0 || !b.isReturning() {
-		b.queue = away
+	// A return first works through its candidates, or stuck partitions at the front would keep the others from their turn.
+	if len(b.candidates) == 0 || !b.isReturning() {
+		b.candidates = away
 	}
 }
 
-// noteTimer begins the return that the timer asks for. The queue must have all partitions that are away.
+// noteTimer begins the return that the timer asks for. The candidates must be all partitions that are away.
 func (b *returningBroker) noteTimer(c *Cluster) {
 	dueBefore := b.dueByTimer
 	b.dueByTimer = nil
 	someAreLeftOver := false
-	for _, at := range b.queue {
+	for _, at := range b.candidates {
 		if _, p := c.Partition(at); p.InISR(b.id) {
 			collections.Put(&b.dueByTimer, at, true)
 			someAreLeftOver = someAreLeftOver || dueBefore[at]
@@ -331,10 +334,10 @@ func stoppingBroker(c *Cluster) int32 {
 // advance begins or ends a broker's return. It returns why the broker gets no leaders in this round, or "".
 func (r *LeaderReturner) advance(c *Cluster, b *returningBroker, stopping int32) (wait string) {
 	// What is stuck for so long is left to the timer, so that the brokers are not asked about it for ever.
-	timeout := handoverTimeout + r.checker.history.settleTime + slowRoundTrips*b.responseTime
+	timeout := r.handoverTimeout + slowRoundTrips*b.responseTime
 	if b.isReturning() && hasPassed(timeout, b.progressAt, c.Now) {
 		b.phase = awaitingTimer
-		b.slow, b.responseTime = nil, 0
+		b.responseTime = 0
 	}
 
 	if !c.Accounts[b.id].Steady() {

@@ -358,7 +358,7 @@ func TestBatchThatReachesTheWriterLateIsCheckedAgain(t *testing.T) {
 	w := afterRestart(t)
 	w.wait(brokerSettleTime + ReturnRoundInterval)
 	batch := w.round()
-	w.now = w.now.Add(maxLogEndAge)
+	w.now = w.now.Add(brokerinfo.MaxLogEndAge)
 	if batch == nil || len(w.do(batch).Records) > 0 {
 		t.Fatal("expected a batch that elects nobody")
 	}

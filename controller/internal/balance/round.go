@@ -5,10 +5,12 @@ package balance
 // they fare, from which the progress follows.
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/balance/handover"
 	"yakt/controller/internal/balance/policies"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
@@ -30,6 +32,9 @@ const (
 	// maxMoves limits the moves of the whole cluster, because the writer reads them all in each step.
 	maxMoves = 200
 )
+
+const flappingReason = "The partition's ISR keeps changing, so that wait does not end; " +
+	"stop the broker that keeps leaving and rejoining it, which `yakt events --type partitions` shows."
 
 // partition is a partition as an image has it, with its id and its topic.
 type partition struct {
@@ -81,10 +86,8 @@ type round struct {
 	progress report.Progress
 	// changed has the partitions that have a change or a handover in this round. Each may have only one.
 	changed map[image.PartitionKey]bool
-	// handovers has the changes that join the step only if there is evidence that they lose no records.
-	handovers []*handover
-	// slowHandovers counts those among them that wait for a slow broker. They leave the round's room to the others.
-	slowHandovers int
+	// hasHandovers says that the round has requested a handover, whether or not that has passed. checkHandovers sets it.
+	hasHandovers bool
 
 	// announced has the stored moves that have not started. One is dropped unless a task starts it in this round.
 	announced map[image.PartitionKey]goals.Move
@@ -165,7 +168,7 @@ func (r *round) lookUp(at image.PartitionKey) (_ partition, exists bool) {
 
 // isFull reports whether the round can take no further change.
 func (r *round) isFull() bool {
-	return len(r.step.Changes)+len(r.handovers)-r.slowHandovers >= maxChanges
+	return len(r.step.Changes)+r.balancer.handovers.NumQuick() >= maxChanges
 }
 
 // slotsFor returns the slots that the move of some bytes takes. Without sizes, each move counts as large.
@@ -211,75 +214,53 @@ func (r *round) checkHandovers(collector *brokerinfo.Collector) {
 
 	// While a handover waits, the brokers are not asked in each round. In the rounds between, only a handover that needs
 	// no evidence passes.
-	checksNow := r.cluster.Now.Sub(b.lastWaitingCheck).Abs() >= recheckInterval
+	checksNow := hasPassed(handover.RecheckInterval, b.lastWaitingCheck, r.cluster.Now)
+	var handovers []*handover.Handover
 	if checksNow {
-		b.checker.check(r.cluster, collector, r.handovers)
-		b.waitingHandovers = nil
+		handovers = b.handovers.Check(r.cluster, collector)
+	} else {
+		handovers = b.handovers.SkipCheck()
 	}
+	r.hasHandovers = len(handovers) > 0
 
-	b.settleWaits.forgetEnded(r.cluster.Now, b.isrHistory.settleTime)
-	for _, h := range quickFirst(r.handovers) {
-		hasEvidence := checksNow && h.finding.blockedReason == ""
-		hasRoom := !h.finding.isSlow || len(r.step.Changes) < maxChanges
-		if len(h.successors) == 0 || (hasEvidence && hasRoom) {
-			r.step.Changes = append(r.step.Changes, h.change)
+	for _, h := range handovers {
+		hasRoom := !h.Slow || len(r.step.Changes) < maxChanges
+		if h.MayBeWritten() && hasRoom {
+			r.step.Changes = append(r.step.Changes, h.Change)
 			b.noteFallback(h)
-			delete(b.settleWaits, h.partition.at)
+			b.handovers.Finish(h.Key())
 			continue
 		}
 
-		if checksNow {
-			collections.Put(&b.waitingHandovers, h.partition.at, h.finding)
-		}
-		if checksNow && !h.finding.isSlow {
+		if checksNow && !h.Slow {
 			b.lastWaitingCheck = r.cluster.Now
 		}
-		if finding, ok := b.waitingHandovers[h.partition.at]; ok && finding.blockedReason != "" {
-			r.showWaitingHandover(h.partition, finding)
+		if h.Reason != "" {
+			r.showWaitingHandover(h)
 		}
 	}
 }
 
-// quickFirst returns some handovers in their order, but with the slow ones last. Many of those can pass at once, so they only get
-// the room that is left.
-func quickFirst(handovers []*handover) []*handover {
-	var quick, slow []*handover
-	for _, h := range handovers {
-		if h.finding.isSlow {
-			slow = append(slow, h)
-		} else {
-			quick = append(quick, h)
-		}
-	}
-	return append(quick, slow...)
-}
-
-// showWaitingHandover shows why the handover of a partition waits. Once it has waited for a replica for longer than
-// handoverTimeout, it counts as blocked and no longer as proceeding.
-func (r *round) showWaitingHandover(p partition, finding handoverFinding) {
+// showWaitingHandover shows why a handover waits. If that wait does not seem to end, it counts as blocked and no longer as
+// proceeding.
+func (r *round) showWaitingHandover(h *handover.Handover) {
+	p, _ := r.lookUp(h.Key())
 	counts := &r.taskCounts
 	if m, stored := r.step.After.Moves[p.at]; stored {
 		counts = &r.moveCounts
-		r.showRunning(p, m, finding.blockedReason)
-	}
-
-	if finding.timeToSettle > 0 {
-		r.balancer.settleWaits.note(p.at, r.cluster.Now)
+		r.showRunning(p, m, h.Reason)
 	}
 
 	// The waits for a steady ISR and for a slow broker end by themselves, unless the ISR keeps changing.
-	if finding.timeToSettle > 0 || (finding.mayPassLater && finding.responseTime > 0) {
-		if r.balancer.settleWaits.isFlapping(p.at, r.balancer.isrHistory.settleTime) {
-			counts[proceeding]--
-			r.count(counts, p, outcome{status: blocked, reason: finding.blockedReason + " " + flappingReason})
-		} else if r.progress.Reason == "" {
-			r.progress.Reason = "Some partitions keep their leaders and old replicas for now. " + finding.blockedReason
-		}
-		return
-	}
-
-	if r.cluster.Now.Sub(finding.waitingSince) > handoverTimeout {
+	endsByItself := h.AwaitsSteadyISR() || (h.State == handover.Comparing && h.ResponseTime > 0)
+	switch {
+	case endsByItself && h.Flapping:
 		counts[proceeding]--
-		r.count(counts, p, outcome{status: blocked, reason: finding.blockedReason})
+		r.count(counts, p, outcome{status: blocked, reason: h.Reason + " " + flappingReason})
+	case endsByItself:
+		r.progress.Reason = cmp.Or(r.progress.Reason, "Some partitions keep their leaders and old replicas for now. "+h.Reason)
+	case r.cluster.Now.Sub(h.WaitingSince) > handover.Timeout:
+		counts[proceeding]--
+		r.count(counts, p, outcome{status: blocked, reason: h.Reason})
 	}
 }

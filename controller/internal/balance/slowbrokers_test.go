@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/balance/handover"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -206,9 +207,9 @@ func TestReplicaThatJoinsAfterTheTimerNeedsFreshEvidenceUntilTheNext(t *testing.
 }
 
 // Broker 1 has restarted, and lags. The brokers that lead its partitions now and then answer late, or with a passing error,
-// so its partitions move between the queue and the slow handovers.
+// so its partitions are candidates again while their handovers are slow.
 func TestLeadersReturnAlthoughBrokersAreSlowNowAndThen(t *testing.T) {
-	const seed = 15 // puts a partition into the queue twice
+	const seed = 15 // adds a partition to one check twice
 	inSlowWorld(t, 4, func(w *slowWorld) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		var replicas [][]int32
@@ -433,7 +434,7 @@ func TestLateAnswerCountsOnlyUntilSomethingSpeaksAgainstIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withSlowLeader(t, habits{delay: test.delay}, func(w *slowWorld) {
-				w.balanceFor(test.delay + recheckInterval) // The first comparison ends with the last round.
+				w.balanceFor(test.delay + handover.RecheckInterval) // The first comparison ends with the last round.
 				test.change(w)
 				w.wantLeaderAfter(time.Minute, 1, 0)
 			})

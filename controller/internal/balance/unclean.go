@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/balance/handover"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/brokers/scheduler"
 	"yakt/controller/internal/rules/bestlog"
@@ -89,7 +90,7 @@ func chooseUnclean(
 			break
 		}
 		select {
-		case <-time.After(recheckInterval):
+		case <-time.After(handover.RecheckInterval):
 			partitions = askReplicas(look(), collector, req)
 		case <-ctx.Done():
 		}

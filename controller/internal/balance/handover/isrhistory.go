@@ -1,4 +1,4 @@
-package balance
+package handover
 
 // This file remembers which ISRs have changed lately. If the brokers do not tell in time where their logs end, that is the
 // best evidence that a follower has its leader's records.
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/balance/workplan"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -20,8 +21,8 @@ import (
 // maxLagTime limits the replica.lag.time.max.ms from which the settle time is computed.
 const maxLagTime = 24 * time.Hour
 
-// isrHistory has what this active controller has seen happen to partitions. Any goroutine may use it.
-type isrHistory struct {
+// ISRHistory has what this active controller has seen happen to partitions. Any goroutine may use it.
+type ISRHistory struct {
 	// settleTime is how long a partition has to stay unchanged until its ISR can be trusted.
 	settleTime time.Duration
 	// termStart is when this node became the active controller.
@@ -38,8 +39,9 @@ type isrHistory struct {
 	rotatedAt time.Time
 }
 
-func newISRHistory(img *image.Image, now time.Time, lagTime time.Duration) *isrHistory {
-	return &isrHistory{
+// NewISRHistory returns the history of a term that begins with an image. lagTime is the brokers' replica.lag.time.max.ms.
+func NewISRHistory(img *image.Image, now time.Time, lagTime time.Duration) *ISRHistory {
+	return &ISRHistory{
 		settleTime: min(lagTime, maxLagTime) * 3 / 2,
 		termStart:  now,
 		inherited:  img,
@@ -47,18 +49,20 @@ func newISRHistory(img *image.Image, now time.Time, lagTime time.Duration) *isrH
 	}
 }
 
-// PrepareNote returns a function that tells the balancer the records that follow the image of a cluster. That function
+// SettleTime returns how long a partition has to stay unchanged until its ISR can be trusted.
+func (h *ISRHistory) SettleTime() time.Duration { return h.settleTime }
+
+// PrepareNote returns a function that tells the history the records that follow the image of a cluster. That function
 // does not read the image, so the writer can call it after it has replayed the records. fromLeader says that they result
 // from an AlterPartition request, with which a partition's leader changes its ISR.
-func (b *Balancer) PrepareNote(before Cluster, recs []records.Record, fromLeader bool) (note func()) {
-	h := b.isrHistory
+func (h *ISRHistory) PrepareNote(before workplan.Cluster, recs []records.Record, fromLeader bool) (note func()) {
 	healthy := h.healthyEndings(&before, recs)
 	now := before.Now
 	return func() { h.note(recs, fromLeader, healthy, now) }
 }
 
 // healthyEndings returns the changes among some records for which endsHealthyReassignment is true.
-func (h *isrHistory) healthyEndings(before *Cluster, recs []records.Record) (healthy map[*records.PartitionChange]bool) {
+func (h *ISRHistory) healthyEndings(before *workplan.Cluster, recs []records.Record) (healthy map[*records.PartitionChange]bool) {
 	for _, record := range recs {
 		if change, ok := record.(*records.PartitionChange); ok && h.endsHealthyReassignment(before, change) {
 			collections.Put(&healthy, change, true)
@@ -68,7 +72,7 @@ func (h *isrHistory) healthyEndings(before *Cluster, recs []records.Record) (hea
 }
 
 // note marks the partitions that some records unsettle. healthy is the result of healthyEndings.
-func (h *isrHistory) note(recs []records.Record, fromLeader bool, healthy map[*records.PartitionChange]bool, now time.Time) {
+func (h *ISRHistory) note(recs []records.Record, fromLeader bool, healthy map[*records.PartitionChange]bool, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rotateIfDue(now)
@@ -90,7 +94,7 @@ func (h *isrHistory) note(recs []records.Record, fromLeader bool, healthy map[*r
 }
 
 // rotateIfDue forgets the changes that are too old to matter. The caller holds mu.
-func (h *isrHistory) rotateIfDue(now time.Time) {
+func (h *ISRHistory) rotateIfDue(now time.Time) {
 	if now.Sub(h.rotatedAt) < h.settleTime {
 		return
 	}
@@ -103,7 +107,7 @@ func (h *isrHistory) rotateIfDue(now time.Time) {
 // endsHealthyReassignment reports whether a change ends a reassignment during which the high watermark could move:
 // all old replicas were in sync, and are known to be enough for min.insync.replicas. The new replica has then joined
 // at a current high watermark, so a healthy drain need not wait.
-func (h *isrHistory) endsHealthyReassignment(before *Cluster, change *records.PartitionChange) bool {
+func (h *ISRHistory) endsHealthyReassignment(before *workplan.Cluster, change *records.PartitionChange) bool {
 	// In a record, nil means "unchanged". A leader's request changes this list only by completing the reassignment.
 	endsReassignment := change.AddingReplicas != nil
 	if !endsReassignment {
@@ -121,21 +125,21 @@ func (h *isrHistory) endsHealthyReassignment(before *Cluster, change *records.Pa
 }
 
 // markUnsettled notes that a member of a partition's ISR was seen to be behind.
-func (h *isrHistory) markUnsettled(at image.PartitionKey, now time.Time) {
+func (h *ISRHistory) markUnsettled(at image.PartitionKey, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	collections.Put(&h.newer, at, now)
 }
 
 // timeToSettle returns how much longer a partition has to stay unchanged until its ISR can be trusted.
-func (h *isrHistory) timeToSettle(at image.PartitionKey, now time.Time) time.Duration {
+func (h *ISRHistory) timeToSettle(at image.PartitionKey, now time.Time) time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.timeToSettleLocked(at, now)
 }
 
 // timeToSettleLocked is timeToSettle for a caller that holds mu.
-func (h *isrHistory) timeToSettleLocked(at image.PartitionKey, now time.Time) time.Duration {
+func (h *ISRHistory) timeToSettleLocked(at image.PartitionKey, now time.Time) time.Duration {
 	changed, found := h.lastChange(at)
 	if !found {
 		return 0
@@ -145,7 +149,7 @@ func (h *isrHistory) timeToSettleLocked(at image.PartitionKey, now time.Time) ti
 }
 
 // lastChange returns when a partition was last unsettled, if that is still remembered. The caller holds mu.
-func (h *isrHistory) lastChange(at image.PartitionKey) (_ time.Time, found bool) {
+func (h *ISRHistory) lastChange(at image.PartitionKey) (_ time.Time, found bool) {
 	if changed, ok := h.newer[at]; ok {
 		return changed, true
 	}

@@ -1,6 +1,4 @@
-package balance
-
-// This file decides whether a change of a partition's leader, or of its list of replicas, would lose records.
+// Package handover decides whether a change of a partition's leader, or of its list of replicas, would lose records.
 //
 // The ISR does not show that a replica has the leader's records. Below min.insync.replicas a leader goes
 // on acknowledging acks=1, while its high watermark stands still, and a follower joins the ISR at that
@@ -19,13 +17,20 @@ package balance
 // That misses a follower that lags by less than replica.lag.time.max.ms. The risk is accepted; see "No leader loses records" in
 // docs/reference/balancer.md. A broker that can be asked and does not answer may hang, and always blocks the change.
 //
-// comparison.go asks the brokers, and checker.go applies these rules.
+//	handover.go    which replicas are successors
+//	queue.go       holds the handovers by partition, for the balancer, the return of leaders and `yakt elect`
+//	state.go       the states in which a check can leave a handover
+//	comparison.go  asks the brokers where their logs end
+//	judge.go       turns their answers into a state
+//	isrhistory.go  which ISRs are steady
+package handover
 
 import (
 	"slices"
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/collections"
@@ -35,53 +40,43 @@ const (
 	// maxLogEndAge is how old the leader's log end may be when the change is written. Records with acks=1 from that
 	// last moment can still be lost, as in any election.
 	maxLogEndAge = brokerinfo.MaxLogEndAge
-	// recheckInterval is the time between two questions about a replica that is behind.
-	recheckInterval = maxLogEndAge / 4
-	// handoverTimeout is how long a successor may lack records until its partition is shown as blocked. The checker
-	// also forgets a handover that has not been checked for so long.
-	handoverTimeout = time.Minute
+	// RecheckInterval is the time between two checks of a handover that waits.
+	RecheckInterval = maxLogEndAge / 4
+	// Timeout is how long a successor may lack records until its partition is shown as blocked. A queue also forgets a
+	// handover that has not been checked for so long.
+	Timeout = time.Minute
 )
 
-// handover is a change of a partition's leader or list of replicas that waits for evidence that it loses no records.
-type handover struct {
-	// partition is the partition before the change.
-	partition partition
-	change    goals.Change
+// Handover is a change of a partition's leader or list of replicas that waits for evidence that it loses no records.
+type Handover struct {
+	Change goals.Change
+	// NeedsFreshEvidence says that late answers never suffice, because the change can wait.
+	NeedsFreshEvidence bool
+	// Finding is set by Queue.Check or Queue.SkipCheck.
+	Finding
+
+	// topic and before are the partition's topic, and the partition without the change.
+	topic  *image.Topic
+	before *image.Partition
 	// successors has the replicas that need the leader's records. Without any, the change needs no evidence.
 	successors []int32
-	// needsFreshEvidence says that late answers never suffice, because the change can wait.
-	needsFreshEvidence bool
-	// finding is the result of a check. It stays zero for a handover without successors.
-	finding handoverFinding
 }
 
-// handoverFinding is the result of checking one handover.
-type handoverFinding struct {
-	// blockedReason says why the change has to wait. If it is empty, the change may be written.
-	blockedReason string
-	// waitingSince is when the handover was first checked, in the partition's present epoch.
-	waitingSince time.Time
-	// checks counts its checks in a row, with this one. After checksPerTurn of them, the partition loses its place at
-	// the front of the balancer's queue.
-	checks int
-	// timeToSettle is how long it still has to wait for a steady ISR. Otherwise it is 0.
-	timeToSettle time.Duration
-	// fallbackCause says why the change may be written on a steady ISR, as a part of a sentence. It is empty after a fresh comparison.
-	fallbackCause string
+// Key returns the id of the partition.
+func (h *Handover) Key() image.PartitionKey { return h.Change.PartitionKey }
 
-	// isSlow says that its comparison takes more than one check. It must then be part of each check, and takes no other's place.
-	isSlow bool
-	// responseTime is how long the slowest broker of such a handover takes for a request.
-	responseTime time.Duration
-	// mayPassLater says that it only waits for such a comparison, and that nothing speaks against it so far.
-	mayPassLater bool
+// Place names the partition as operators do, by the name of its topic.
+func (h *Handover) Place() image.Place {
+	return image.Place{Topic: h.topic.Name, Partition: h.Key().ID}
 }
 
-// newHandover returns the change of a partition to a leader and a list of replicas.
-func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *handover {
-	h := &handover{
-		partition: p,
-		change:    goals.Change{PartitionKey: p.at, Epoch: p.PartitionEpoch, Kind: goals.Set, Replicas: replicas, Leader: leader},
+// New returns the change of a partition to a leader and a list of replicas. The partition must exist.
+func New(c *workplan.Cluster, at image.PartitionKey, leader int32, replicas []int32) *Handover {
+	t, p := c.Partition(at)
+	h := &Handover{
+		Change: goals.Change{PartitionKey: at, Epoch: p.PartitionEpoch, Kind: goals.Set, Replicas: replicas, Leader: leader},
+		topic:  t,
+		before: p,
 	}
 
 	// Not only the new leader needs the records. Kafka's ElectLeaders request and a controlled
@@ -89,21 +84,21 @@ func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *hando
 	// may lead soon, without another check.
 	//
 	// Limit: a replica that is outside the ISR or has no process is not checked, even if it moves up. If it later joins
-	// the ISR at a stalled high watermark and is elected, the acks=1 records above that mark are lost. requestHandover
+	// the ISR at a stalled high watermark and is elected, the acks=1 records above that mark are lost. The balancer
 	// only keeps a replica outside the ISR from taking the first place. If the change names an ineligible leader,
 	// package plan drops the change.
 	for i, id := range replicas {
-		if id == leader || movesUp(p.Partition, replicas, i) {
+		if id == leader || movesUp(p, replicas, i) {
 			h.addSuccessor(c, id)
 		}
 	}
 	return h
 }
 
-// addReplacements makes some replicas successors if the change drops a member of the ISR. That may be the only follower
+// AddReplacements makes some replicas successors if the change drops a member of the ISR. That may be the only follower
 // with all records, so that the leader's next failure would lose those that its replacements lack.
-func (h *handover) addReplacements(c *Cluster, replacements []int32) {
-	droppedFromISR := collections.Without(h.partition.ISR, h.change.Replicas...)
+func (h *Handover) AddReplacements(c *workplan.Cluster, replacements []int32) {
+	droppedFromISR := collections.Without(h.before.ISR, h.Change.Replicas...)
 	if len(droppedFromISR) == 0 {
 		return
 	}
@@ -112,9 +107,15 @@ func (h *handover) addReplacements(c *Cluster, replacements []int32) {
 	}
 }
 
+// Successors returns the replicas that need the leader's records. The caller must not change the list.
+func (h *Handover) Successors() []int32 { return h.successors }
+
+// WaiveEvidence lets the change be written without a comparison of logs.
+func (h *Handover) WaiveEvidence() { h.successors = nil }
+
 // addSuccessor has the log of a replica checked, if it is a follower in the ISR whose broker has a process.
-func (h *handover) addSuccessor(c *Cluster, id int32) {
-	isFollowerInSync := id != h.partition.Leader && h.partition.InISR(id) && c.HasProcess(id)
+func (h *Handover) addSuccessor(c *workplan.Cluster, id int32) {
+	isFollowerInSync := id != h.before.Leader && h.before.InISR(id) && c.HasProcess(id)
 	if isFollowerInSync && !slices.Contains(h.successors, id) {
 		h.successors = append(h.successors, id)
 	}

@@ -1,4 +1,4 @@
-package balance
+package handover
 
 // This file compares the logs of one handover. It first asks the leader where its log ends, and then asks the successors until they
 // have reached that offset. The follower of a busy partition never has the very latest record, so it may take a moment.
@@ -8,13 +8,14 @@ import (
 	"slices"
 	"time"
 
+	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 )
 
 const (
 	// catchUpTime is how long the successors of a quick leader get. The change can then still be written within maxLogEndAge.
-	catchUpTime = maxLogEndAge - recheckInterval
+	catchUpTime = maxLogEndAge - RecheckInterval
 	// maxTargetWait is how long a leader's answer may wait for the first requests to the successors. A round can take seconds.
 	maxTargetWait = 15 * time.Second
 )
@@ -71,12 +72,12 @@ type logEnds struct {
 
 // askSuccessors queues the requests that are due once the leader has answered. Even after an error of the leader they are
 // needed, since a successor whose disk hangs blocks the handover.
-func (cmp *comparison) askSuccessors(c *Cluster, poller *brokerinfo.LogEndPoller, h *handover) {
+func (cmp *comparison) askSuccessors(c *workplan.Cluster, poller *brokerinfo.LogEndPoller, h *Handover) {
 	if cmp.leader.Answer() == nil {
 		return
 	}
 	ask := func(id int32) *brokerinfo.LogEndRequest {
-		return poller.Queue(c.Image, c.Now, brokerinfo.ReplicaOf(h.partition.at, id))
+		return poller.Queue(c.Image, c.Now, brokerinfo.ReplicaOf(h.Key(), id))
 	}
 	if cmp.successors == nil {
 		for _, id := range h.successors {
@@ -92,7 +93,7 @@ func (cmp *comparison) askSuccessors(c *Cluster, poller *brokerinfo.LogEndPoller
 	}
 	cmp.advanceTargets(c.Now)
 	if cmp.nextTarget == nil && slices.ContainsFunc(cmp.successors, successorQuery.AwaitsTurn) {
-		cmp.nextTarget = ask(h.partition.Leader)
+		cmp.nextTarget = ask(h.before.Leader)
 	}
 }
 
@@ -116,7 +117,7 @@ func (cmp *comparison) advanceTargets(now time.Time) {
 
 // needsRepeat reports whether a check has found a successor behind, and it has had some time since.
 func (cmp *comparison) needsRepeat(query successorQuery, now time.Time) bool {
-	return cmp.firstLag != "" && query.lag() > 0 && hasPassed(recheckInterval/2, query.Answer().ArrivedAt, now)
+	return cmp.firstLag != "" && query.lag() > 0 && hasPassed(RecheckInterval/2, query.Answer().ArrivedAt, now)
 }
 
 // allowsCatchUp reports whether the successors may still reach an answer of the leader. Their fetches wait at a slow leader as
@@ -127,7 +128,7 @@ func allowsCatchUp(leader *brokerinfo.TimedPosition, now time.Time) bool {
 }
 
 // isObsolete reports whether the next requests would be about a log end that is too old.
-func (cmp *comparison) isObsolete(h *handover, now time.Time) bool {
+func (cmp *comparison) isObsolete(h *Handover, now time.Time) bool {
 	leader := cmp.leader.Answer()
 	switch {
 	case leader == nil:
@@ -139,11 +140,11 @@ func (cmp *comparison) isObsolete(h *handover, now time.Time) bool {
 }
 
 // logEnds gathers the answers.
-func (cmp *comparison) logEnds(h *handover) logEnds {
+func (cmp *comparison) logEnds(h *Handover) logEnds {
 	ends := logEnds{awaited: goals.None, lagging: goals.None}
 	leader := cmp.leader.Answer()
 	if leader == nil || cmp.successors == nil {
-		ends.awaited = h.partition.Leader
+		ends.awaited = h.before.Leader
 		return ends
 	}
 	ends.add(leader, h.successors[0])
