@@ -113,24 +113,33 @@ func (c *Collector) startCollection(img *image.Image, now time.Time, brokers []i
 		readersWaitUntil: time.Now().Add(readerWait),
 		recentImages:     c.imagesBefore(now),
 		answered:         map[int32]bool{},
-		sizes: &Sizes{
-			collectedAt: now,
-			image:       img,
-			asked:       brokers,
-			topics:      map[records.UUID]*topicSizes{},
-			allDirs:     map[int32][]Directory{},
-			usableDirs:  map[int32][]Directory{},
-			lacksDirs:   map[int32]bool{},
-			failures:    map[int32]error{},
-		},
+		sizes:            newSizes(img, now, brokers),
 	}
 	c.collecting = started
 	earlier := c.latest
+	if earlier != nil {
+		started.sizes.lastKnown = earlier.sizes.knownDirsIn(img)
+	}
 
 	c.mu.Unlock()
 	defer c.mu.Lock()
 	c.Runner.Go(func() { c.collect(started, earlier) })
 	return started
+}
+
+// newSizes returns sizes that await the answers of some brokers.
+func newSizes(img *image.Image, now time.Time, brokers []int32) *Sizes {
+	return &Sizes{
+		collectedAt: now,
+		image:       img,
+		asked:       brokers,
+		topics:      map[records.UUID]*topicSizes{},
+		allDirs:     map[int32][]Directory{},
+		usableDirs:  map[int32][]Directory{},
+		lastKnown:   map[int32]knownDirs{},
+		lacksDirs:   map[int32]bool{},
+		failures:    map[int32]error{},
+	}
 }
 
 // awaitCollection waits for the end of the running collection, if there is one. The caller holds mu, which is released
@@ -232,66 +241,30 @@ func (s *Sizes) addAnswer(broker int32, resp *kmsg.DescribeLogDirsResponse) erro
 		return err
 	}
 
-	for _, dir := range resp.Dirs {
-		if dir.ErrorCode == 0 && len(s.allDirs[broker]) < maxDirs {
-			s.addDirectory(broker, &dir)
-		} else {
-			s.lacksDirs[broker] = true
-		}
-	}
+	b, _ := s.image.Broker(broker)
+	s.addDirectories(b, resp.Dirs)
 
 	// A broker whose directories are all cordoned gets no replicas, so its room does not matter.
-	b, _ := s.image.Broker(broker)
 	if len(s.usableDirs[broker]) == 0 && !b.Cordoned() {
 		return errNoWorkingDir
 	}
 	return nil
 }
 
-// addDirectory notes one working log directory of a broker, with its replicas.
-func (s *Sizes) addDirectory(broker int32, dir *kmsg.DescribeLogDirsResponseDir) {
-	index := uint8(len(s.allDirs[broker]))
-	for _, topic := range dir.Topics {
-		t, known := s.image.TopicByName(topic.Topic)
-		if !known {
-			continue
-		}
-		for _, log := range topic.Partitions {
-			// A future log is the unfinished copy of a replica that moves between two directories of the broker.
-			if !log.IsFuture {
-				report := replicaReport{size: clampReplicaSize(log.Size), broker: broker, dirIndex: index, reported: true}
-				s.addReplica(t, log.Partition, report)
-			}
-		}
-	}
-
-	d := readDirectory(dir)
-	s.allDirs[broker] = append(s.allDirs[broker], d)
-	if d.hasSize() && !dir.IsCordoned {
-		s.usableDirs[broker] = append(s.usableDirs[broker], d)
-	}
-}
-
-// addReplica notes the size of a replica. It believes a broker only about the replicas that the metadata gives it.
-func (s *Sizes) addReplica(t *image.Topic, partition int32, report replicaReport) {
-	p, exists := t.Partition(partition)
-	if !exists || !p.HasReplica(report.broker) {
-		return
-	}
-
+// addReplica notes the size of a replica of a partition.
+func (s *Sizes) addReplica(t *image.Topic, at image.PartitionKey, p *image.Partition, report replicaReport) {
 	topic := s.topics[t.ID]
 	if topic == nil {
 		topic = newTopicSizes(t)
 		s.topics[t.ID] = topic
 	}
-	topic.reportsOf(partition)[slices.Index(p.Replicas, report.broker)] = report
+	topic.reportsOf(at.ID)[slices.Index(p.Replicas, report.broker)] = report
 
 	// A new replica copies from the leader, so its size counts. The largest replica stands in until it has answered.
-	at := image.PartitionKey{Topic: t.ID, ID: partition}
 	if ofLeader, ok := s.report(at, p.Leader); ok {
-		topic.copySizes[partition] = ofLeader.size
+		topic.copySizes[at.ID] = ofLeader.size
 	} else {
-		topic.copySizes[partition] = max(topic.copySizes[partition], report.size)
+		topic.copySizes[at.ID] = max(topic.copySizes[at.ID], report.size)
 	}
 }
 

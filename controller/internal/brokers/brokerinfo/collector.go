@@ -6,7 +6,8 @@
 //
 //	collector.go  the Client, and the Collector that all questions go through
 //	collect.go    asks all brokers for their sizes, and keeps the latest answers
-//	sizes.go      what those answers say about replicas and log directories
+//	sizes.go      what those answers say about replicas and free space
+//	directories.go the log directories in those answers, with their ids
 //	summary.go    the sizes that people see, without estimates
 //	partial.go    the sizes so far, for a preview that must not wait for a hung broker
 //	sample.go     how far a new replica is behind its leader

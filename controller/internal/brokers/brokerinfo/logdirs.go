@@ -30,27 +30,6 @@ const (
 
 var errNoWorkingDir = errors.New("the broker reports no working log directory with its free space")
 
-// Directory is a log directory of a broker.
-type Directory struct {
-	Path string
-	// Total is the size of the file system that the directory is on.
-	Total int64
-	// Free is the bytes of that file system that the broker can still use.
-	Free int64
-	// Held is the bytes of the replicas in the directory.
-	Held int64
-}
-
-// readDirectory returns a directory of an answer, within the limits.
-func readDirectory(dir *kmsg.DescribeLogDirsResponseDir) Directory {
-	return Directory{
-		Path:  pathOf(dir),
-		Total: min(dir.TotalBytes, maxBytes),
-		Free:  min(dir.UsableBytes, maxBytes),
-		Held:  replicaBytesIn(dir),
-	}
-}
-
 // hasSize reports whether the broker has told the size and the free space of the file system.
 func (d Directory) hasSize() bool { return d.Total > 0 && d.Free >= 0 }
 

@@ -46,6 +46,7 @@ func (c *collection) snapshot() *Sizes {
 		topics:      make(map[records.UUID]*topicSizes, len(s.topics)),
 		allDirs:     maps.Clone(s.allDirs),
 		usableDirs:  maps.Clone(s.usableDirs),
+		lastKnown:   maps.Clone(s.lastKnown),
 		lacksDirs:   maps.Clone(s.lacksDirs),
 	}
 	for id, t := range s.topics {

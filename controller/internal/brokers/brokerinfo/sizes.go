@@ -31,12 +31,14 @@ type Sizes struct {
 	topics map[records.UUID]*topicSizes
 	// moveOffsets has the offsets of the moves that were copying.
 	moveOffsets map[image.PartitionKey]*moveOffsets
-	// allDirs has the working log directories of each broker that has answered.
+	// allDirs has the log directories of each broker that has answered, sorted by path.
 	allDirs map[int32][]Directory
 	// usableDirs has those of allDirs that can get replicas: their free space is known, and they are not cordoned.
 	usableDirs map[int32][]Directory
-	// lacksDirs has the brokers with a log directory that is missing from allDirs, as after a disk has failed.
+	// lacksDirs has the brokers that have not listed the replicas of some log directory, as after a disk has failed.
 	lacksDirs map[int32]bool
+	// lastKnown has allDirs, and for the other registered brokers their latest answers.
+	lastKnown map[int32]knownDirs
 }
 
 // topicSizes has the sizes of one topic.

@@ -1,0 +1,224 @@
+package brokerinfo
+
+// This file reads which log directories a broker has, and what they hold. DescribeLogDirs names a directory by its path, and the
+// metadata by its id (KIP-858). No response pairs the two, so they are matched through the replicas that both know.
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// Directory is a log directory of a broker.
+type Directory struct {
+	Path string
+	// ID is its id in the metadata. It is zero if that is unknown, as for two empty directories.
+	ID records.UUID
+	// Failed says that the broker cannot use the directory. The fields below are then zero.
+	Failed bool
+	// Cordoned says that it gets no new replicas (KIP-1066).
+	Cordoned bool
+
+	// Total is the size of the file system that the directory is on.
+	Total int64
+	// Free is the bytes of that file system that the broker can still use.
+	Free int64
+	// Held is the bytes of all logs in the directory.
+	Held int64
+
+	// NumReplicas counts the logs that the metadata assigns to the broker. Sizes.ReplicasIn names them.
+	NumReplicas int
+	// NumStrays counts the other logs, apart from Futures. The broker has yet to delete them, or they are newer than the metadata.
+	NumStrays int
+	// Futures has the unfinished copies of replicas that move here from another directory of the broker (KIP-113).
+	Futures []FutureReplica
+}
+
+// FutureReplica is the unfinished copy of a replica that moves between two directories of a broker.
+type FutureReplica struct {
+	image.PartitionKey
+	Size int64
+	// OffsetLag counts the offsets that the copy lacks.
+	OffsetLag int64
+}
+
+// Directories returns all log directories of a broker, with the failed ones, sorted by path. It returns nil if the broker has not
+// answered. The caller must not change the result.
+func (s *Sizes) Directories(broker int32) []Directory { return s.allDirs[broker] }
+
+// LastKnownDirectories is Directories, but for a broker that has not answered it returns those of its latest answer, if any.
+func (s *Sizes) LastKnownDirectories(broker int32) []Directory { return s.lastKnown[broker].dirs }
+
+// ReplicasIn returns the replicas that a broker has reported in a directory, without the future ones.
+func (s *Sizes) ReplicasIn(broker int32, path string) (replicas []image.PartitionKey) {
+	if len(s.allDirs[broker]) == 0 {
+		return nil
+	}
+	s.image.EachPartitionOfBroker(broker, func(t *image.Topic, id int32, _ *image.Partition) bool {
+		if at := (image.PartitionKey{Topic: t.ID, ID: id}); s.PathOf(at, broker) == path {
+			replicas = append(replicas, at)
+		}
+		return true
+	})
+	return replicas
+}
+
+// knownDirs has the log directories in the latest answer of a broker, which may be from an earlier collection.
+type knownDirs struct {
+	// epoch is the broker epoch of the process that has answered.
+	epoch int64
+	dirs  []Directory
+}
+
+// addDirectories notes the log directories in the answer of a broker, with their replicas.
+func (s *Sizes) addDirectories(b *image.Broker, answers []kmsg.DescribeLogDirsResponseDir) {
+	if len(answers) > maxDirs {
+		answers = answers[:maxDirs]
+		s.lacksDirs[b.ID] = true
+	}
+	answers = slices.SortedStableFunc(slices.Values(answers), func(a, b kmsg.DescribeLogDirsResponseDir) int {
+		return cmp.Compare(a.Dir, b.Dir)
+	})
+
+	// During a move between directories, the metadata may name either of them.
+	dirs := make([]Directory, len(answers))
+	moving := map[image.PartitionKey]bool{}
+	for i := range answers {
+		dirs[i] = s.readDirectory(&answers[i])
+		for _, future := range dirs[i].Futures {
+			moving[future.PartitionKey] = true
+		}
+	}
+	for i := range answers {
+		if !dirs[i].Failed {
+			s.addReplicas(b, &dirs[i], uint8(i), answers[i].Topics, moving)
+		}
+	}
+	completeIDs(b, dirs, s.lastKnown[b.ID])
+
+	s.allDirs[b.ID] = dirs
+	s.lastKnown[b.ID] = knownDirs{epoch: b.Epoch, dirs: dirs}
+	for _, d := range dirs {
+		if d.Failed {
+			s.lacksDirs[b.ID] = true
+		} else if d.hasSize() && !d.Cordoned {
+			s.usableDirs[b.ID] = append(s.usableDirs[b.ID], d)
+		}
+	}
+}
+
+// readDirectory returns a directory of an answer, within the limits. It leaves the id and the counts to addReplicas.
+func (s *Sizes) readDirectory(answer *kmsg.DescribeLogDirsResponseDir) Directory {
+	if answer.ErrorCode != 0 {
+		return Directory{Path: pathOf(answer), Failed: true}
+	}
+
+	d := Directory{
+		Path:     pathOf(answer),
+		Cordoned: answer.IsCordoned,
+		Total:    min(answer.TotalBytes, maxBytes),
+		Free:     min(answer.UsableBytes, maxBytes),
+		Held:     replicaBytesIn(answer),
+	}
+	for _, topic := range answer.Topics {
+		for _, log := range topic.Partitions {
+			if !log.IsFuture {
+				continue
+			}
+			t, known := s.image.TopicByName(topic.Topic)
+			if !known {
+				continue
+			}
+			if _, exists := t.Partition(log.Partition); exists {
+				at := image.PartitionKey{Topic: t.ID, ID: log.Partition}
+				d.Futures = append(d.Futures, FutureReplica{at, clampReplicaSize(log.Size), max(log.OffsetLag, 0)})
+			}
+		}
+	}
+	return d
+}
+
+// addReplicas notes the replicas in the directory at an index, and counts them. It believes a broker only about the replicas that
+// the metadata gives it. The directory gets the id that the metadata has for them, if they agree on one.
+func (s *Sizes) addReplicas(
+	b *image.Broker, d *Directory, index uint8, topics []kmsg.DescribeLogDirsResponseDirTopic, moving map[image.PartitionKey]bool,
+) {
+	var ids []records.UUID
+	for _, topic := range topics {
+		t, known := s.image.TopicByName(topic.Topic)
+		for _, log := range topic.Partitions {
+			if log.IsFuture {
+				continue
+			}
+			var p image.Partition
+			if known {
+				p, _ = t.Partition(log.Partition)
+			}
+			if !p.HasReplica(b.ID) {
+				d.NumStrays++
+				continue
+			}
+
+			d.NumReplicas++
+			at := image.PartitionKey{Topic: t.ID, ID: log.Partition}
+			s.addReplica(t, at, &p, replicaReport{size: clampReplicaSize(log.Size), broker: b.ID, dirIndex: index, reported: true})
+			if id, _ := p.Directory(b.ID); !slices.Contains(ids, id) && slices.Contains(b.LogDirs, id) && !moving[at] {
+				ids = append(ids, id)
+			}
+		}
+	}
+	if len(ids) == 1 {
+		d.ID = ids[0]
+	}
+}
+
+// completeIDs takes back each id that the replicas have given to several directories, and finds those that no replica has shown.
+func completeIDs(b *image.Broker, dirs []Directory, earlier knownDirs) {
+	claims := map[records.UUID]int{}
+	for _, d := range dirs {
+		claims[d.ID]++
+	}
+	for i := range dirs {
+		if claims[dirs[i].ID] > 1 {
+			dirs[i].ID = records.ZeroUUID
+		}
+	}
+	isTaken := func(id records.UUID) bool {
+		return slices.ContainsFunc(dirs, func(d Directory) bool { return d.ID == id })
+	}
+
+	// While a process runs, its paths keep their ids. That covers a directory that has been emptied, or has failed.
+	var unmatched []*Directory
+	for i := range dirs {
+		d := &dirs[i]
+		before := slices.IndexFunc(earlier.dirs, func(other Directory) bool { return other.Path == d.Path })
+		if d.ID == records.ZeroUUID && earlier.epoch == b.Epoch && before >= 0 && !isTaken(earlier.dirs[before].ID) {
+			d.ID = earlier.dirs[before].ID
+		}
+		if d.ID == records.ZeroUUID {
+			unmatched = append(unmatched, d)
+		}
+	}
+
+	// The registration has the ids of the working directories. It may still have that of one which has just failed, but then
+	// more than one is left.
+	unmatched = slices.DeleteFunc(unmatched, func(d *Directory) bool { return d.Failed })
+	if left := slices.DeleteFunc(slices.Clone(b.LogDirs), isTaken); len(unmatched) == 1 && len(left) == 1 {
+		unmatched[0].ID = left[0]
+	}
+}
+
+// knownDirsIn returns lastKnown for a later collection, without the brokers that its image lacks.
+func (s *Sizes) knownDirsIn(img *image.Image) map[int32]knownDirs {
+	known := map[int32]knownDirs{}
+	for b := range img.Brokers() {
+		if dirs, answered := s.lastKnown[b.ID]; answered {
+			known[b.ID] = dirs
+		}
+	}
+	return known
+}
