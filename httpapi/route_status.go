@@ -84,6 +84,7 @@ func (s *Server) gatherHealthInput(r *http.Request, collectFacts func(context.Co
 	if err != nil {
 		return healthInput{}, err
 	}
+	facts.Server = r.Host
 	facts.HistoryOff = s.config.History == nil
 	if s.config.History != nil {
 		s.historyLookupFor(r).addTo(&facts)

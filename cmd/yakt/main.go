@@ -33,6 +33,7 @@ import (
 	"yakt/cmd/internal/cli/shadow"
 	"yakt/cmd/internal/cli/status"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/javahome"
 	"yakt/cmd/internal/version"
 	"yakt/raftlog"
@@ -353,8 +354,19 @@ func run(field reflect.Value) error {
 		keepHeapFloor()
 		return runService(command.LogFormat, command.Serve)
 	default:
-		return cli.Execute(context.Background(), command.(cli.Command), os.Stdout, os.Stderr)
+		return execute(context.Background(), field, os.Stdout, os.Stderr)
 	}
+}
+
+// execute runs a field of commandLine that is a cli.Command. If it talks to a cluster, so do the commands that it prints.
+func execute(ctx context.Context, field reflect.Value, stdout, stderr io.Writer) error {
+	complete := cli.Verbatim
+	if embedded := field.FieldByName("Flags"); embedded.IsValid() && embedded.Type() == reflect.TypeFor[client.Flags]() {
+		flags := embedded.Addr().Interface().(*client.Flags)
+		flags.TrackConnection()
+		complete = flags.CompleteCommands
+	}
+	return cli.Execute(ctx, field.Addr().Interface().(cli.Command), stdout, stderr, complete)
 }
 
 // runService runs a signpost or a shadow with the log and the signals of a server.

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
@@ -25,7 +24,7 @@ func runLine(t *testing.T, server, line string, out io.Writer) error {
 	if err != nil {
 		t.Fatalf("%s: %v", line, err)
 	}
-	return cmdtest.Execute(t, parsed.Selected().Target.Addr().Interface().(cli.Command), out)
+	return execute(t.Context(), parsed.Selected().Target, out, out)
 }
 
 func mustRunLine(t *testing.T, server, line string) {

@@ -148,7 +148,7 @@ func TestRemedyForTooFewReplicasEndsItsCheckAsPrinted(t *testing.T) {
 	s := startScene(t, "--dummy-brokers=3 --dummy-catch-up=10ms", "")
 	s.run("yakt topics create orders returns -p 2 -r 1")
 	s.run("yakt topics create payments -r 2 -c min.insync.replicas=2")
-	awaitAdvice(t, s.first.Addr(), "yakt status", "NEXT_BROKER_FAILURE", "`yakt replicas payments 3 --yes`")
+	awaitAdvice(t, s.first.Addr(), "yakt status", "NEXT_BROKER_FAILURE", "`yakt replicas payments 3 --yes ")
 
 	s.follow("yakt status", "NEXT_BROKER_FAILURE")
 }

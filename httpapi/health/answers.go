@@ -54,6 +54,7 @@ type Source struct {
 	Time     time.Time `json:"time" doc:"The time of the response, by the node's clock."`
 	Stale    bool      `json:"stale" doc:"If true, the node's metadata may be out of date."`
 	Shadow   bool      `json:"shadow,omitzero" doc:"If true, a shadow of Apache's controllers has answered. Its node id is -1."`
+	Server   string    `json:"server,omitempty" doc:"The address to which the request was sent. The yakt commands in the response need it as --server."`
 }
 
 // Report is the health of a cluster, as Status returns it.

@@ -30,7 +30,8 @@ func (c *cluster) checkNotAdmitted(checks *checkList) {
 		summary += " The rest of this report describes the controllers at the old addresses."
 	}
 	fix := found.remedyForAll(ListAddresses)
-	fix.hint = "If only this node has moved, run `yakt status` against another controller, and follow its remedy for CONTROLLER_MOVED."
+	fix.hint = "If only this node has moved, run `yakt status --server HOST:PORT` with the address of another controller, " +
+		"and follow its remedy for CONTROLLER_MOVED."
 	checks.add("CONTROLLER_NOT_ADMITTED", severity, found, summary, fix)
 }
 

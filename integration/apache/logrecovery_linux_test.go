@@ -111,7 +111,7 @@ func checkWait(t *testing.T, c *Controllers, command ...string) error {
 	out, _ := harness.RunYakt(t, append(command, "--server", strings.Join(c.Addrs, ","))...)
 	for _, want := range []string{
 		"FAILURE", "waiting for broker 102 with no time limit", "broker 102 is starting", "Wait for broker 102",
-		"`yakt elect orders 0 --unclean --broker 103 --yes`",
+		"`yakt elect orders 0 --unclean --broker 103 --yes --server ",
 	} {
 		if !strings.Contains(out, want) {
 			return fmt.Errorf("expected %q in: %s", want, out)

@@ -83,7 +83,7 @@ func reimageLastLeader(t *testing.T, q *harness.Quorum) {
 	q.Nodes[leader].Kill()
 	y = q.Nodes[(leader+1)%len(q.Nodes)]
 	waitPrinted(t, y, "PARTITIONS_OFFLINE: 1 partition", "status")
-	waitPrinted(t, y, "Run `yakt elect --unclean`", "status")
+	waitPrinted(t, y, "Run `yakt elect --unclean --server "+y.Addr+"`", "status")
 	harness.Eventually(t, runningTimeout, "the election of the wiped partition", func() error {
 		out, err := harness.RunYakt(t, "elect", "--server", y.Addr, "--unclean", "--yes")
 		t.Log(out)

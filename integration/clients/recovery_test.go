@@ -90,7 +90,7 @@ func (o outage) awaitOutput(line string, patterns ...string) (out string) {
 // acceptLoss runs the election that the output of a command advises.
 func (o outage) acceptLoss(advice string) {
 	o.t.Helper()
-	command := regexp.MustCompile("`yakt (elect orders [^`]* --yes)`").FindStringSubmatch(advice)
+	command := regexp.MustCompile("`yakt (elect orders [^`]* --yes) --server [^`]*`").FindStringSubmatch(advice)
 	if command == nil {
 		o.t.Fatalf("expected an election in: %s", advice)
 	}

@@ -27,7 +27,7 @@ type Result interface {
 	Text(w io.Writer)
 }
 
-// A Stream is a result that writes itself piece by piece, as text or as JSON.
+// A Stream is a result that writes itself piece by piece, as text or as JSON. No Completer sees it, because it may be data.
 type Stream func(stdout io.Writer) error
 
 // Text implements Result, and does nothing. Execute calls the function instead.
@@ -57,7 +57,8 @@ type Format struct {
 func (f Format) wantsJSON() bool { return f.JSON }
 
 // Execute runs a command and prints its result, even if the command has also failed. It returns the errors of both steps.
-func Execute(ctx context.Context, command Command, stdout, stderr io.Writer) error {
+// The progress, the result and the errors pass through complete.
+func Execute(ctx context.Context, command Command, stdout, stderr io.Writer, complete Completer) error {
 	format, hasFormat := command.(interface{ wantsJSON() bool })
 	asJSON := hasFormat && format.wantsJSON()
 
@@ -67,13 +68,13 @@ func Execute(ctx context.Context, command Command, stdout, stderr io.Writer) err
 		screen = stderr
 	}
 
-	result, runErr := command.Run(ctx, screen)
-	runErr = diagnose(ctx, runErr)
-	if result == nil {
-		return runErr
+	result, err := command.Run(ctx, completingWriter{screen, complete})
+	err = diagnose(ctx, err)
+	if result != nil {
+		printErr := printResult(stdout, result, asJSON, complete)
+		err = errors.Join(err, diagnose(ctx, printErr)) // A Stream talks to the cluster while it prints.
 	}
-	printErr := printResult(stdout, result, asJSON)
-	return errors.Join(runErr, printErr)
+	return complete.inError(err)
 }
 
 // A diagnosable is an error whose real cause takes another request to find. Execute sends that request once, after the
@@ -101,12 +102,12 @@ func diagnose(ctx context.Context, err error) error {
 }
 
 // printResult writes a result as text or as indented JSON. A Stream chooses its format itself.
-func printResult(stdout io.Writer, result Result, asJSON bool) error {
+func printResult(stdout io.Writer, result Result, asJSON bool, complete Completer) error {
 	if stream, ok := result.(Stream); ok {
 		return stream(stdout)
 	}
 	if asJSON {
-		return WriteJSON(stdout, result, "  ")
+		return complete.WriteJSON(stdout, result, "  ")
 	}
 
 	var text strings.Builder
@@ -117,6 +118,6 @@ func printResult(stdout io.Writer, result Result, asJSON bool) error {
 
 	// Most results quote other nodes. Escaping the whole text keeps their control characters from the terminal, even if
 	// a command prints a field as it is.
-	_, err := io.WriteString(stdout, escape.Lines(text.String()))
+	_, err := io.WriteString(stdout, escape.Lines(complete(text.String())))
 	return err
 }

@@ -36,7 +36,7 @@ func TestJSONKeepsProgressOffStandardOutput(t *testing.T) {
 		{greet{Format{JSON: true}, failure}, "{\n  \"name\": \"world\"\n}\n", "working\n"},
 	} {
 		var stdout, stderr strings.Builder
-		err := Execute(t.Context(), test.command, &stdout, &stderr)
+		err := Execute(t.Context(), test.command, &stdout, &stderr, Verbatim)
 		if !errors.Is(err, test.command.err) || stdout.String() != test.stdout || stderr.String() != test.stderr {
 			t.Errorf("%+v prints %q and %q, %v", test.command, &stdout, &stderr, err)
 		}
@@ -52,7 +52,7 @@ func (name greetByName) Run(context.Context, io.Writer) (Result, error) {
 
 func TestResultCannotActOnTheTerminal(t *testing.T) {
 	var out strings.Builder
-	err := Execute(t.Context(), greetByName("a\x1b[2J\r\nZoë"), &out, io.Discard)
+	err := Execute(t.Context(), greetByName("a\x1b[2J\r\nZoë"), &out, io.Discard, Verbatim)
 	if want := "hello a\\x1b[2J\\r\nZoë\n"; err != nil || out.String() != want {
 		t.Errorf("got %q, %v, want %q", out.String(), err, want)
 	}

@@ -5,7 +5,6 @@ package cli
 // the output. So Line and WriteJSON escape them.
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -48,6 +47,9 @@ func Amount[N int | int64](n N, noun string) string {
 
 // IsDevice reports whether a stream is a terminal, or another device that holds no data.
 func IsDevice(stream io.Writer) bool {
+	if screen, isScreen := stream.(completingWriter); isScreen {
+		stream = screen.to
+	}
 	file, isFile := stream.(*os.File)
 	if !isFile {
 		return false
@@ -59,15 +61,7 @@ func IsDevice(stream io.Writer) bool {
 // WriteJSON writes a value and a line break. Without an indent, that is one line. It escapes the
 // same characters as escape.Text, some of which encoding/json leaves to the terminal.
 func WriteJSON(w io.Writer, value any, indent string) error {
-	var text strings.Builder
-	encoder := json.NewEncoder(&text)
-	encoder.SetIndent("", indent)
-	if err := encoder.Encode(value); err != nil {
-		return err
-	}
-
-	_, err := io.WriteString(SafeJSON{To: w}, text.String())
-	return err
+	return Completer(Verbatim).WriteJSON(w, value, indent)
 }
 
 // SafeJSON is a writer for encoded JSON. It escapes the same characters as escape.Text, in JSON's notation, so a

@@ -112,7 +112,7 @@ func CheckRefused(t *testing.T, err error, fragments ...string) {
 
 // Execute runs a command. Both its standard output and its standard error go to out.
 func Execute(t testing.TB, command cli.Command, out io.Writer) error {
-	return cli.Execute(t.Context(), command, out, out)
+	return cli.Execute(t.Context(), command, out, out, cli.Verbatim)
 }
 
 // DynamicStore is the key of a dynamic config that replaces the key store of the controller listener.

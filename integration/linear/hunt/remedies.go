@@ -150,7 +150,7 @@ func (r *round) resetMetadata(brokers []*machine) {
 }
 
 // addCommand finds the command that a remedy gives for a controller that has moved.
-var addCommand = regexp.MustCompile("`yakt (quorum add [0-9]+/[a-z0-9.]+:[0-9]+)`")
+var addCommand = regexp.MustCompile("`yakt (quorum add [0-9]+/[a-z0-9.]+:[0-9]+)[ `]")
 
 // confirmMove runs that command as it is printed, if the operator has moved a controller.
 func (r *round) confirmMove(remedy string) {

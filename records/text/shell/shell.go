@@ -28,7 +28,7 @@ func Word(text string) string {
 func Command(name string, args []string, flags ...string) string {
 	var flagWords []string
 	for _, flag := range flags {
-		flagWords = append(flagWords, wordsOfFlag(flag)...)
+		flagWords = append(flagWords, Flag(flag))
 	}
 
 	argWords := make([]string, len(args))
@@ -45,17 +45,17 @@ func Command(name string, args []string, flags ...string) string {
 	return strings.Join(words, " ")
 }
 
-// wordsOfFlag returns a flag as it is printed. Its value, if any, is quoted and becomes a word of its own. But a value
+// Flag returns a flag as it is printed. Its value, if any, is quoted and becomes a word of its own. But a value
 // that looks like a flag stays attached with "=", so that it is not taken for one.
-func wordsOfFlag(flag string) []string {
+func Flag(flag string) string {
 	name, value, hasValue := strings.Cut(flag, "=")
 	switch {
 	case !hasValue:
-		return []string{name}
+		return name
 	case looksLikeFlag(value):
-		return []string{name + "=" + Word(value)}
+		return name + "=" + Word(value)
 	default:
-		return []string{name, Word(value)}
+		return name + " " + Word(value)
 	}
 }
 

@@ -107,7 +107,7 @@ func (r *running) text() string {
 func (c *cluster) start(command cli.Command) *running {
 	ctx, cancel := context.WithCancel(c.T.Context())
 	r := &running{c: c, cancel: cancel, ended: make(chan error, 1)}
-	go func() { r.ended <- cli.Execute(ctx, command, r, r) }()
+	go func() { r.ended <- cli.Execute(ctx, command, r, r, cli.Verbatim) }()
 	return r
 }
 
@@ -174,7 +174,7 @@ func TestPreviewAndPlanChangeNothing(t *testing.T) {
 	c := newCluster(t)
 	before, file := c.replicas(), filepath.Join(t.TempDir(), "plan.json")
 	c.drain(func(o *Options) { o.Rate = 3 << 20 }, 103).ends(true, "Replicas to copy:  4", "4 → 0", "4 → 6", "uses replica counts",
-		"yakt drain 103 --server "+c.Flags.Server+" --rate 3MiB --yes --wait\n")
+		"yakt drain 103 --rate 3MiB --yes --wait\n")
 	c.drain(func(o *Options) { o.Plan = file }, 103).ends(true, "Nothing has changed", file)
 	var plan struct {
 		Version    int
@@ -264,7 +264,7 @@ func TestWaitTellsAReachedGoalFromAnUndoneOne(t *testing.T) {
 	var out strings.Builder
 	var result waitResult
 	command := &Rebalance{Options: c.options(func(o *Options) { o.Yes, o.Wait, o.JSON = true, true, true })}
-	if err := cli.Execute(t.Context(), command, &out, io.Discard); err != nil ||
+	if err := cli.Execute(t.Context(), command, &out, io.Discard, cli.Verbatim); err != nil ||
 		json.Unmarshal([]byte(out.String()), &result) != nil || !result.Stored || result.Progress.State != report.GoalsReached {
 		t.Errorf("%v: %s", err, &out)
 	}

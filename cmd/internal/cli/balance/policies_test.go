@@ -65,8 +65,8 @@ func TestDeletedTopicCanBeCreatedAgainOnceItsProtectionIsLifted(t *testing.T) {
 	c.start(&Protect{flags, []string{"orders"}, true}).ends(true, "was not in the list")
 	c.start(&Protect{flags, []string{"ord*"}, true}).ends(true, "Protected topics: odrers\n")
 	c.Send("DELETE", "/v1/topics/orders", "")
-	c.start(&events.Command{Flags: c.Flags, Recreate: true}).ends(true, "\nyakt topics create --server "+c.Flags.Server+
-		" orders --partitions 6 --replicas 2 --topic-config cleanup.policy=compact,delete --topic-config min.insync.replicas=1\n")
+	c.start(&events.Command{Flags: c.Flags, Recreate: true}).ends(true, "\nyakt topics create orders --partitions 6 --replicas 2"+
+		" --topic-config cleanup.policy=compact,delete --topic-config min.insync.replicas=1 --server "+c.Flags.Server+"\n")
 }
 
 func TestPauseAndResumeSucceedWithNothingToPause(t *testing.T) {

@@ -117,8 +117,7 @@ func (p *preview) printNextStep(w io.Writer) {
 	case p.Stored && p.Endless != "":
 		cli.Line(w, "\nThe goal is stored.") // A note says why there is nothing to wait for.
 	case p.Stored:
-		flags := append([]string{"--wait"}, p.options.ConnectionFlags()...)
-		cli.Line(w, "\nThe goal is stored. To follow it:\n\n    %s", shell.Command("goals", nil, flags...))
+		cli.Line(w, "\nThe goal is stored. To follow it:\n\n    %s", shell.Command("goals", nil, "--wait"))
 	case planPath == planOnStdout:
 		// The plan follows.
 	case planPath != "" && len(p.Assignments) == 0:
@@ -145,7 +144,7 @@ func (p *preview) printHowToStore(w io.Writer) {
 		aim = "keep it that way"
 	}
 
-	flags := p.options.ConnectionFlags()
+	var flags []string
 	if p.options.Rate != 0 {
 		flags = append(flags, p.options.Rate.flag())
 	}

@@ -60,8 +60,8 @@ func (c *Command) Validate() error {
 	return c.checkRange()
 }
 
-// Run implements cli.Command. It prints the events as they arrive, and has no result.
-func (c *Command) Run(ctx context.Context, stdout io.Writer) (cli.Result, error) {
+// Run implements cli.Command. Its result prints the events as they arrive.
+func (c *Command) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	filters, err := c.filters()
 	if err != nil {
 		return nil, err
@@ -74,8 +74,10 @@ func (c *Command) Run(ctx context.Context, stdout io.Writer) (cli.Result, error)
 		return nil, err
 	}
 
-	r := &reader{flags: c, cluster: cluster, filters: filters, out: bufio.NewWriter(stdout), after: c.After}
-	return nil, r.run(ctx)
+	return cli.Stream(func(stdout io.Writer) error {
+		r := &reader{flags: c, cluster: cluster, filters: filters, out: bufio.NewWriter(stdout), after: c.After}
+		return r.run(ctx)
+	}), nil
 }
 
 // filters checks the flags that select events, and returns them as the parameters that each request has.

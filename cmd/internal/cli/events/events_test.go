@@ -54,7 +54,7 @@ func TestFlagsSelectEventsAndTextStaysText(t *testing.T) {
 	} {
 		var out strings.Builder
 		c.Flags, c.notes = client.Flags{Server: addr, Timeout: time.Minute}, &out
-		if err := cli.Execute(t.Context(), &c.Command, &out, &out); err != nil {
+		if err := cli.Execute(t.Context(), &c.Command, &out, &out, cli.Verbatim); err != nil {
 			out.WriteString(err.Error())
 		}
 		if got := out.String(); strings.Count(got, "\n") != c.lines || !strings.Contains(got, c.want) {
@@ -82,7 +82,7 @@ func TestFollowMovesToAnotherNode(t *testing.T) {
 	defer from.Close()
 	c := &Command{Type: "broker.registered", Follow: true, JSON: true}
 	c.Flags = client.Flags{Server: strings.Join(servers, ","), Timeout: time.Minute}
-	go func() { to.CloseWithError(cli.Execute(ctx, c, to, io.Discard)) }()
+	go func() { to.CloseWithError(cli.Execute(ctx, c, to, io.Discard, cli.Verbatim)) }()
 	lines := bufio.NewScanner(from)
 	for id := int32(101); id < 105; id++ {
 		if id == 103 {

@@ -14,7 +14,6 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/events"
 	"yakt/records/text/escape"
-	"yakt/records/text/shell"
 )
 
 // print prints and counts some events. It returns the error of the last one, since the writer keeps its first error.
@@ -47,11 +46,7 @@ func recreateCommand(deletion events.Event, cluster client.Flags) string {
 	if command == "" {
 		return "# Cannot recreate this topic: an earlier YAKt release did not record its settings, or you need DescribeConfigs on it."
 	}
-
-	// Without these flags, the command would create the topic in the default cluster.
-	const name = "topics create"
-	arguments := strings.TrimPrefix(command, shell.Command(name, nil))
-	return escape.Text(shell.Command(name, nil, cluster.ConnectionFlags()...) + arguments)
+	return escape.Text(cluster.CompleteCommand(command))
 }
 
 // formatEvent returns an event as one line for a terminal: its time, its id, what has happened, and at whose request.

@@ -67,7 +67,7 @@ func followQuorum(t *testing.T, ids ...int) *followedQuorum {
 // run runs the command as a new process would.
 func (q *followedQuorum) run() error {
 	cmd := q.cmd
-	return cli.Execute(context.Background(), &cmd, q, q)
+	return cli.Execute(context.Background(), &cmd, q, q, cli.Verbatim)
 }
 
 // Write implements io.Writer.

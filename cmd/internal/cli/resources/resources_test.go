@@ -52,7 +52,7 @@ func (c *cluster) run(args ...string) (string, error) {
 	}
 
 	var stdout strings.Builder
-	err = cli.Execute(c.t.Context(), line.Selected().Target.Addr().Interface().(cli.Command), &stdout, io.Discard)
+	err = cli.Execute(c.t.Context(), line.Selected().Target.Addr().Interface().(cli.Command), &stdout, io.Discard, cli.Verbatim)
 	return stdout.String(), err
 }
 

@@ -207,12 +207,12 @@ func (c *Status) printChange(w io.Writer, latest outcome) error {
 		result = newNoAnswerReport(latest.err)
 	}
 	if c.JSON {
-		return cli.WriteJSON(w, result, "")
+		return cli.Completer(c.CompleteCommands).WriteJSON(w, result, "")
 	}
 
 	var text strings.Builder
 	result.Text(&text)
-	_, err := fmt.Fprintf(w, "--- %s\n%s\n", time.Now().Format(time.DateTime), text.String())
+	_, err := fmt.Fprintf(w, "--- %s\n%s\n", time.Now().Format(time.DateTime), c.CompleteCommands(text.String()))
 	return err
 }
 

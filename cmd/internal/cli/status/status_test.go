@@ -53,7 +53,7 @@ func expectSteps(t *testing.T, flags client.Flags, code int, check, steps string
 	t.Helper()
 	harness.Eventually(t, time.Minute, check+" has the steps "+steps, func() error {
 		var out strings.Builder
-		err := cli.Execute(t.Context(), &Status{Flags: flags, Format: cli.Format{JSON: true}}, &out, io.Discard)
+		err := cli.Execute(t.Context(), &Status{Flags: flags, Format: cli.Format{JSON: true}}, &out, io.Discard, cli.Verbatim)
 		exit, _ := errors.AsType[cli.Exit](err)
 
 		var health health.Report
@@ -114,7 +114,7 @@ func TestCommandsFollowTheFailureOfABroker(t *testing.T) {
 		} else {
 			cancel()
 		}
-	}), io.Discard)
+	}), io.Discard, cli.Verbatim)
 	if err != nil || len(lines) != 2 || !strings.HasPrefix(lines[1], `{"verdict":"failure"`) {
 		t.Errorf("--watch printed %q: %v", lines, err)
 	}

@@ -4,6 +4,7 @@
 //	servers.go        finds the servers: in the flag, in a variable, or on this host
 //	commandconfig.go  TLS and SASL from the file of --command-config
 //	namedcluster.go   refuses a change if that file is for another cluster
+//	printed.go        adds --server and --command-config to the commands in advice
 //	ask.go            tries one server after the other, and retries
 //	probes.go         skips an address that hangs
 //	routes.go         reaches advertised addresses from behind a forwarded port
@@ -56,6 +57,8 @@ type Flags struct {
 	serverIsVariable bool
 	// readOnly says that the command changes nothing.
 	readOnly bool
+	// fallback gets the packaged controller if a client uses that. It is nil without TrackConnection, and shared by all copies.
+	fallback *connection
 }
 
 // HTTPClient returns the client for a command that uses the HTTP API. Such a command defaults to the local node, and
@@ -143,7 +146,9 @@ func (f Flags) Client() (*Client, error) {
 			return nil, fmt.Errorf("cannot determine the address of this container's controller; add --server: %w", err)
 		}
 	case f.serverIsDefault:
-		c.considerPackagedFile(packagedFile, f.readOnly, os.Stderr)
+		if c.considerPackagedFile(packagedFile, f.readOnly, os.Stderr) && f.fallback != nil {
+			*f.fallback = connection{server: c.Servers[0], commandConfig: packagedFile} // A pasted change would not fall back.
+		}
 	}
 
 	// This comes before the routes, since a detour would lead the file's addresses to the default server.

@@ -144,9 +144,9 @@ func (c *Client) requireTLS() error {
 // considerPackagedFile is for a client whose only server is the default one, on a host that may have a packaged controller.
 // If the default does not answer, a read-only client uses that controller, and says so in notices. Any other client names
 // the file in its errors.
-func (c *Client) considerPackagedFile(file string, readOnly bool, notices io.Writer) {
+func (c *Client) considerPackagedFile(file string, readOnly bool, notices io.Writer) (isUsed bool) {
 	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
-		return
+		return false
 	}
 
 	hint := "to connect to the local controller, run the command with --command-config " + file
@@ -155,13 +155,14 @@ func (c *Client) considerPackagedFile(file string, readOnly bool, notices io.Wri
 		err := c.useControllerOf(file)
 		if err == nil {
 			fmt.Fprintf(notices, "no controller answers at %s; trying %s from %s\n", defaultAddr, c.Servers[0], file)
-			return
+			return true
 		}
 
 		// This is no reason to give up: the default may be about to start, and the command may wait for it.
 		hint = fmt.Sprintf("cannot use the local controller's settings in %s: %v", file, err)
 	}
 	c.connectHint = hint
+	return false
 }
 
 // answers reports whether this client can talk to a node at an address. A node that is slow or refuses the request counts.

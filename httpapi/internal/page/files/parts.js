@@ -65,13 +65,30 @@ export const literal = (text) => (text === '' ? h('span.faint', null, '(empty)')
 export const visible = (text) =>
   text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (c) => `\\u{${c.codePointAt(0).toString(16)}}`);
 
+// needsNoServer matches the commands that have no --server. The program's commands have the same pattern.
+const needsNoServer = /^yakt (-|(server|config|probe|idle|restore|dump|export|signpost|completion|man|help|version|quorum recover|migrate (in|out|seal|take-over|broker))( |$)|shadow($| -| follow))/;
+
+// withServer makes a command reach the cluster of this page, and not the default of the reader's shell. Behind a proxy's path,
+// the page's origin may be another cluster, so the reader has to fill in the address.
+function withServer(command) {
+  const words = command.match(/(?:[^\s'\\]|\\.|'[^']*'?)+/g) ?? [];
+  if (words[0] !== 'yakt' || words.includes('--server') || needsNoServer.test(command)) return command;
+  const server = location.pathname === '/' ? location.origin : 'HOST:PORT';
+  const endOfFlags = words.includes('--') ? words.indexOf('--') : words.length;
+  words.splice(endOfFlags, 0, '--server', server.includes('[') ? `'${server}'` : server);
+  return words.join(' ');
+}
+
+// code shows the text between backquotes.
+const code = (text) => h('code', null, withServer(text));
+
 // prose shows a remedy, in which backquotes enclose commands.
-export const prose = (text) => visible(text).split('`').map((part, i) => (i % 2 ? h('code', null, part) : part));
+export const prose = (text) => visible(text).split('`').map((part, i) => (i % 2 ? code(part) : part));
 
 // sentence shows a message that may quote a stranger's text. Only a command of YAKt or of Kafka's tools loses its
 // backquotes, so that any other text appears as it was written.
 export const sentence = (text) => h('bdi', null,
-  visible(text).split(/`((?:yakt |kafka-)[^`]*)`/).map((part, i) => (i % 2 ? h('code', null, part) : part)));
+  visible(text).split(/`((?:yakt |kafka-)[^`]*)`/).map((part, i) => (i % 2 ? code(part) : part)));
 
 export const ids = (brokers) => (brokers?.length ? brokers.join(', ') : 'none');
 
