@@ -12,6 +12,9 @@ import (
 	"os"
 	"time"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
 	"yakt/wire/minrate"
 )
 
@@ -23,8 +26,6 @@ const (
 	smallBodyBytes = 4 << 10
 	// maxDiscardedBytes limits how much of a body that is too large the server reads, only to drop it.
 	maxDiscardedBytes = 8 * maxBodyBytes
-	// byteOrderMark is what editors on Windows put at the beginning of a file. It is no valid JSON.
-	byteOrderMark = "\ufeff"
 )
 
 // readBody reads the body of a request into memory. After a success, the caller must call release when it no longer
@@ -67,7 +68,10 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (body []byte, 
 
 	// If the deadline passed while a change is committed, net/http would take the connection for closed.
 	connection.SetReadDeadline(time.Time{})
-	return bytes.TrimPrefix(body, []byte(byteOrderMark)), release, nil
+
+	// Editors and shells on Windows begin a file with a byte order mark, which is no valid JSON. These decoders never fail.
+	body, _, _ = transform.Bytes(unicode.BOMOverride(transform.Nop), body)
+	return body, release, nil
 }
 
 // reserveBodyBytes takes a share of the budget for large bodies. It returns false if there was no room within

@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+
+	"github.com/dustin/go-humanize/english"
 )
 
 // finding collects the objects that one check has found, such as brokers or partitions. Its zero value is empty.
@@ -44,7 +46,7 @@ func (f *finding) subjectWith(singularVerb, pluralVerb string) string {
 		return ""
 	}
 	subject := nameAll(f.objects[0].Kind, f.ids)
-	return capitalized(subject) + " " + plural(len(f.ids), singularVerb, pluralVerb)
+	return capitalized(subject) + " " + english.PluralWord(len(f.ids), singularVerb, pluralVerb)
 }
 
 // remedyForAll returns a remedy with the same action for all the nodes. All nodes must be of one kind.

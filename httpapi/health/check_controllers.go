@@ -9,6 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
+	"yakt/records/text/printed"
 	"yakt/records/text/shell"
 )
 
@@ -84,7 +87,7 @@ func (c *cluster) checkControllersBehind(checks *checkList) {
 		case c.getsSnapshot(m):
 			found.addNode(kindController, m.ID, "it "+c.snapshotProgress(m.ID))
 		case !m.CaughtUp && m.Lag > 0:
-			found.addNode(kindController, m.ID, "it is "+counted(int(m.Lag), "record")+" behind")
+			found.addNode(kindController, m.ID, "it is "+printed.Amount(int(m.Lag), "record")+" behind")
 		case !m.CaughtUp:
 			found.addNode(kindController, m.ID, "it is running, but the active controller does not know how far it has replicated "+
 				"the log")
@@ -218,7 +221,7 @@ func (c *cluster) checkOldControllers(checks *checkList) {
 		found.add("address", address, "an Apache Kafka controller is still listening at this address")
 	}
 
-	summary := counted(found.total, "old Apache controller") + plural(found.total, " is", " are") + " still running alongside YAKt."
+	summary := printed.Amount(found.total, "old Apache controller") + english.PluralWord(found.total, " is", " are") + " still running alongside YAKt."
 	checks.add("OLD_CONTROLLER", Warning, found, summary, newRemedy(StopOld, noNode))
 }
 
@@ -295,7 +298,7 @@ func (c *cluster) checkFailingTasks(checks *checkList) {
 		fix = remedy{hint: "Fix the reported error on the shadow's host. The shadow retries automatically."}
 	}
 
-	summary := subject + " failing to " + joined(slices.Sorted(maps.Keys(allTasks)), "and") + "."
+	summary := subject + " failing to " + english.WordSeries(slices.Sorted(maps.Keys(allTasks)), "and") + "."
 	checks.add("TASK_FAILING", Warning, found, summary, fix)
 }
 

@@ -7,6 +7,8 @@ package health
 import (
 	"fmt"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/image"
 )
 
@@ -47,7 +49,7 @@ func (c *cluster) checkCoordinatorTopics(checks *checkList) {
 	}
 
 	summary := fmt.Sprintf("Partitions were added to %s, so %s lose their committed offsets or other state when the brokers restart.",
-		joined(names, "and"), joined(users, "and"))
+		english.WordSeries(names, "and"), english.WordSeries(users, "and"))
 	checks.add("INTERNAL_TOPIC_EXPANDED", Warning, found, summary, newRemedy(SaveOffsets, noNode))
 }
 

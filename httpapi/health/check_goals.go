@@ -127,7 +127,7 @@ func checkGoalsRunning(checks *checkList, progress *report.Progress) {
 func checkGoalsSlow(checks *checkList, progress *report.Progress) {
 	found := partitionsAsFinding(progress.Slow())
 
-	summary := "The balancer is making slow progress on " + counted(found.total, "partition") + "."
+	summary := "The balancer is making slow progress on " + printed.Amount(found.total, "partition") + "."
 	checks.add("GOALS_SLOW", Note, found, summary, newRemedy(FollowGoals, noNode))
 }
 
@@ -149,7 +149,7 @@ func checkRateTooLow(checks *checkList, progress *report.Progress) {
 // is the reason, it names the goals instead.
 func checkGoalsBlocked(checks *checkList, progress *report.Progress) {
 	found := partitionsAsFinding(progress.Blocked)
-	summary := "The balancer cannot move " + counted(found.total, "partition") + "."
+	summary := "The balancer cannot move " + printed.Amount(found.total, "partition") + "."
 	if found.total == 0 && progress.State == report.GoalsBlocked {
 		found = goalsAsFinding(progress.Goals)
 		summary = "The balancer cannot continue with " + nameGoals(progress.Goals) + "."
@@ -281,7 +281,7 @@ func (c *cluster) checkUnevenBrokers(checks *checkList, partitions *scanResult) 
 			own := replicasOf(id)
 			difference := most - own
 			if difference >= minImbalance && difference >= most/imbalanceDivisor {
-				detail := fmt.Sprintf("it has %s, and broker %d has %d", counted(own, "replica"), fullest, most)
+				detail := fmt.Sprintf("it has %s, and broker %d has %d", printed.Amount(own, "replica"), fullest, most)
 				found.addNode(kindBroker, id, detail)
 			}
 		}

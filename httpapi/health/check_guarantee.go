@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/image"
 	"yakt/httpapi/health/guarantee"
+	"yakt/records/text/printed"
 )
 
 // GuaranteeCounts counts the topics that are not known to be within the guarantee.
@@ -122,11 +125,11 @@ func (g *guaranteeCensus) describe(numTopics int, afterMigration bool) string {
 				topics += count
 			}
 		}
-		reasons = append(reasons, fmt.Sprintf("%s (%s)", guarantee.Verdict{Lacks: condition}.Because(), counted(topics, "topic")))
+		reasons = append(reasons, fmt.Sprintf("%s (%s)", guarantee.Verdict{Lacks: condition}.Because(), printed.Amount(topics, "topic")))
 	}
 
-	text := fmt.Sprintf("%d of %s %s outside the guarantee", g.outside.total, counted(numTopics, "topic"),
-		plural(g.outside.total, "is", "are"))
+	text := fmt.Sprintf("%d of %s %s outside the guarantee", g.outside.total, printed.Amount(numTopics, "topic"),
+		english.PluralWord(g.outside.total, "is", "are"))
 	if afterMigration {
 		text = "With YAKt as the controller, " + text
 	}

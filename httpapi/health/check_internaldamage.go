@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/image"
 )
 
@@ -37,7 +39,7 @@ func (c *cluster) checkInternalTopicsDeleted(checks *checkList) {
 	}
 
 	summary := fmt.Sprintf("The internal %s %s %s deleted, so the stored state of %s is lost.",
-		plural(len(names), "topic", "topics"), joined(names, "and"), plural(len(names), "was", "were"), joined(users, "and"))
+		english.PluralWord(len(names), "topic", "topics"), english.WordSeries(names, "and"), english.PluralWord(len(names), "was", "were"), english.WordSeries(users, "and"))
 	fix := newRemedy(RestoreState, noNode)
 	fix.hint = fmt.Sprintf("The warning clears %.0f hours after the deletion.", lossReportPeriod.Hours())
 	checks.add("INTERNAL_TOPIC_DELETED", Warning, found, summary, fix)
@@ -53,14 +55,14 @@ func (c *cluster) checkInternalTopicConfigs(checks *checkList) {
 		if missing == nil {
 			continue
 		}
-		found.add("topic", name, "it needs "+joined(missing, "and"))
+		found.add("topic", name, "it needs "+english.WordSeries(missing, "and"))
 		fix.addCommand(RestoreConfigs, c.setConfigsCommand(name, missing))
 		names = append(names, name)
 		users = append(users, internalTopics[name].users)
 	}
 
 	summary := fmt.Sprintf("The cleanup configs of %s are wrong, so the stored state of %s can be deleted.",
-		joined(names, "and"), joined(users, "and"))
+		english.WordSeries(names, "and"), english.WordSeries(users, "and"))
 	checks.add("INTERNAL_TOPIC_MISCONFIGURED", Warning, found, summary, fix)
 }
 

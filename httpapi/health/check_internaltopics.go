@@ -10,7 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/image"
+	"yakt/records/text/printed"
 )
 
 // internalTopic says what an internal topic is for.
@@ -48,10 +51,10 @@ func (c *cluster) checkRefusedTopics(checks *checkList) {
 	}
 
 	summary := fmt.Sprintf("Brokers cannot create %s, so %s cannot work.",
-		counted(found.total, "internal topic"), joined(users, "and"))
+		printed.Amount(found.total, "internal topic"), english.WordSeries(users, "and"))
 	fix := newRemedy(AllowTopic, noNode)
 	if factorKeys != nil {
-		fix.hint = "If the cluster will stay this small, lower " + joined(factorKeys, "and") +
+		fix.hint = "If the cluster will stay this small, lower " + english.WordSeries(factorKeys, "and") +
 			" on each broker, and restart the brokers."
 	}
 	checks.add("INTERNAL_TOPIC_REFUSED", Failure, found, summary, fix)
@@ -70,7 +73,7 @@ func (c *cluster) checkUnplacedTopics(checks *checkList) {
 		}
 	}
 
-	summary := "Clients keep requesting " + counted(found.total, "topic") + " with more replicas than there are available brokers."
+	summary := "Clients keep requesting " + printed.Amount(found.total, "topic") + " with more replicas than there are available brokers."
 	checks.add("TOPIC_NEEDS_BROKERS", Note, found, summary, newRemedy(FitReplicas, noNode))
 }
 

@@ -9,9 +9,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/records/text/printed"
 )
 
 // leaderFault is the reason why a leader that runs accepts no writes for a partition.
@@ -247,7 +250,7 @@ func (c *cluster) remedyForBlocked(blocked *blockedWrites) remedy {
 	demotion, demotes := fix.step(Demote, kindBroker)
 
 	if blocked.stranded > 0 {
-		fix.caution = "No change of leader can safely restore writes to " + counted(blocked.stranded, "partition") +
+		fix.caution = "No change of leader can safely restore writes to " + printed.Amount(blocked.stranded, "partition") +
 			", because too few other replicas are known to be healthy and complete."
 	}
 	if demotes {
@@ -267,7 +270,7 @@ func (c *cluster) checkIsolatedLeaders(checks *checkList, blocked *blockedWrites
 	}
 
 	summary := found.subjectWith("has", "have") + " lost followers that are healthy, so producers with acks=all fail on " +
-		counted(blocked.total, "partition") + "."
+		printed.Amount(blocked.total, "partition") + "."
 	checks.add("LEADER_ISOLATED", Failure, found, summary, c.remedyForBlocked(blocked))
 }
 
@@ -285,7 +288,7 @@ func (c *cluster) checkFailedDisks(checks *checkList, blocked *blockedWrites) {
 	summary := found.subjectWith("has", "have") + " a failed log directory."
 	if blocked.total > 0 {
 		severity = Failure
-		summary += " Writes fail on " + counted(blocked.total, "partition") + " whose leader's replica is or may be there."
+		summary += " Writes fail on " + printed.Amount(blocked.total, "partition") + " whose leader's replica is or may be there."
 	}
 	fix := c.remedyForBlocked(blocked)
 	fix.add(RepairDisk, kindBroker, found.ids...)
@@ -296,7 +299,7 @@ func (c *cluster) checkFailedDisks(checks *checkList, blocked *blockedWrites) {
 // their paths. The metadata has the ids, which are in each directory's meta.properties.
 func (c *cluster) describeFailedDirs(broker int32) string {
 	if c.active.Watch != nil && len(c.active.Watch.FailedDirs[broker]) > 0 {
-		return "; failed: " + joined(atMost(maxNamed, c.active.Watch.FailedDirs[broker]), "and")
+		return "; failed: " + english.WordSeries(atMost(maxNamed, c.active.Watch.FailedDirs[broker]), "and")
 	}
 
 	var ids []string
@@ -306,7 +309,7 @@ func (c *cluster) describeFailedDirs(broker int32) string {
 	if len(ids) == 0 {
 		return ""
 	}
-	return "; failed: directory.id " + joined(ids, "and")
+	return "; failed: directory.id " + english.WordSeries(ids, "and")
 }
 
 // The next part shows what the policy demote.after has done to a sick broker, or is about to do. Whether clients can write is
@@ -344,7 +347,7 @@ func checkLeadersAway(checks *checkList, returns []report.LeaderReturn) {
 	var found, overdue finding
 	for _, r := range returns {
 		state := asClause(cmp.Or(r.Wait, "They are returning now."))
-		detail := fmt.Sprintf("other brokers lead %d of its %s; %s", r.Away, counted(r.Preferred, "partition"), state)
+		detail := fmt.Sprintf("other brokers lead %d of its %s; %s", r.Away, printed.Amount(r.Preferred, "partition"), state)
 		if r.Overdue {
 			overdue.addNode(kindBroker, r.Broker, detail)
 		} else {

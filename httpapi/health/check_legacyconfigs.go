@@ -8,6 +8,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/text/printed"
 	"yakt/records/text/shell"
 )
 
@@ -31,7 +32,7 @@ func (c *cluster) checkLegacyConfigs(checks *checkList) {
 	c.addLegacyBrokerConfigs(&found, &fix)
 
 	severity := Note
-	summary := counted(found.total, "config") + " from an older Kafka release will not work on newer brokers."
+	summary := printed.Amount(found.total, "config") + " from an older Kafka release will not work on newer brokers."
 	if blocksStart {
 		summary += " Brokers of Kafka 4.1 and later do not start while a topic has a segment.bytes below 1 MiB."
 		if c.hasBrokerSince(levelKafka41) {

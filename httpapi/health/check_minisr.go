@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
+	"yakt/records/text/printed"
 )
 
 // checkMinISRNotApplied warns of the brokers that apply a lower min.insync.replicas than the stored one.
@@ -32,7 +33,7 @@ func (c *cluster) checkConfigsUnchecked(checks *checkList) {
 		}
 	}
 
-	summary := "The controller cannot fetch the configs of " + counted(found.total, "broker") + ", " +
+	summary := "The controller cannot fetch the configs of " + printed.Amount(found.total, "broker") + ", " +
 		"so it is unknown whether the dynamic cluster default of min.insync.replicas is in effect."
 	checks.add("BROKER_CONFIGS_UNCHECKED", Note, found, summary, newRemedy(AllowSizes, noNode))
 }

@@ -10,8 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/events"
 	"yakt/controller/report"
+	"yakt/records/text/printed"
 	"yakt/records/text/shell"
 )
 
@@ -87,12 +90,12 @@ func (c *cluster) checkNextBrokerFailure(checks *checkList, next *nextFailure) {
 func describeRisk(risk report.StopRisk) string {
 	var clauses []string
 	if risk.Offline > 0 {
-		clauses = append(clauses, counted(risk.Offline, "partition")+" would have no in-sync replica")
+		clauses = append(clauses, printed.Amount(risk.Offline, "partition")+" would have no in-sync replica")
 	}
 	if risk.BelowMinISR > 0 {
-		clauses = append(clauses, counted(risk.BelowMinISR, "partition")+" would be below min.insync.replicas")
+		clauses = append(clauses, printed.Amount(risk.BelowMinISR, "partition")+" would be below min.insync.replicas")
 	}
-	return joined(clauses, "and")
+	return english.WordSeries(clauses, "and")
 }
 
 // lossCode is the code of checkUncleanElections.
@@ -127,20 +130,20 @@ func (c *cluster) checkUncleanElections(checks *checkList) {
 		// An event that the caller may not see has no text, but keeps its time and its count.
 		detail := election.Text
 		if detail == "" {
-			detail = counted(election.Count, "partition")
+			detail = printed.Amount(election.Count, "partition")
 		}
 		found.add("election", timeText(election.Time), detail)
 	}
 
 	var causes []string
 	if elected > 0 {
-		causes = append(causes, "in "+counted(elected, "unclean leader election"))
+		causes = append(causes, "in "+printed.Amount(elected, "unclean leader election"))
 	}
 	if replaced > 0 {
-		causes = append(causes, "from "+counted(replaced, "replica")+" with a new log directory")
+		causes = append(causes, "from "+printed.Amount(replaced, "replica")+" with a new log directory")
 	}
 	summary := fmt.Sprintf("Acknowledged records may have been lost %s %s; see `yakt events --type partitions.unclean`.",
-		joined(causes, "and"), period)
+		english.WordSeries(causes, "and"), period)
 	summary += describeComparisons(elections)
 	checks.add(lossCode, Note, found, summary, newRemedy(CopyLogs, kindBroker, copies.missedLoss...))
 }

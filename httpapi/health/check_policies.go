@@ -76,7 +76,7 @@ func checkDisksUnchecked(checks *checkList, watch *report.Watch) {
 		found.addNode(kindBroker, id, fmt.Sprintf("%.500s", reason))
 	}
 
-	summary := "The controller cannot fetch the disk usage of " + counted(found.total, "broker") + "."
+	summary := "The controller cannot fetch the disk usage of " + printed.Amount(found.total, "broker") + "."
 	checks.add("BROKER_DISKS_UNCHECKED", Note, found, summary, newRemedy(AllowSizes, noNode))
 }
 

@@ -12,6 +12,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
+	"yakt/records/text/printed"
 	"yakt/records/text/shell"
 )
 
@@ -103,8 +106,8 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 		reason = "The voters have not elected a leader"
 		fix.hint = "An election takes seconds. If it takes longer, check the controllers' logs, disks and network."
 	default:
-		verb := plural(answering, "answers", "answer")
-		reason = fmt.Sprintf("Only %d of %s %s", answering, counted(voters, "voter"), verb)
+		verb := english.PluralWord(answering, "answers", "answer")
+		reason = fmt.Sprintf("Only %d of %s %s", answering, printed.Amount(voters, "voter"), verb)
 		fix.hint = strings.TrimSpace(c.shortenedVoterListHint() + " " + fix.hint)
 	}
 	summary := reason + ", so no topic, leader or ISR can change. "
@@ -208,7 +211,7 @@ func (c *cluster) checkOtherClusters(checks *checkList) {
 	}
 
 	summary := fmt.Sprintf("%s in this node's configuration %s to another cluster.",
-		counted(found.total, "controller"), plural(found.total, "belongs", "belong"))
+		printed.Amount(found.total, "controller"), english.PluralWord(found.total, "belongs", "belong"))
 	checks.add("OTHER_CLUSTER", Failure, found, summary, newRemedy(Rejoin, noNode))
 }
 

@@ -10,9 +10,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/records"
+	"yakt/records/text/printed"
 )
 
 // securityProtocols has the names of Kafka's security protocols, by their numbers.
@@ -89,7 +92,7 @@ func (c *cluster) checkDummies(checks *checkList) {
 			continue
 		}
 		replicas, _ := c.img.NumReplicas(b.ID)
-		found.addNode(kindBroker, b.ID, "it exists only in the metadata, and is assigned "+counted(replicas, "replica"))
+		found.addNode(kindBroker, b.ID, "it exists only in the metadata, and is assigned "+printed.Amount(replicas, "replica"))
 	}
 	if !hasReal {
 		return
@@ -230,7 +233,7 @@ func (c *cluster) checkFeaturesBehind(checks *checkList) {
 	}
 
 	summary := fmt.Sprintf("%s %s behind metadata.version %v.",
-		counted(found.total, "feature"), plural(found.total, "lags", "lag"), c.img.MetadataVersion())
+		printed.Amount(found.total, "feature"), english.PluralWord(found.total, "lags", "lag"), c.img.MetadataVersion())
 	fix := newRemedy(UpgradeFeatures, noNode)
 	fix.hint = "To raise all of them, run " + c.raiseFeaturesCommand(levels...) + "."
 	checks.add("FEATURES_BEHIND", Note, found, summary, fix)

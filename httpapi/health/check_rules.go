@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/configs"
@@ -58,7 +59,7 @@ func (c *cluster) checkIneffectiveRules(checks *checkList) {
 	}
 
 	summary := fmt.Sprintf("%d %s no effect.", found.total,
-		plural(found.total, "ACL, quota or broker config has", "ACLs, quotas or broker configs have"))
+		english.PluralWord(found.total, "ACL, quota or broker config has", "ACLs, quotas or broker configs have"))
 	checks.add("RULES_WITHOUT_EFFECT", Note, found, summary, newRemedy(ReplaceRules, noNode))
 }
 

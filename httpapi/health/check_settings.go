@@ -132,10 +132,7 @@ func nameSettings(found finding) string {
 			names = append(names, object.Name)
 		}
 	}
-	if more := len(names) - maxNamed; more > 0 {
-		names = append(names[:maxNamed], fmt.Sprintf("%d more", more))
-	}
-	return joined(names, "and")
+	return series(names, "and")
 }
 
 // checkBrokersWithoutACL notes the brokers that the first ACL on the cluster would lock out. That ACL ends the default for

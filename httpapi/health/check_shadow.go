@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/records/text/printed"
 )
 
 // checkShadowBlind notes what a shadow never sees, so that nobody takes its ok for more than it is.
@@ -118,7 +119,7 @@ func (c *cluster) checkWritesUnknown(checks *checkList) {
 		return true
 	})
 
-	summary := "It is unknown whether producers with acks=all are failing on " + counted(found.total, "under-replicated partition") +
+	summary := "It is unknown whether producers with acks=all are failing on " + printed.Amount(found.total, "under-replicated partition") +
 		": the shadow cannot see the min.insync.replicas in the brokers' static configs."
 	checks.add("MIN_ISR_UNKNOWN", Warning, found, summary, newRemedy(SetMinISR, noNode))
 }

@@ -7,8 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/records/text/printed"
 	"yakt/records/text/shell"
 )
 
@@ -72,7 +75,7 @@ func (c *cluster) spreadCommand(p *partition, rack string) string {
 // checkRackSpread is only a note, because an operator may keep a topic in one rack on purpose.
 func (c *cluster) checkRackSpread(checks *checkList, confined confinedPartitions) {
 	summary := fmt.Sprintf("%s %s all replicas in one rack, and would go offline with it.",
-		counted(confined.total, "partition"), plural(confined.total, "has", "have"))
+		printed.Amount(confined.total, "partition"), english.PluralWord(confined.total, "has", "have"))
 	hint := "Use `yakt reassign start TOPIC PARTITION REPLICAS`."
 	if confined.command != "" {
 		hint = "For " + confined.objects[0].Name + ", run `" + confined.command + "`."

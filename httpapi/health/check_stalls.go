@@ -9,8 +9,11 @@ package health
 import (
 	"fmt"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/records/text/printed"
 )
 
 // isStalled reports whether a broker is unfenced, but has stopped working.
@@ -31,13 +34,13 @@ func (c *cluster) checkStalledBrokers(checks *checkList, blocked *blockedWrites)
 	var found finding
 	for _, id := range c.stalledBrokers() {
 		b, _ := c.img.Broker(id)
-		detail := fmt.Sprintf("%s; %s, and it leads %s", describeLocation(b), c.describeStall(id), counted(c.img.NumLed(id), "partition"))
+		detail := fmt.Sprintf("%s; %s, and it leads %s", describeLocation(b), c.describeStall(id), printed.Amount(c.img.NumLed(id), "partition"))
 		found.addNode(kindBroker, id, detail)
 	}
 
 	consequence := "clients may be stuck there, even after a change of leader."
 	if blocked.total > 0 {
-		consequence = "writes to " + counted(blocked.total, "partition") + " may hang."
+		consequence = "writes to " + printed.Amount(blocked.total, "partition") + " may hang."
 	}
 	summary := found.subjectWith("is", "are") + " stalled, although heartbeats still arrive, so " + consequence
 
@@ -124,11 +127,11 @@ func describeObjections(stop Stop) string {
 		}
 		reason := asClause(check.Summary)
 		if len(examples) > 0 {
-			reason += " (see " + joined(examples, "and") + ")"
+			reason += " (see " + english.WordSeries(examples, "and") + ")"
 		}
 		reasons = append(reasons, reason)
 	}
-	return "`yakt can-stop` does not approve a stop of " + nameAll(kindBroker, stop.Brokers) + ": " + joined(reasons, "and") + "."
+	return "`yakt can-stop` does not approve a stop of " + nameAll(kindBroker, stop.Brokers) + ": " + english.WordSeries(reasons, "and") + "."
 }
 
 // describeEligibleSuccessors returns a sentence after a space, or "". can-stop only counts on in-sync replicas, but a stop
@@ -144,5 +147,5 @@ func (c *cluster) describeEligibleSuccessors(leader int32) string {
 	if count == 0 {
 		return ""
 	}
-	return " However, eligible leader replicas would take over " + counted(count, "partition") + " with all acks=all messages."
+	return " However, eligible leader replicas would take over " + printed.Amount(count, "partition") + " with all acks=all messages."
 }

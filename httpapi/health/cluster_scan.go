@@ -8,6 +8,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/records/text/printed"
 )
 
 // scanResult is what a scan has found.
@@ -132,7 +133,7 @@ func (c *cluster) explainListed(groups *stateGroups) {
 
 // describeGroup describes a group in a sentence or two, given its state. Uncertain partitions wait for nobody.
 func (c *cluster) describeGroup(g *stateGroup, state State) string {
-	text := counted(g.total, "partition") + " " + state.predicate(g.total)
+	text := printed.Amount(g.total, "partition") + " " + state.predicate(g.total)
 	if awaited := g.waitsFor.ids(); len(awaited) > 0 && state != Uncertain {
 		names, _ := c.nameBrokers(awaited)
 		text += ", waiting for " + names

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/report"
@@ -55,9 +57,9 @@ var stateWords = map[State]string{
 // predicate ends a sentence about n partitions in this state, as in "have no leader".
 func (s State) predicate(n int) string {
 	if s == Offline {
-		return plural(n, "has", "have") + " no leader"
+		return english.PluralWord(n, "has", "have") + " no leader"
 	}
-	return plural(n, "is ", "are ") + stateWords[s]
+	return english.PluralWord(n, "is ", "are ") + stateWords[s]
 }
 
 // partition is a partition of the image with its state. Its memory is reused, so it is only valid until the next

@@ -8,6 +8,7 @@ import (
 	"maps"
 
 	"yakt/controller/image"
+	"yakt/records/text/printed"
 )
 
 // Status returns the health of a cluster.
@@ -49,9 +50,9 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 	report.Checks, report.Verdict = checks.render()
 	if report.Verdict == OK {
 		report.Summary = fmt.Sprintf("The cluster is healthy, with %s, %s and %s.",
-			counted(len(f.Members), "controller"),
+			printed.Amount(len(f.Members), "controller"),
 			countedBrokers(report.Counts),
-			counted(report.Counts.Partitions, "partition"))
+			printed.Amount(report.Counts.Partitions, "partition"))
 		if loss := describeLoss(report.Checks); loss != "" {
 			report.Summary = "The cluster is healthy now, but " + asClause(loss) + "."
 		}
@@ -73,9 +74,9 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 // countedBrokers returns words such as "3 brokers". Dummies beside real brokers have a check of their own.
 func countedBrokers(counts Counts) string {
 	if counts.DummyBrokers > 0 && counts.DummyBrokers == counts.Brokers {
-		return counted(counts.Brokers, "dummy broker")
+		return printed.Amount(counts.Brokers, "dummy broker")
 	}
-	return counted(counts.Brokers, "broker")
+	return printed.Amount(counts.Brokers, "broker")
 }
 
 // statusChecks runs all checks of the status. Their order matters: among equally bad checks, the first one becomes

@@ -9,6 +9,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"yakt/records/text/printed"
 )
 
 // Overview is a report as `yakt status` and the web page show it.
@@ -138,11 +142,11 @@ func (c *cluster) describeDown(o *Overview) []string {
 	var sentences []string
 	if len(o.DownBrokers) > 0 {
 		names, count := c.nameByRack(o.DownBrokers)
-		sentences = append(sentences, capitalized(names)+plural(count, " is", " are")+" down.")
+		sentences = append(sentences, capitalized(names)+english.PluralWord(count, " is", " are")+" down.")
 	}
 	if count := len(o.DownControllers); count > 0 {
 		names := nameAll(kindController, o.DownControllers)
-		sentences = append(sentences, capitalized(names)+plural(count, " does", " do")+" not answer.")
+		sentences = append(sentences, capitalized(names)+english.PluralWord(count, " does", " do")+" not answer.")
 	}
 
 	if len(sentences) == 0 {
@@ -189,7 +193,7 @@ func (c *cluster) describeNeededBrokers(checks []Check, needed []int32, needs *b
 	})
 	effect := "restore writes"
 	if otherFailure || needs.beyondHelp > 0 {
-		effect = "restore writes to " + counted(needs.helped, "partition") + ". Other failures will remain"
+		effect = "restore writes to " + printed.Amount(needs.helped, "partition") + ". Other failures will remain"
 	}
 
 	names, _ := c.nameByRack(needed)
@@ -273,7 +277,7 @@ func (g givenAdvice) remainderOf(check checkResult) string {
 	// What is left must not look complete. An unclean election, for one, is only to follow the start of the replicas.
 	_, text := rest.stepsAndText()
 	if text != "" && len(earlier) > 0 {
-		return "Follow the remedy of " + joined(slices.Sorted(maps.Keys(earlier)), "and") + ". " + text
+		return "Follow the remedy of " + english.WordSeries(slices.Sorted(maps.Keys(earlier)), "and") + ". " + text
 	}
 	return text
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/image"
 	"yakt/controller/report"
 )
@@ -250,5 +252,5 @@ func (c *cluster) briefReason(checks []Check, kind string) string {
 		}
 		clauses = append(clauses, clause)
 	}
-	return joined(clauses, "and")
+	return english.WordSeries(clauses, "and")
 }

@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/records/text/printed"
 )
 
 // checkStopLosesMajority fails if too few voters would be left to elect a leader and to commit changes. A voter only
@@ -107,7 +108,7 @@ func checkStopBelowMinISR(checks *checkList, harm stopHarm) {
 // whose files may demand more replicas than would remain.
 func checkMinISRUnknown(checks *checkList, harm stopHarm) {
 	found := harm.minISRUnknown
-	summary := "The min.insync.replicas of " + counted(found.total, "partition") +
+	summary := "The min.insync.replicas of " + printed.Amount(found.total, "partition") +
 		" is unknown, because it comes from static configs that the brokers have not reported."
 	checks.add("MIN_ISR_UNKNOWN", Warning, found, summary, newRemedy(SetMinISR, noNode))
 }
@@ -282,7 +283,7 @@ func (c *cluster) checkStopDuringMove(checks *checkList, stopping []int32) {
 		}
 	}
 
-	summary := counted(found.total, "partition") + " would have too few in-sync replicas once a running move finishes."
+	summary := printed.Amount(found.total, "partition") + " would have too few in-sync replicas once a running move finishes."
 	checks.add("STOP_DURING_MOVE", Warning, found, summary, newRemedy(PauseGoals, noNode))
 }
 

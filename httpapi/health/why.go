@@ -10,8 +10,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/events"
 	"yakt/controller/image"
+	"yakt/records/text/printed"
 	"yakt/records/text/shell"
 )
 
@@ -92,7 +95,7 @@ func partitionsOf(topic *image.Topic, wanted int32) partitionIterator {
 
 // summarizeTopic describes a topic, with a sentence for each state other than Well that its partitions are in.
 func (c *cluster) summarizeTopic(topic *image.Topic, groups *stateGroups) string {
-	summary := fmt.Sprintf("Topic %s has %s.", topic.Name, counted(topic.NumPartitions(), "partition"))
+	summary := fmt.Sprintf("Topic %s has %s.", topic.Name, printed.Amount(topic.NumPartitions(), "partition"))
 	allAreWell := true
 	for _, state := range AllStates {
 		group := groups.of(state)
@@ -265,7 +268,7 @@ func (c *cluster) explain(p *partition) Partition {
 // explainOnline returns the reason for the state of a partition that has a leader, and that waits for some replicas.
 func (c *cluster) explainOnline(p *partition, awaited []int32) string {
 	inSync := fmt.Sprintf("%d of %s %s in sync",
-		len(p.ISR), counted(len(p.Replicas), "replica"), plural(len(p.ISR), "is", "are"))
+		len(p.ISR), printed.Amount(len(p.Replicas), "replica"), english.PluralWord(len(p.ISR), "is", "are"))
 	missing := c.describeReplicas(p, awaited)
 
 	switch {
@@ -432,7 +435,7 @@ func (c *cluster) describeReplicas(p *partition, brokers []int32) string {
 	for _, broker := range atMost(maxNamed, brokers) {
 		clauses = append(clauses, fmt.Sprintf("broker %d %s", broker, c.describeReplica(p, broker)))
 	}
-	return joined(clauses, "and")
+	return english.WordSeries(clauses, "and")
 }
 
 // describeReplica says what is wrong with a replica, in words that follow the name of its broker.

@@ -7,13 +7,17 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize/english"
+
+	"yakt/records/text/printed"
 )
 
 // maxNamed limits the items that one sentence lists, so that it stays readable in a large cluster.
 const maxNamed = 10
 
 // counted returns a number with a noun, such as "1 broker" or "2 brokers".
-func counted(n int, noun string) string { return strconv.Itoa(n) + " " + noun + plural(n, "", "s") }
+func counted(n int, noun string) string { return printed.Amount(n, noun) }
 
 // plural chooses between the two forms of a word, for n things.
 func plural(n int, singularForm, pluralForm string) string {
@@ -25,7 +29,7 @@ func plural(n int, singularForm, pluralForm string) string {
 
 // nameAll names some nodes together, as in "broker 1" or "brokers 1, 2 and 3".
 func nameAll(noun string, ids []int32) string {
-	return noun + plural(len(ids), "", "s") + " " + listIDs(ids, "and")
+	return english.PluralWord(len(ids), noun, "") + " " + listIDs(ids, "and")
 }
 
 // nameAny names some nodes as alternatives, as in "broker 1, 2 or 3".
@@ -33,16 +37,21 @@ func nameAny(noun string, ids []int32) string {
 	return noun + " " + listIDs(ids, "or")
 }
 
-// listIDs returns a list such as "1, 2 and 3". It only counts the ids after the first maxNamed.
+// listIDs is series for the ids of nodes.
 func listIDs(ids []int32, conjunction string) string {
-	var words []string
-	for _, id := range atMost(maxNamed, ids) {
-		words = append(words, strconv.Itoa(int(id)))
+	words := make([]string, len(ids))
+	for i, id := range ids {
+		words[i] = strconv.Itoa(int(id))
 	}
-	if len(ids) > maxNamed {
-		words = append(words, fmt.Sprintf("%d more", len(ids)-maxNamed))
+	return series(words, conjunction)
+}
+
+// series returns a list such as "a, b and c". It only counts the words after the first maxNamed.
+func series(words []string, conjunction string) string {
+	if more := len(words) - maxNamed; more > 0 {
+		words = append(words[:maxNamed:maxNamed], fmt.Sprintf("%d more", more))
 	}
-	return joined(words, conjunction)
+	return english.WordSeries(words, conjunction)
 }
 
 // atMost returns the first n elements of a list, or all of them if it has fewer.

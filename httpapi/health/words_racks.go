@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/dustin/go-humanize/english"
+
+	"yakt/records/text/printed"
 )
 
 // maxBrokersByID is how many brokers the summary of a check names by their ids, even if they are a whole rack.
@@ -47,7 +51,7 @@ func (c *cluster) wholeRacksFirst(brokers []int32) []int32 {
 // single brokers, for the form of a verb. A broker chooses the name of its rack, so the length of that is limited.
 func (c *cluster) nameByRack(brokers []int32) (names string, count int) {
 	if len(brokers) > maxBrokersByID && len(filter(brokers, c.isRegistered)) == c.img.NumBrokers() {
-		return "all " + counted(len(brokers), kindBroker), len(brokers)
+		return "all " + printed.Amount(len(brokers), kindBroker), len(brokers)
 	}
 
 	racks := c.brokersByRack()
@@ -57,12 +61,12 @@ func (c *cluster) nameByRack(brokers []int32) (names string, count int) {
 		parts = append(parts, fmt.Sprintf("rack %.100s (%d brokers)", name, len(racks[name])))
 	}
 	if len(wholeRacks) > maxNamed {
-		parts = append(parts, counted(len(wholeRacks)-maxNamed, "more rack"))
+		parts = append(parts, printed.Amount(len(wholeRacks)-maxNamed, "more rack"))
 	}
 	if len(others) > 0 {
 		parts = append(parts, nameAll(kindBroker, others)+commonRack(racks, others))
 	}
-	return joined(parts, "and"), len(wholeRacks) + len(others)
+	return english.WordSeries(parts, "and"), len(wholeRacks) + len(others)
 }
 
 // commonRack returns " (rack NAME)" if all of some brokers are in one rack, and otherwise "".
@@ -86,5 +90,5 @@ func (c *cluster) nameBrokers(brokers []int32) (names string, count int) {
 // brokersWith is finding.subjectWith for brokers, which it names by their racks where that fits.
 func (c *cluster) brokersWith(brokers []int32, singularVerb, pluralVerb string) string {
 	names, count := c.nameBrokers(brokers)
-	return capitalized(names) + " " + plural(count, singularVerb, pluralVerb)
+	return capitalized(names) + " " + english.PluralWord(count, singularVerb, pluralVerb)
 }

@@ -1,5 +1,5 @@
-// Package properties reads files as java.util.Properties does. Beyond that it skips a byte order
-// mark, reads UTF-16, and refuses files that cannot be meant as properties.
+// Package properties reads files as java.util.Properties does. Beyond that it follows a byte order
+// mark of UTF-8 or UTF-16, and refuses files that cannot be meant as properties.
 package properties
 
 // Kafka reads its settings and meta.properties with that class, so YAKt must find the same keys and values in such
@@ -88,7 +88,7 @@ func Parse(content []byte, encoding Encoding) ([]Property, error) {
 	if len(content) > maxFileSize {
 		return nil, errTooLarge
 	}
-	text, err := decode(content, encoding)
+	text, err := decode(content, encoding.decoder())
 	if err != nil {
 		return nil, err
 	}
@@ -101,8 +101,8 @@ func Parse(content []byte, encoding Encoding) ([]Property, error) {
 
 		controlChars += countControlChars(rawKey)
 		if controlChars > maxControlChars {
-			return nil, fmt.Errorf("line %d has binary data or another encoding; "+
-				"use a text file in ISO 8859-1, UTF-8 or UTF-16", line.number)
+			return nil, fmt.Errorf("line %d has binary data or another encoding, such as UTF-16 without a byte order mark; "+
+				"use a text file in ISO 8859-1 or UTF-8", line.number)
 		}
 
 		key, keyOK := unescape(rawKey)

@@ -42,13 +42,32 @@ func inUTF16(text string, order binary.AppendByteOrder) (content []byte) {
 	return content
 }
 
-func TestUTF16IsReadWithAndWithoutItsMark(t *testing.T) {
+func TestByteOrderMarkDecidesTheEncoding(t *testing.T) {
+	const text = "node.id=7\r\na=ä😀"
 	want := []Property{{"node.id", "7", 1}, {"a", "ä😀", 2}}
+	for name, content := range map[string][]byte{
+		"UTF-8":    []byte("\uFEFF" + text),
+		"UTF-16LE": inUTF16("\uFEFF"+text, binary.LittleEndian),
+		"UTF-16BE": inUTF16("\uFEFF"+text, binary.BigEndian),
+	} {
+		if got, err := Parse(content, Latin1); err != nil || !slices.Equal(got, want) {
+			t.Errorf("properties in %s: got %#v, %v", name, got, err)
+		}
+		if got, err := DecodeText(content); err != nil || got != text {
+			t.Errorf("text in %s: got %q, %v", name, got, err)
+		}
+	}
+}
+
+func TestUTF16WithoutItsMarkIsRefused(t *testing.T) {
 	for _, order := range []binary.AppendByteOrder{binary.LittleEndian, binary.BigEndian} {
-		for _, mark := range []string{"", "\uFEFF"} {
-			got, err := Parse(inUTF16(mark+"node.id=7\r\na=ä😀", order), Latin1)
-			if err != nil || !slices.Equal(got, want) {
-				t.Errorf("%v with mark %q: got %#v, %v", order, mark, got, err)
+		for _, text := range []string{"node.id=7", "# A comment\r\nnode.id=7\r\n"} {
+			_, ofProperties := Parse(inUTF16(text, order), Latin1)
+			_, ofText := DecodeText(inUTF16(text, order))
+			for _, err := range []error{ofProperties, ofText} {
+				if err == nil || !strings.Contains(err.Error(), "UTF-16 without a byte order mark") {
+					t.Errorf("%q in %v: got %v, want an error that names the encoding", text, order, err)
+				}
 			}
 		}
 	}
@@ -64,6 +83,7 @@ func TestOtherContentIsRefusedWithItsLine(t *testing.T) {
 		{"a=1\n" + wide, "line 2 has binary data or another encoding"},
 		{wide + "ssl.client.auth=required\n", "ends in another encoding"},
 		{wide + "ssl.client.auth=required\r\n", "ends in another encoding"},
+		{strings.TrimSuffix(wide, "\n\x00") + "\n", "ends in another encoding"},
 		{strings.Repeat("#", maxFileSize+1), "larger than 1 MiB"},
 	} {
 		_, err := Parse([]byte(c.content), Latin1)
@@ -100,7 +120,7 @@ func TestReadFileStopsAtItsLimit(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	for text := range samples {
 		f.Add([]byte(text))
-		f.Add(inUTF16(text, binary.BigEndian))
+		f.Add(inUTF16("\uFEFF"+text, binary.BigEndian))
 	}
 	f.Fuzz(func(t *testing.T, content []byte) {
 		a, errA := Parse(content, Latin1)

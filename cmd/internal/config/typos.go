@@ -10,6 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/hbollon/go-edlib"
+
 	"yakt/cmd/internal/config/source"
 	"yakt/wire/sasl"
 )
@@ -31,7 +33,7 @@ func (s *Settings) checkForTypo(key string, guardedKeys []string) error {
 	for _, prefix := range s.ownKeyPrefixes() {
 		for _, guardedKey := range guardedKeys {
 			candidate := prefix + guardedKey
-			distance := editDistance(lowerKey, candidate, closestDistance)
+			distance := editDistance(lowerKey, candidate)
 			if distance < closestDistance {
 				closest = candidate
 				closestDistance = distance
@@ -86,43 +88,17 @@ func Misspelt(key string) bool {
 }
 
 // isCloseTo reports whether at most maxEdits edits turn a key into a known one.
-func isCloseTo(key, knownKey string) bool { return editDistance(key, knownKey, maxEdits+1) <= maxEdits }
+func isCloseTo(key, knownKey string) bool { return editDistance(key, knownKey) <= maxEdits }
 
 // editDistance returns how many characters must be added, removed, replaced or swapped with their neighbour to turn
-// typed into meant, which is ASCII. It stops counting at limit. That must be small, because each edit tries four ways.
-func editDistance(typed, meant string, limit int) int {
-	for len(typed) > 0 && len(meant) > 0 && typed[0] == meant[0] {
-		typed = typed[1:]
-		meant = meant[1:]
+// typed into meant. A result above maxEdits is only a lower bound.
+func editDistance(typed, meant string) int {
+	// The comparison costs the product of the lengths, and a wrong file can have a key of a megabyte.
+	lengthDifference := utf8.RuneCountInString(typed) - utf8.RuneCountInString(meant)
+	if lengthDifference > maxEdits || -lengthDifference > maxEdits {
+		return maxEdits + 1
 	}
-	if limit == 0 {
-		return 0
-	}
-	if len(typed) == 0 || len(meant) == 0 {
-		return min(len(typed)+len(meant), limit) // What is left of the other text must be added or removed.
-	}
-
-	// The first characters differ, which takes one edit. A character of several bytes, such as an invisible space that
-	// was pasted with the key, counts as one.
-	_, width := utf8.DecodeRuneInString(typed)
-	afterRemoving := editDistance(typed[width:], meant, limit-1)
-	afterAdding := editDistance(typed, meant[1:], limit-1)
-	afterReplacing := editDistance(typed[width:], meant[1:], limit-1)
-	remaining := min(afterRemoving, afterAdding, afterReplacing)
-
-	if beginsSwapped(typed, meant) {
-		afterSwapping := editDistance(typed[2:], meant[2:], limit-1)
-		remaining = min(remaining, afterSwapping)
-	}
-	return 1 + remaining
-}
-
-// beginsSwapped reports whether two texts begin with the same two bytes in opposite order.
-func beginsSwapped(a, b string) bool {
-	if len(a) < 2 || len(b) < 2 {
-		return false
-	}
-	return a[0] == b[1] && a[1] == b[0]
+	return edlib.OSADamerauLevenshteinDistance(typed, meant)
 }
 
 // securitySwitches are the keys that turn security on.

@@ -6,11 +6,11 @@ package guarantee
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/httpapi/risks"
+	"yakt/records/text/printed"
 )
 
 // maxNamed limits the topics or partitions that one warning names. It counts the others.
@@ -63,11 +63,7 @@ func nameAll(noun string, names []string) string {
 	if len(names) == 1 {
 		return noun + " " + names[0]
 	}
-	list := strings.Join(names[:min(len(names), maxNamed)], ", ")
-	if len(names) > maxNamed {
-		list += fmt.Sprintf(" and %d more", len(names)-maxNamed)
-	}
-	return fmt.Sprintf("%d %ss (%s)", len(names), noun, list)
+	return fmt.Sprintf("%s (%s)", printed.Amount(len(names), noun), printed.List(names, maxNamed))
 }
 
 // AfterMoves returns the verdict on a topic once some of its partitions move to new lists of replicas.

@@ -8,18 +8,13 @@ import (
 	"math"
 	"regexp"
 	"strconv"
-	"strings"
 	"time"
+
+	"github.com/xhit/go-str2duration/v2"
 )
 
-// ParseDuration reads a time such as 90s, 1h30m or 2d.
-func ParseDuration(text string) (time.Duration, error) {
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		n, err := strconv.ParseUint(days, 10, 16)
-		return time.Duration(n) * 24 * time.Hour, err
-	}
-	return time.ParseDuration(text)
-}
+// ParseDuration reads a time such as 90s, 1h30m, 1d12h or 2w.
+func ParseDuration(text string) (time.Duration, error) { return str2duration.ParseDuration(text) }
 
 // zeroUnits matches the zeros at the end of 1h0m0s or 30m0s, with the unit before them.
 var zeroUnits = regexp.MustCompile(`([hm])(0m)?0s$`)

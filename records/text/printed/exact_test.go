@@ -22,11 +22,13 @@ func TestPrintedDurationsAreReadBack(t *testing.T) {
 	}
 }
 
-func TestDurationsMayBeWholeDays(t *testing.T) {
-	if got, err := ParseDuration("2d"); err != nil || got != 48*time.Hour {
-		t.Errorf("2d is read as %v, %v; want 48 hours", got, err)
+func TestDurationsMayHaveDaysAndWeeks(t *testing.T) {
+	for text, hours := range map[string]time.Duration{"2d": 48, "1d12h": 36, "1.5d": 36, "1w": 168} {
+		if got, err := ParseDuration(text); err != nil || got != hours*time.Hour {
+			t.Errorf("%s is read as %v, %v; want %d hours", text, got, err, hours)
+		}
 	}
-	for _, text := range []string{"", "d", "1.5d", "-1d", "30"} {
+	for _, text := range []string{"", "d", "1,5d", "1y", "30", "200000d"} {
 		if got, err := ParseDuration(text); err == nil {
 			t.Errorf("%q is read as %v, want an error", text, got)
 		}
