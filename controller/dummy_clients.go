@@ -19,6 +19,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/observers"
 	"yakt/controller/internal/rules/dummies"
+	"yakt/records/sleep"
 )
 
 const (
@@ -150,9 +151,7 @@ func (c *Controller) catchUpWithLeader(ctx context.Context) (leader int32, caugh
 			return leader, false // The quorum is lost, and an earlier request has waited for it in vain.
 		}
 
-		select {
-		case <-time.After(standbyBackoff):
-		case <-ctx.Done():
+		if !sleep.For(ctx, standbyBackoff) {
 			return leader, false
 		}
 

@@ -21,6 +21,7 @@ import (
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 const (
@@ -249,10 +250,7 @@ func (c *Controller) beginFetchFromDummy(ctx context.Context, from access.Caller
 	}
 
 	return func() (answer, error) {
-		select {
-		case <-time.After(dummyFetchPause):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, dummyFetchPause)
 		return answer{response: resp}, nil
 	}
 }

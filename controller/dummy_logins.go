@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"yakt/controller/internal/rules/dummies"
+	"yakt/records/sleep"
 )
 
 // loginCatchUpInterval is the least time between the starts of two catch-ups for logins. Strangers can thus cause at most
@@ -74,9 +75,7 @@ func (s *sharedCatchUps) awaitNext(ctx context.Context, catchUp func(context.Con
 		return s.lastSucceeded
 	}
 
-	select {
-	case <-time.After(time.Until(s.lastBegan.Add(loginCatchUpInterval))):
-	case <-ctx.Done():
+	if !sleep.For(ctx, time.Until(s.lastBegan.Add(loginCatchUpInterval))) {
 		return false
 	}
 

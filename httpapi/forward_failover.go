@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"yakt/records/sleep"
 	"yakt/wire/minrate"
 )
 
@@ -48,7 +49,7 @@ func (s *Server) forwardUnlessActive(w http.ResponseWriter, r *http.Request, bod
 		if giveUpAt.IsZero() {
 			giveUpAt = time.Now().Add(failoverTimeout)
 		}
-		if time.Now().After(giveUpAt) || !sleep(r.Context(), pause) {
+		if time.Now().After(giveUpAt) || !sleep.For(r.Context(), pause) {
 			s.config.Logger.Warn("no active controller has accepted the "+
 				"request", "method", r.Method, "path", r.URL.Path, "reason", p.Detail)
 			writeProblem(w, p)
@@ -60,22 +61,12 @@ func (s *Server) forwardUnlessActive(w http.ResponseWriter, r *http.Request, bod
 
 // awaitOtherLeader returns true once this node no longer takes a node for the leader, or false if ctx ends first.
 func (s *Server) awaitOtherLeader(ctx context.Context, leader int32) bool {
-	for sleep(ctx, leaderCheckInterval) {
+	for sleep.For(ctx, leaderCheckInterval) {
 		if current, _ := s.config.Controller.Leader(); current != leader {
 			return true
 		}
 	}
 	return false
-}
-
-// sleep waits for a duration. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // heldBody is the body of a forwarded change. It leaves this node only after the leader has asked for it with the

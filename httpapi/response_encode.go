@@ -7,12 +7,9 @@ package httpapi
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"net/http"
-	"slices"
-	"unicode"
-	"unicode/utf16"
-	"unicode/utf8"
+
+	"yakt/records/text/escape"
 )
 
 // writeJSON writes a response that fits into memory. Longer ones use stream.
@@ -64,33 +61,7 @@ func (v *valueEncoder) encode(value any) ([]byte, error) {
 		return nil, err
 	}
 	text := bytes.TrimRight(v.buffer.Bytes(), "\n") // The encoder ends each value with a line break.
-	return escapeInvisible(text), nil
-}
-
-// asciiDelete is the control character DEL. encoding/json escapes all control characters below it, but not this one.
-const asciiDelete = unicode.MaxASCII
-
-// escapeInvisible escapes the characters in JSON that encoding/json leaves to a terminal: further
-// control characters, and those that reorder or hide text.
-func escapeInvisible(text []byte) []byte {
-	// Most texts are plain ASCII, and need no copy.
-	mayNeedEscapes := slices.ContainsFunc(text, func(b byte) bool { return b >= asciiDelete })
-	if !mayNeedEscapes {
-		return text
-	}
-
-	var safe []byte
-	for _, r := range string(text) {
-		if r < asciiDelete || unicode.IsGraphic(r) {
-			safe = utf8.AppendRune(safe, r)
-			continue
-		}
-		// An escape of JSON is one unit of UTF-16, so some characters need two.
-		for _, unit := range utf16.AppendRune(nil, r) {
-			safe = fmt.Appendf(safe, `\u%04x`, unit)
-		}
-	}
-	return safe
+	return escape.JSON(text), nil
 }
 
 // orEmpty returns an empty list instead of nil, which would become null in JSON.

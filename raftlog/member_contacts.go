@@ -15,6 +15,7 @@ import (
 	"yakt/raftlog/internal/protocol/rpckind"
 	"yakt/raftlog/link"
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 const (
@@ -50,9 +51,7 @@ func (l *Log) Led(ctx context.Context) bool {
 
 	start := time.Now()
 	for !l.ledSince(start) {
-		select {
-		case <-time.After(ledPollInterval):
-		case <-ctx.Done():
+		if !sleep.For(ctx, ledPollInterval) {
 			return false
 		}
 	}

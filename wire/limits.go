@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"yakt/records/sleep"
 	"yakt/wire/internal/connlimit"
 )
 
@@ -60,10 +61,7 @@ func (s *Server) admit(netConn net.Conn) bool {
 	}
 
 	if wait > 0 {
-		select {
-		case <-time.After(wait):
-		case <-s.ctx.Done():
-		}
+		sleep.For(s.ctx, wait)
 	}
 	return true
 }

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"yakt/records/sleep"
 	"yakt/wire/internal/connlimit"
 	"yakt/wire/internal/frame"
 	"yakt/wire/sasl"
@@ -242,9 +243,7 @@ func (m *Mux) acceptLoop() error {
 		}
 
 		m.log.Warn("cannot accept connections; retrying", "err", err)
-		select {
-		case <-time.After(acceptBackoff):
-		case <-m.ctx.Done():
+		if !sleep.For(m.ctx, acceptBackoff) {
 			return err
 		}
 	}

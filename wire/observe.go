@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/records"
+	"yakt/records/sleep"
 	"yakt/wire/minrate"
 )
 
@@ -143,9 +144,7 @@ func (o *Observer) Follow(ctx context.Context, log MetadataLog) error {
 			return fmt.Errorf("no leader has answered for %v: %w", o.Patience, err)
 		}
 
-		select {
-		case <-time.After(searchBackoff):
-		case <-ctx.Done():
+		if !sleep.For(ctx, searchBackoff) {
 			return ctx.Err()
 		}
 	}

@@ -7,14 +7,15 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"strings"
 	"time"
 
+	"github.com/coreos/go-systemd/v22/daemon"
+
 	"yakt/cmd/internal/node"
+	"yakt/records/sleep"
 )
 
 const (
@@ -27,29 +28,22 @@ const (
 // watchForSystemd returns a value for node.Options.Live, which starts the reports to systemd. It is nil unless
 // systemd expects notices.
 func watchForSystemd(ctx context.Context, logger *slog.Logger) func(ready func() error) {
-	socket := os.Getenv("NOTIFY_SOCKET")
-	if socket == "" {
+	if os.Getenv("NOTIFY_SOCKET") == "" {
 		return nil
 	}
 
 	return func(ready func() error) {
 		go func() {
-			if err := reportToSystemd(ctx, socket, ready); err != nil {
+			if err := reportToSystemd(ctx, ready); err != nil {
 				logger.Warn("cannot report readiness to systemd", "err", err)
 			}
 		}()
 	}
 }
 
-// reportToSystemd sends a notice whenever the result of ready changes, and a last one when ctx ends. socket is the
-// value of NOTIFY_SOCKET.
-func reportToSystemd(ctx context.Context, socket string, ready func() error) error {
-	conn, err := net.Dial("unixgram", socket)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-
+// reportToSystemd sends a notice whenever the result of ready changes, and a last one when ctx ends.
+func reportToSystemd(ctx context.Context, ready func() error) error {
+	const unsetEnvironment = false
 	interval := startingPollInterval
 	lastNotice := ""
 	for {
@@ -58,16 +52,14 @@ func reportToSystemd(ctx context.Context, socket string, ready func() error) err
 			interval = runningPollInterval
 		}
 		if notice != lastNotice {
-			if _, err := fmt.Fprint(conn, notice); err != nil {
+			if _, err := daemon.SdNotify(unsetEnvironment, notice); err != nil {
 				return err
 			}
 			lastNotice = notice
 		}
 
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
-			_, err := fmt.Fprint(conn, "STOPPING=1\nSTATUS=stopping")
+		if !sleep.For(ctx, interval) {
+			_, err := daemon.SdNotify(unsetEnvironment, "STOPPING=1\nSTATUS=stopping")
 			return err
 		}
 	}

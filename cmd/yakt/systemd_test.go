@@ -24,7 +24,8 @@ func TestSystemdHearsOfReadinessAndItsObstacles(t *testing.T) {
 	defer stop()
 	waiting := errors.New("waiting for\nREADY=1")
 	states := []error{waiting, waiting, nil}
-	go reportToSystemd(ctx, socket, func() (state error) {
+	t.Setenv("NOTIFY_SOCKET", socket)
+	go reportToSystemd(ctx, func() (state error) {
 		if len(states) == 0 {
 			return nil
 		}

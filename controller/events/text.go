@@ -387,7 +387,7 @@ func (e *Event) describeValues() string {
 	}
 
 	if shown < len(e.Values) {
-		parts = append(parts, fmt.Sprintf("and %d more", len(e.Values)-shown))
+		parts = append(parts, printed.AndMore(len(e.Values)-shown))
 	}
 	return listAfter(": ", parts)
 }

@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
+	"yakt/records/text/shell"
 )
 
 // GoalsLeft returns what an operator must know if Apache's controller continues from an image: lines
@@ -58,7 +59,7 @@ func unthrottleCommands(img *image.Image) []string {
 	for _, topic := range slices.Sorted(maps.Keys(ownEntries)) {
 		isOwn := func(entry string) bool { return slices.Contains(ownEntries[topic], entry) }
 		others := slices.DeleteFunc(goals.Throttled(img, topic), isOwn)
-		entity := "topics --entity-name=" + singleQuoted(topic)
+		entity := "topics --entity-name=" + shell.Word(topic)
 		commands = append(commands, configCommand(entity, goals.ListConfig, strings.Join(others, ",")))
 	}
 
@@ -75,10 +76,7 @@ func unthrottleCommands(img *image.Image) []string {
 func configCommand(entity, key, value string) string {
 	change := "--delete-config " + key
 	if value != "" {
-		change = "--add-config " + singleQuoted(key+"=["+value+"]")
+		change = "--add-config " + shell.Word(key+"=["+value+"]")
 	}
 	return "kafka-configs.sh --bootstrap-server BROKER --alter --entity-type " + entity + " " + change
 }
-
-// singleQuoted quotes a text for a shell. Unlike shell.Word, it also does so where that is not necessary.
-func singleQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/records/text/printed"
 )
 
 const (
@@ -84,7 +85,7 @@ func brokersInBrief(ids []int32) string {
 	if len(ids) == 1 {
 		return fmt.Sprintf("broker %d", ids[0])
 	}
-	return fmt.Sprintf("broker %d and %d more", ids[0], len(ids)-1)
+	return fmt.Sprintf("broker %d %s", ids[0], printed.AndMore(len(ids)-1))
 }
 
 func (c ACLChange) lockouts() []Risk {

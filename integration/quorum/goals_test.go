@@ -148,7 +148,7 @@ func TestGoalsWaitAfterAMigrationByHand(t *testing.T) {
 	y.Stop(t)
 	out, dir := filepath.Join(work, "out"), filepath.Join(work, "new")
 	wantCommands(t, succeed(t, "migrate", "out", y.Dir, "--to", out, "-c", "1@"+y.Addr, "--yes"),
-		"topics --entity-name='orders' --delete-config follower.replication.throttled.replicas",
+		"topics --entity-name=orders --delete-config follower.replication.throttled.replicas",
 		"brokers --entity-default --delete-config follower.replication.throttled.rate")
 	succeed(t, "migrate", "in", filepath.Join(out, "1"), "-d", dir, "--yes")
 	checkGoalsWait(t, startOn(t, y.Addr, dir))
@@ -184,7 +184,7 @@ func TestHandBackWaitsForTheBalancer(t *testing.T) {
 	}
 	succeed(t, "drain", "501", "--undo", "--server", y.Addr)
 	wantCommands(t, succeed(t, "migrate", "out", "--server", y.Addr, "--yes"),
-		"topics --entity-name='orders' --add-config 'follower.replication.throttled.replicas=[0:7,1:7]'",
+		"topics --entity-name=orders --add-config 'follower.replication.throttled.replicas=[0:7,1:7]'",
 		"brokers --entity-default --delete-config follower.replication.throttled.rate")
 }
 

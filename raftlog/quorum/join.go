@@ -25,6 +25,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"yakt/records/sleep"
 )
 
 const (
@@ -143,9 +145,7 @@ func (q *Quorum) askUntilDecided(
 			q.logger.Warn("raftlog: not in the quorum yet; asking again", attrs...)
 		}
 
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
+		if !sleep.For(ctx, backoff) {
 			return "", false, fmt.Errorf("raftlog: stopped before joining the quorum: %w", context.Cause(ctx))
 		}
 		backoff = min(2*backoff, maxRetryBackoff)

@@ -14,6 +14,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"yakt/records/sleep"
 )
 
 // keyPollInterval is how often KeepKeys looks whether a load is due, and whether a login has loaded new keys.
@@ -46,10 +48,8 @@ func (s *Server) KeepKeys(ctx context.Context, dir string, logger *slog.Logger, 
 			onTask("store a copy of the OAuth signing keys", keeper.saveErr)
 		}
 
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, keyPollInterval) {
 			return
-		case <-time.After(keyPollInterval):
 		}
 	}
 }

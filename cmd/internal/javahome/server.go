@@ -30,6 +30,7 @@ import (
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
+	"yakt/records/sleep"
 )
 
 const (
@@ -235,7 +236,7 @@ func (s *Server) useMetricsAddr(settings *config.Settings) error {
 // format. So a node that loses only its folder yakt cannot begin a second cluster with them.
 func (s *Server) EndFirstStart(ctx context.Context, current func() *image.Image, logger *slog.Logger) {
 	for current().MetadataVersion() == 0 {
-		if !peers.Pause(ctx, firstRecordsInterval) {
+		if !sleep.For(ctx, firstRecordsInterval) {
 			return
 		}
 	}

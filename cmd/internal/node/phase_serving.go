@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/access"
+	"yakt/records/sleep"
 	"yakt/records/text/shell"
 )
 
@@ -64,7 +64,7 @@ func (n *Node) answerWithOwnVoters(ctx context.Context, from access.Caller, req 
 		if time.Since(began) > votersTimeout {
 			return nil, net.ErrClosed
 		}
-		if !peers.Pause(ctx, votersPollInterval) {
+		if !sleep.For(ctx, votersPollInterval) {
 			return nil, net.ErrClosed
 		}
 	}

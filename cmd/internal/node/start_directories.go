@@ -12,6 +12,7 @@ import (
 	"yakt/cmd/internal/observe/survey"
 	"yakt/raftlog"
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 // hasEmptyDirectory reports whether a node with this id runs at an address, and belongs to no cluster yet. Such a
@@ -86,7 +87,7 @@ const admissionPollInterval = 200 * time.Millisecond
 func (n *Node) rememberAddress(ctx context.Context) {
 	// Moving says that the quorum still knows this node under another address.
 	for n.Ready() != nil || n.log.Standing().Moving {
-		if !peers.Pause(ctx, admissionPollInterval) {
+		if !sleep.For(ctx, admissionPollInterval) {
 			return
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/datadir"
+	"yakt/records/sleep"
 )
 
 // aclPollInterval is how often a node without an authorizer looks whether the cluster has ACLs.
@@ -158,7 +158,7 @@ func (n *Node) rememberProtection() {
 // expects no protection, so this is the only sign that a joining node lacks its properties file.
 func (n *Node) logUnenforcedACLs(ctx context.Context) {
 	for !n.controller.Image().HasACLs() {
-		if !peers.Pause(ctx, aclPollInterval) {
+		if !sleep.For(ctx, aclPollInterval) {
 			return
 		}
 	}

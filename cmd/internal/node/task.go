@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/migration/combined"
 	"yakt/controller/image"
 	"yakt/httpapi/health"
+	"yakt/records/sleep"
 	"yakt/records/text/shell"
 )
 
@@ -73,7 +73,7 @@ func (n *Node) taskReporterOf(listener *security.Listener) func(task string, err
 // watchBrokerCertificates reloads the certificates with which this node calls brokers. It also polls those of the brokers
 // whenever this node is the active controller.
 func (n *Node) watchBrokerCertificates(ctx context.Context) {
-	for peers.Pause(ctx, time.Second) {
+	for sleep.For(ctx, time.Second) {
 		n.tasks.Report("reload the certificates of its broker client", n.brokerClient.ReloadCertificates())
 		if n.controller.Active() && n.settings.BrokerMonitoring {
 			n.brokerCertificates.Poll(ctx, n.brokerClient, time.Now())
@@ -139,7 +139,7 @@ const (
 func (n *Node) monitorHealth(ctx context.Context) {
 	began := time.Now()
 	for n.Ready() != nil && time.Since(began) < firstReportTimeout {
-		if !peers.Pause(ctx, readyPollInterval) {
+		if !sleep.For(ctx, readyPollInterval) {
 			return
 		}
 	}
@@ -164,7 +164,7 @@ const logAccessPollInterval = 500 * time.Millisecond
 // checkLogAccess runs the checks until ctx ends.
 func (n *Node) checkLogAccess(ctx context.Context) {
 	defer n.logAccess.Wait()
-	for peers.Pause(ctx, logAccessPollInterval) {
+	for sleep.For(ctx, logAccessPollInterval) {
 		// An old image may have brokers and addresses that are long gone.
 		if n.settings.UncleanRecovery && n.log.Replayed() {
 			n.logAccess.Poll(ctx, n.controller.Image(), time.Now())

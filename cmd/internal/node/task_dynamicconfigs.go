@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/configs"
+	"yakt/records/sleep"
 	"yakt/wire"
 )
 
@@ -45,7 +45,7 @@ func (n *Node) followConfigs(ctx context.Context) {
 	var previous config.Dynamic
 	n.applyLimits(ctx, previous)
 
-	for peers.Pause(ctx, dynamicConfigInterval) {
+	for sleep.For(ctx, dynamicConfigInterval) {
 		if !n.log.Replayed() {
 			continue
 		}

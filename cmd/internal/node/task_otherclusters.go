@@ -13,6 +13,7 @@ import (
 	"yakt/cmd/internal/connect/peers"
 	"yakt/raftlog"
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 const (
@@ -33,7 +34,7 @@ func (n *Node) watchOtherClusters(ctx context.Context) {
 	for n.controller.Image().NumBrokers() == 0 {
 		others, _ := n.otherClusters(ctx)
 		n.isolated.Store(len(others) > 0)
-		if !peers.Pause(ctx, otherClustersInterval) {
+		if !sleep.For(ctx, otherClustersInterval) {
 			return
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"yakt/raftlog"
 	"yakt/raftlog/link"
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 const (
@@ -109,7 +110,7 @@ func (r *registrar) run(ctx context.Context) {
 		}
 		r.onTask("register itself", err)
 
-		if !peers.Pause(ctx, pause) {
+		if !sleep.For(ctx, pause) {
 			return
 		}
 	}

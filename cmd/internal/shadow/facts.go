@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"yakt/cmd/internal/connect/client"
-	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/observe/survey"
 	"yakt/controller/configs"
 	"yakt/httpapi/health"
 	"yakt/httpapi/health/guarantee"
+	"yakt/records/sleep"
 	"yakt/wire"
 )
 
@@ -41,10 +41,10 @@ func (s *shadow) facts(ctx context.Context) (health.Facts, error) {
 // a script that has just killed one broker would get a yes for the next.
 func (s *shadow) stopFacts(ctx context.Context) (health.Facts, error) {
 	since := time.Now().Add(fetchCycle)
-	peers.Pause(ctx, fetchCycle)
+	sleep.For(ctx, fetchCycle)
 
 	for round := 1; ; round++ {
-		peers.Pause(ctx, fetchCycle)
+		sleep.For(ctx, fetchCycle)
 		found, err := s.surveys.Get(ctx, s.survey)
 		if err != nil {
 			return health.Facts{}, err

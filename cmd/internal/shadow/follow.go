@@ -12,8 +12,8 @@ import (
 
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/dialer"
-	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/migration/samelog"
+	"yakt/records/sleep"
 	"yakt/wire"
 )
 
@@ -60,7 +60,7 @@ func (s *shadow) follow(ctx context.Context) error {
 		}
 		s.change(func() { s.problem = err })
 		s.Logger.Warn("cannot follow the metadata log", "err", err, "retry", pause)
-		if !peers.Pause(ctx, pause) {
+		if !sleep.For(ctx, pause) {
 			return nil
 		}
 
@@ -76,7 +76,7 @@ func (s *shadow) follow(ctx context.Context) error {
 func (s *shadow) dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := s.Cluster.Dial(ctx, addr)
 	if dialer.RejectsCredentials(err) {
-		peers.Pause(ctx, time.Second)
+		sleep.For(ctx, time.Second)
 	} else if err != nil && !slices.Contains(s.Cluster.Servers, addr) {
 		err = fmt.Errorf("a controller advertises %s, which the shadow cannot reach: %w", addr, err)
 	}

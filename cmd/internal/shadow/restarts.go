@@ -29,6 +29,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/report"
 	"yakt/records/collections"
+	"yakt/records/sleep"
 )
 
 const (
@@ -138,7 +139,7 @@ func (s *streaks) owesAnswer(id int32, needsFreshProof bool) bool {
 
 // watchFetches polls the active controller until ctx ends. The health checks alone run too rarely to see a pause.
 func (s *shadow) watchFetches(ctx context.Context) {
-	for peers.Pause(ctx, pollInterval) {
+	for sleep.For(ctx, pollInterval) {
 		if s.ready() != nil {
 			continue
 		}

@@ -29,7 +29,6 @@ import (
 	"time"
 
 	"yakt/cmd/internal/connect/client"
-	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/observe/history"
 	"yakt/cmd/internal/observe/survey"
 	"yakt/cmd/internal/observe/tasks"
@@ -38,6 +37,7 @@ import (
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
 	"yakt/records"
+	"yakt/records/sleep"
 	"yakt/wire"
 	"yakt/wire/ssl"
 )
@@ -180,7 +180,7 @@ func (s *shadow) run(ctx context.Context) error {
 	parts.Go(func() { s.serve(ctx) })
 	parts.Go(func() { s.watchFetches(ctx) })
 	parts.Go(func() {
-		for peers.Pause(ctx, saveInterval) {
+		for sleep.For(ctx, saveInterval) {
 			err := s.save()
 			s.tasks.Report("store its results", err)
 			if err != nil {

@@ -18,6 +18,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/query"
+	"yakt/records/sleep"
 )
 
 // Java is the name of Apache's clients in ApiVersions.
@@ -203,10 +204,7 @@ func (v *Visitors) IsLibrdkafkaConsumer(ctx context.Context, from access.Caller)
 		return is
 	}
 
-	select {
-	case <-time.After(coordinatorWait):
-	case <-ctx.Done():
-	}
+	sleep.For(ctx, coordinatorWait)
 	v.with(ctx, from, func(conn *connection, _ *client) { is = conn.askedForCoordinator })
 	return is
 }

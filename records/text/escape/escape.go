@@ -3,9 +3,12 @@
 package escape
 
 import (
+	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -38,4 +41,30 @@ func Lines(text string) string {
 		lines[i] = Text(line)
 	}
 	return strings.Join(lines, "\n")
+}
+
+// asciiDelete is the control character DEL. encoding/json escapes all control characters below it, but not this one.
+const asciiDelete = unicode.MaxASCII
+
+// JSON escapes the same characters as Text in encoded JSON. It uses JSON's notation, so a parser still reads the same
+// value. The control characters below DEL stay: outside strings they lay out the JSON. The result may be the argument.
+func JSON(encoded []byte) []byte {
+	// Most texts are plain ASCII, and need no copy.
+	mayNeedEscapes := slices.ContainsFunc(encoded, func(b byte) bool { return b >= asciiDelete })
+	if !mayNeedEscapes {
+		return encoded
+	}
+
+	var safe []byte
+	for _, r := range string(encoded) {
+		if r < asciiDelete || unicode.IsGraphic(r) {
+			safe = utf8.AppendRune(safe, r)
+			continue
+		}
+		// An escape of JSON is one unit of UTF-16, so some characters need two.
+		for _, unit := range utf16.AppendRune(nil, r) {
+			safe = fmt.Appendf(safe, `\u%04x`, unit)
+		}
+	}
+	return safe
 }

@@ -23,6 +23,7 @@ import (
 	"yakt/cmd/internal/observe/progress"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
+	"yakt/records/text/printed"
 )
 
 // Backup saves the metadata of a running quorum in one file. The controllers may be Apache's or
@@ -233,5 +234,5 @@ func summaryOf(manifest migrate.Backup, img *image.Image) backupSummary {
 func (s backupSummary) String() string {
 	return fmt.Sprintf("cluster %s, offset %d, epoch %d, %s\n%s, %s, %s",
 		s.Cluster, s.End, s.Epoch, s.Time.Format(time.RFC3339),
-		cli.Amount(s.Topics, "topic"), cli.Amount(s.Partitions, "partition"), cli.Amount(s.Brokers, "broker"))
+		printed.Amount(s.Topics, "topic"), printed.Amount(s.Partitions, "partition"), printed.Amount(s.Brokers, "broker"))
 }

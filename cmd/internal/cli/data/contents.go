@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
 	"time"
 
 	"yakt/cmd/internal/cli"
 	"yakt/controller/image"
 	"yakt/raftlog/offline"
 	"yakt/records"
+	"yakt/records/text/printed"
 )
 
 // maxPrintedNames limits the topics and the brokers that are printed by name.
@@ -91,8 +91,8 @@ func (c logContents) print(w io.Writer) {
 	}
 
 	fmt.Fprintln(w, "\nThis log has:")
-	cli.Line(w, "  %s with %s%s", cli.Amount(c.Topics, "topic"), cli.Amount(c.Partitions, "partition"), firstNames(topics))
-	cli.Line(w, "  %s%s", cli.Amount(c.Brokers, "broker"), firstNames(brokers))
+	cli.Line(w, "  %s with %s%s", printed.Amount(c.Topics, "topic"), printed.Amount(c.Partitions, "partition"), firstNames(topics))
+	cli.Line(w, "  %s%s", printed.Amount(c.Brokers, "broker"), firstNames(brokers))
 	if last := c.LastChange; last != nil {
 		cli.Line(w, "  its last change at %s, offset %d: %s", last.Time.Format(time.RFC3339), last.Offset, last.What)
 	}
@@ -103,11 +103,8 @@ func (c logContents) print(w io.Writer) {
 
 // firstNames returns a colon and the beginning of a list, or "" for an empty one.
 func firstNames(names []string) string {
-	switch {
-	case len(names) == 0:
+	if len(names) == 0 {
 		return ""
-	case len(names) > maxPrintedNames:
-		return fmt.Sprintf(": %s and %d more", strings.Join(names[:maxPrintedNames], ", "), len(names)-maxPrintedNames)
 	}
-	return ": " + strings.Join(names, ", ")
+	return ": " + printed.List(names, maxPrintedNames)
 }

@@ -9,8 +9,8 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/cmd/internal/connect/peers"
 	"yakt/raftlog"
+	"yakt/records/sleep"
 )
 
 // Transfer is `yakt quorum transfer`, which makes another voter the leader, and so the active controller. It uses
@@ -70,7 +70,7 @@ func (c *Transfer) transfer(ctx context.Context, cluster *client.Client) (int32,
 		if refused {
 			return 0, refusedError(answer.Why)
 		}
-		if !peers.Pause(ctx, client.RetryPause) {
+		if !sleep.For(ctx, client.RetryPause) {
 			return 0, ctx.Err()
 		}
 		if err := askAt(ctx, answer.Address); err != nil {

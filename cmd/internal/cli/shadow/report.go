@@ -17,6 +17,7 @@ import (
 	"yakt/cmd/internal/shadow/judge"
 	"yakt/raftlog/store"
 	"yakt/records/properties"
+	"yakt/records/text/printed"
 	"yakt/wire/minrate"
 )
 
@@ -139,7 +140,7 @@ func (r report) Text(w io.Writer) {
 	printFindings(w, "The latest differences without a known reason; please report them:", r.Differing)
 
 	if r.Missed > 0 {
-		cli.Line(w, "\nThe counts are missing %s:", cli.Amount(int(r.Missed), "record"))
+		cli.Line(w, "\nThe counts are missing %s:", printed.Amount(int(r.Missed), "record"))
 		for _, gap := range r.Gaps {
 			cli.Line(w, "  offsets %d to %d: %s", gap.From, gap.To-1, gap.Reason)
 		}
@@ -231,7 +232,7 @@ func printFindings(w io.Writer, heading string, findings []judge.Finding) {
 			cli.Line(w, "    %s\n      Apache: %s\n      YAKt:   %s", d.Subject, d.Apache, d.YAKt)
 		}
 		if more := f.Total - len(f.Differences); more > 0 {
-			cli.Line(w, "    and %d more", more)
+			cli.Line(w, "    %s", printed.AndMore(more))
 		}
 	}
 }

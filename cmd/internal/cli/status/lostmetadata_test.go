@@ -12,6 +12,7 @@ import (
 	"yakt/cmd/internal/connect/peers"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
+	"yakt/records/sleep"
 )
 
 // TestBrokerThatOnlyAStandbySeesFailsTheStatus has a new quorum, and a broker that keeps asking its former leader.
@@ -35,7 +36,7 @@ func TestBrokerThatOnlyAStandbySeesFailsTheStatus(t *testing.T) {
 	var broker sync.WaitGroup
 	t.Cleanup(broker.Wait)
 	broker.Go(func() {
-		for peers.Pause(t.Context(), 200*time.Millisecond) {
+		for sleep.For(t.Context(), 200*time.Millisecond) {
 			_, _ = peers.Request(t.Context(), dial, second, "raft-client-101", req) // A broker asks again after a failure.
 		}
 	})

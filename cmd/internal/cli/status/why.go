@@ -13,6 +13,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
 	"yakt/httpapi/health"
+	"yakt/records/text/printed"
 )
 
 // Why is `yakt why`, which explains the state of a topic's partitions: why one is in trouble, since when, and what helps.
@@ -87,7 +88,7 @@ func (e explanation) Text(w io.Writer) {
 	more := e.Total - len(shown)
 	if more > 0 {
 		cli.Line(w, "")
-		cli.Line(w, "and %d more; pass a partition number, or use --json", more)
+		cli.Line(w, "%s; pass a partition number, or use --json", printed.AndMore(more))
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"yakt/cmd/internal/connect/peers"
+	"yakt/records/sleep"
 	"yakt/wire/minrate"
 )
 
@@ -35,7 +35,7 @@ func Retry(ctx context.Context, attempt func() (again bool, err error)) error {
 			lastErr = err
 		}
 
-		if !peers.Pause(ctx, RetryPause) {
+		if !sleep.For(ctx, RetryPause) {
 			return lastErr
 		}
 	}

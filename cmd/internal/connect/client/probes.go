@@ -19,9 +19,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/connect/security"
 	"yakt/raftlog/link"
+	"yakt/records/sleep"
 	"yakt/wire/ssl"
 )
 
@@ -155,7 +155,7 @@ func (c *Client) awaitReaction(ctx context.Context, addr string) error {
 	for _, other := range others {
 		otherProbe := c.routes.probes.of(other, c.TLS)
 		go func() {
-			if otherProbe.awaitResponse(ctx) && peers.Pause(ctx, time.Until(p.started.Add(skipAfter))) {
+			if otherProbe.awaitResponse(ctx) && sleep.For(ctx, time.Until(p.started.Add(skipAfter))) {
 				mayBeSkipped <- struct{}{}
 			}
 		}()

@@ -11,7 +11,7 @@ import (
 	"net"
 	"time"
 
-	"yakt/cmd/internal/connect/peers"
+	"yakt/records/sleep"
 )
 
 // certificateCheckInterval is the time between two checks for changed files and expired certificates.
@@ -67,7 +67,7 @@ func (n *Node) WatchCertificates(ctx context.Context, logger *slog.Logger) {
 		}
 		wasExpired = err != nil
 
-		if !peers.Pause(ctx, certificateCheckInterval) {
+		if !sleep.For(ctx, certificateCheckInterval) {
 			return
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/controller/report"
+	"yakt/records/sleep"
 	"yakt/wire/minrate"
 )
 
@@ -113,7 +114,7 @@ func Await(ctx context.Context, cluster *client.Client, addr string) (*client.Qu
 		default:
 			return nil, fmt.Errorf("node %d has not taken over: %s\n%s", status.NodeID, status.Combined.Failure, advice)
 		}
-		peers.Pause(ctx, client.RetryPause)
+		sleep.For(ctx, client.RetryPause)
 	}
 }
 

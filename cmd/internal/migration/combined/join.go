@@ -16,12 +16,13 @@ import (
 	"yakt/cmd/internal/migration/combined/election"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 // awaitQuorum returns true once the peer at an address continues this cluster's log, or false if ctx ends first.
 func (n *Node) awaitQuorum(ctx context.Context, addr string) bool {
 	var pause time.Duration
-	for peers.Pause(ctx, pause) {
+	for sleep.For(ctx, pause) {
 		asking, cancel := context.WithTimeout(ctx, voterTimeout)
 		peer, _ := takeover.Ask(asking, n.security.Newcomer(), addr, false) // A peer that fails is asked again.
 		cancel()

@@ -18,6 +18,7 @@ import (
 	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/raftlog/migrate"
 	"yakt/records"
+	"yakt/records/sleep"
 	"yakt/wire/minrate"
 )
 
@@ -32,7 +33,7 @@ const (
 // operator's command does.
 func (n *Node) rehearseUntilReady(ctx context.Context) {
 	var loggedReason string
-	for pause := time.Duration(0); peers.Pause(ctx, pause); pause = rehearsalPollInterval {
+	for pause := time.Duration(0); sleep.For(ctx, pause); pause = rehearsalPollInterval {
 		state := n.snapshot()
 		if state.fetchErr != nil || state.attemptsLeft > 0 {
 			continue
@@ -49,7 +50,7 @@ func (n *Node) rehearseUntilReady(ctx context.Context) {
 			n.logger.Warn("not ready to take over", "why", err)
 			loggedReason = err.Error()
 		}
-		peers.Pause(ctx, rehearsalPause)
+		sleep.For(ctx, rehearsalPause)
 	}
 }
 
@@ -81,7 +82,7 @@ func (n *Node) rehearse(ctx context.Context) (notes []string, err error) {
 func (n *Node) lockRehearsal(ctx context.Context) error {
 	seen := n.rehearsedBytes.Load()
 	for !n.rehearsing.TryLock() {
-		if !peers.Pause(ctx, rehearsalPollInterval) {
+		if !sleep.For(ctx, rehearsalPollInterval) {
 			return ctx.Err()
 		}
 		latest := n.rehearsedBytes.Load()

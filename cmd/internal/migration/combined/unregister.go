@@ -16,6 +16,7 @@ import (
 
 	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/image"
+	"yakt/records/sleep"
 )
 
 // unregisterTimeout limits the removal of all registrations. A new leader refuses changes until it has read its log.
@@ -93,7 +94,7 @@ func (c *Courier) unregister(ctx context.Context, id int32) error {
 		if isRefusal && !refusal.Retriable {
 			return err
 		}
-		if !peers.Pause(ctx, minLeaderPoll) {
+		if !sleep.For(ctx, minLeaderPoll) {
 			return err
 		}
 		c.findApacheLeader(ctx) // It may have changed.

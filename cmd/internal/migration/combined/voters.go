@@ -18,6 +18,7 @@ import (
 	"yakt/cmd/internal/connect/security"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/sleep"
 	"yakt/wire"
 )
 
@@ -97,7 +98,7 @@ type sendFunc func(context.Context, net.Conn) error
 func (c Caller) repeat(ctx context.Context, addr string, interval time.Duration, send sendFunc) {
 	var conn net.Conn
 	var pause time.Duration
-	for peers.Pause(ctx, pause) {
+	for sleep.For(ctx, pause) {
 		conn = c.sendOnce(ctx, conn, addr, send)
 		pause = interval
 		if conn == nil {

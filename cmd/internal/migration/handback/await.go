@@ -15,6 +15,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 // Await asks the nodes until each one has handed back, has failed, or is down. The plan is that of the rehearsal, or nil
@@ -79,7 +80,7 @@ func awaitNode(ctx context.Context, cluster *client.Client, voter records.Voter,
 		if hasFinished || staysDown || len(node.Problems) > 0 {
 			return node
 		}
-		if !peers.Pause(ctx, client.RetryPause) {
+		if !sleep.For(ctx, client.RetryPause) {
 			return node
 		}
 	}
@@ -135,7 +136,7 @@ func AwaitCombined(ctx context.Context, cluster *client.Client) (notes []string,
 			}
 		}
 
-		if !peers.Pause(ctx, client.RetryPause) {
+		if !sleep.For(ctx, client.RetryPause) {
 			return nil, fmt.Errorf("the combined nodes have no leader yet: %s\n`yakt migrate status` has the next step", why)
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"yakt/controller/report"
 	"yakt/raftlog"
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 const (
@@ -137,7 +138,7 @@ func (m *Member) checkGoals(ctx context.Context) (problems []string) {
 		if isIdle && !report.Throttling(m.controller.Image()) {
 			return nil
 		}
-		if peers.Pause(ctx, balancerPollInterval) {
+		if sleep.For(ctx, balancerPollInterval) {
 			continue
 		}
 

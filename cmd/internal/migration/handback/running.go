@@ -23,6 +23,7 @@ import (
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
 	"yakt/records"
+	"yakt/records/sleep"
 	"yakt/wire/minrate"
 )
 
@@ -79,7 +80,7 @@ func (m *Member) Run(ctx context.Context, log *raftlog.Log) bool {
 			return true
 		}
 		m.logger.Error("cannot roll back; retrying", "err", err)
-		if !peers.Pause(ctx, retryInterval) {
+		if !sleep.For(ctx, retryInterval) {
 			return false
 		}
 	}

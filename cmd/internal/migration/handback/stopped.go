@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/combined"
 	"yakt/cmd/internal/observe/progress"
@@ -21,6 +20,7 @@ import (
 	"yakt/raftlog"
 	"yakt/raftlog/migrate"
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 const (
@@ -125,7 +125,7 @@ func (s *Stopped) Run(ctx context.Context, courier *combined.Courier) {
 	// Combined nodes have ports of their own, so beside them the node runs until it is stopped.
 	lastAttempt := time.Now()
 	for toCombinedNodes || !s.ApacheHasRun() {
-		if !peers.Pause(ctx, apachePollInterval) {
+		if !sleep.For(ctx, apachePollInterval) {
 			return
 		}
 		isUnfinished := s.state.Load().State != HandedBack

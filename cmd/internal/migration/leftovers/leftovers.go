@@ -10,10 +10,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/records/text/printed"
 )
 
 // maxNamed limits the partitions that a warning lists.
@@ -56,11 +56,7 @@ func listPartitionsAtRisk(img *image.Image) string {
 		return true
 	})
 
-	list := strings.Join(names, ", ")
-	if total > maxNamed {
-		list += fmt.Sprintf(" and %d more", total-maxNamed)
-	}
-	return list
+	return printed.ListOf(names, total)
 }
 
 // mayElectEmptyReplica reports whether an offline partition relies on a replica whose directory is gone, while

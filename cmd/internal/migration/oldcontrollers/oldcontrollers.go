@@ -19,6 +19,7 @@ import (
 	"yakt/cmd/internal/datadir"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
+	"yakt/records/sleep"
 	"yakt/wire/ssl"
 )
 
@@ -125,7 +126,7 @@ func (w *Watcher) Run(ctx context.Context, dir string, secure *ssl.TLS, logger *
 	file := filepath.Join(dir, noteFile)
 
 	var interval time.Duration // The first probe is at once.
-	for peers.Pause(ctx, interval) {
+	for sleep.For(ctx, interval) {
 		// The note is read each time, so that deleting it needs no restart.
 		var old note
 		if err := migrate.ReadNote(file, &old); err != nil {

@@ -11,6 +11,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/text/printed"
 	"yakt/records/text/shell"
 )
 
@@ -28,7 +29,7 @@ func (r *Report) checkKafka39Brokers() {
 	if len(ids) > 0 {
 		r.addNote("Kafka 3.9, which has no eligible leader replicas (ELR), runs on these brokers: %s. "+
 			"YAKt's guarantee against losing acknowledged records applies only after you upgrade the brokers and turn ELR on; "+
-			"see docs/migrate/kafka-3.9.md.", nameOwners(ids))
+			"see docs/migrate/kafka-3.9.md.", printed.List(ids, maxNamedOwners))
 	}
 }
 
@@ -46,7 +47,7 @@ func (r *Report) checkKafka39Configs() {
 		}
 		r.addNote("%s is set on these topics: %s. YAKt keeps it. %s To delete it: kafka-configs.sh --bootstrap-server BROKER "+
 			"--alter --entity-type topics --entity-name %s --delete-config %[1]s",
-			c.key, nameOwners(c.owners), consequence, shell.Word(c.owners[0]))
+			c.key, printed.List(c.owners, maxNamedOwners), consequence, shell.Word(c.owners[0]))
 	}
 
 	for _, c := range r.findOutdated(image.ConfigBroker, configs.BrokerUpgradeEffect) {
@@ -54,7 +55,7 @@ func (r *Report) checkKafka39Configs() {
 			c.owners[0] = "<default>"
 		}
 		r.addNote("The dynamic config %s of the brokers %s has a value that only Kafka 3.9 accepts. "+
-			"YAKt keeps it, and later releases ignore it.", c.key, nameOwners(c.owners))
+			"YAKt keeps it, and later releases ignore it.", c.key, printed.List(c.owners, maxNamedOwners))
 	}
 }
 
@@ -77,12 +78,4 @@ func (r *Report) findOutdated(resourceType int8, effectOf func(key, value string
 		}
 	}
 	return slices.SortedFunc(maps.Values(byKey), func(a, b outdatedConfig) int { return strings.Compare(a.key, b.key) })
-}
-
-// nameOwners lists the first names, and counts the others.
-func nameOwners(names []string) string {
-	if len(names) <= maxNamedOwners {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamedOwners], ", "), len(names)-maxNamedOwners)
 }

@@ -23,6 +23,7 @@ import (
 	"yakt/cmd/internal/node"
 	"yakt/controller"
 	"yakt/controller/access"
+	"yakt/records/sleep"
 )
 
 const (
@@ -72,7 +73,7 @@ func Serve(ctx context.Context, s config.Settings, to *client.Client, logger *sl
 	return node.StandIn(ctx, s, secure, handler, logger, func(ctx context.Context, addr string) {
 		listens(addr)
 		r.update(ctx)
-		for peers.Pause(ctx, followInterval) {
+		for sleep.For(ctx, followInterval) {
 			r.update(ctx)
 		}
 	})

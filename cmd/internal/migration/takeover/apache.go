@@ -17,6 +17,7 @@ import (
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/rehearsal"
+	"yakt/records/sleep"
 )
 
 // rehearsalFolder holds the files of a rehearsal. It is in Apache's directory, because a container may have no other
@@ -40,7 +41,7 @@ func (t *Takeover) apacheClient(f facts) *client.Client {
 // watchApache follows the leader of Apache's quorum until ctx ends, and rehearses with it until one rehearsal passes.
 func (t *Takeover) watchApache(ctx context.Context) {
 	var lastRehearsal time.Time
-	for peers.Pause(ctx, maxPollInterval) {
+	for sleep.For(ctx, maxPollInterval) {
 		f := t.snapshot()
 		quorum, err := t.findApacheLeader(ctx, f)
 		if err != nil {

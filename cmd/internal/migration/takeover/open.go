@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"yakt/cmd/internal/connect/client"
-	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/cmd/internal/observe/progress"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
+	"yakt/records/sleep"
 	"yakt/records/text/shell"
 )
 
@@ -90,7 +90,7 @@ func (t *Takeover) lockApacheLog(ctx context.Context) error {
 			t.logger.Warn("waiting until Apache's controller has stopped", "dir", t.settings.ApacheDir)
 			warned = true
 		}
-		if !peers.Pause(ctx, client.RetryPause) {
+		if !sleep.For(ctx, client.RetryPause) {
 			return ctx.Err()
 		}
 	}

@@ -21,6 +21,7 @@ import (
 
 	"yakt/cmd/internal/connect/peers"
 	"yakt/raftlog/link"
+	"yakt/records/sleep"
 	"yakt/wire/minrate"
 )
 
@@ -143,7 +144,7 @@ func (h *History) fillGaps(ctx context.Context, others Peers) {
 
 		retry.double(failed)
 		if failed && time.Since(retry.began) < giveUpTimeout {
-			peers.Pause(ctx, retry.pause)
+			sleep.For(ctx, retry.pause)
 			continue
 		}
 

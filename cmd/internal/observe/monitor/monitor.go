@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"yakt/cmd/internal/connect/peers"
 	"yakt/httpapi/health"
+	"yakt/records/sleep"
 )
 
 // The pause between two reports grows with the cluster, because each report reads all partitions.
@@ -73,7 +73,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	m.latest.Store(&Result{At: time.Now()})
 
 	m.refresh(ctx)
-	for peers.Pause(ctx, PauseAfter(m.Latest().Report)) {
+	for sleep.For(ctx, PauseAfter(m.Latest().Report)) {
 		m.refresh(ctx)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/cmd/internal/cli"
+	"yakt/records/text/printed"
 )
 
 // Description is an incident in sentences.
@@ -187,7 +187,7 @@ func (i Incident) describe() Description {
 	if len(i.Topics.First) > 0 {
 		topics = enumerate(i.Topics.First, i.Topics.More)
 	}
-	d.Scope = fmt.Sprintf("%s (%s)", topics, cli.Amount(i.Count, d.Scope))
+	d.Scope = fmt.Sprintf("%s (%s)", topics, printed.Amount(i.Count, d.Scope))
 	return d
 }
 
@@ -232,5 +232,5 @@ func (t *Tally) bookkeepingSummary() string {
 		return ""
 	}
 	return fmt.Sprintf("In %s, only bookkeeping in the metadata differs, "+
-		"with no effect on leaders or clients.", cli.Amount(t.Bookkeeping, "decision"))
+		"with no effect on leaders or clients.", printed.Amount(t.Bookkeeping, "decision"))
 }

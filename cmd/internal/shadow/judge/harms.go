@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"yakt/cmd/internal/cli"
+	"yakt/records/text/printed"
 )
 
 // harm is the worst that an incident may have meant for users.
@@ -66,7 +66,7 @@ func (t *Tally) harmSummary() string {
 	if len(parts) == 0 {
 		parts = append(parts, "no incident")
 	}
-	return strings.Join(append(parts, cli.Amount(t.Total.Differs, "unexplained difference")), ", ")
+	return strings.Join(append(parts, printed.Amount(t.Total.Differs, "unexplained difference")), ", ")
 }
 
 // incidentSummary returns the first sentence of a report, or "" before the search for incidents has begun.

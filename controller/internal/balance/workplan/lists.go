@@ -4,12 +4,11 @@ package workplan
 // since a cluster can have a million partitions.
 
 import (
-	"fmt"
 	"strconv"
-	"strings"
 
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/records/text/printed"
 )
 
 const (
@@ -28,12 +27,7 @@ func AddNamed(list *report.NamedPartitions, t *image.Topic, id int32, reason str
 }
 
 // JoinFirst lists the first few names for a sentence, and says how many more there are.
-func JoinFirst(names []string) string {
-	if len(names) > maxNamesInText {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamesInText], ", "), len(names)-maxNamesInText)
-	}
-	return strings.Join(names, ", ")
-}
+func JoinFirst(names []string) string { return printed.List(names, maxNamesInText) }
 
 // joinFirstIDs is JoinFirst for the ids of brokers.
 func joinFirstIDs(ids []int32) string {
