@@ -1,6 +1,7 @@
 package controller
 
-// This file connects the gate, through which all queries to brokers pass, to the rest of the controller (decision 41).
+// This file connects the gate, through which all queries to brokers pass, to the rest of the controller
+// (docs/design/broker-liveness.md#one-gate-for-all-queries-to-a-broker).
 
 import (
 	"context"

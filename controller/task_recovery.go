@@ -1,7 +1,8 @@
 package controller
 
 // This file connects unclean recovery, the elections that go by the replicas' logs, to the rest of the controller
-// (decision 38). Like those of the balancer, its rounds run beside the writer, which then holds the elections.
+// (docs/design/elections.md#unclean-recovery-elects-the-best-log). Like those of the balancer, its rounds run beside
+// the writer, which then holds the elections.
 
 import (
 	"sync/atomic"

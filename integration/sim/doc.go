@@ -324,6 +324,6 @@
 //   - The active controller may briefly report that a healthy broker's metadata log is ahead, if the broker has heard of a
 //     later epoch.
 //   - Nodes on old snapshots of their volumes have forgotten entries and votes, so committed records can be lost and brokers
-//     can halt (decision 27).
+//     can halt (docs/design/migration.md#no-broker-halts).
 //   - An accidental second cluster adopts a broker with an empty log, and never stops once it has a topic.
 package sim

@@ -1,4 +1,5 @@
-// Package brokergate owns the controller's requests to brokers, so that watching a broker never harms it (decision 41).
+// Package brokergate owns the controller's requests to brokers, so that watching a broker never harms it
+// (docs/design/broker-liveness.md#one-gate-for-all-queries-to-a-broker).
 //
 // A broker has eight request handlers by default. A request that touches a hung disk blocks one of them until the disk
 // recovers, even if its sender has closed the connection. So the gate counts a request until the broker has answered it, and
