@@ -385,7 +385,7 @@ func (b Batch) checkCanonicalRecords() error {
 		pos += len(canonical)
 
 		if b.Control() {
-			if _, err := ReadControlStrict(raw.Key, raw.Value); err != nil {
+			if _, err := readControlStrict(raw.Key, raw.Value); err != nil {
 				return fmt.Errorf("has a record at offset %d: %w", raw.Offset, err)
 			}
 		}

@@ -80,7 +80,7 @@ func (b *BatchBuilder) AddControl(r ControlRecord) error {
 	}
 
 	var keyBuffer [controlKeySize]byte
-	key := AppendControlKey(keyBuffer[:0], r.ControlType())
+	key := appendControlKey(keyBuffer[:0], r.ControlType())
 	return b.add(true, key, b.encoder.output)
 }
 

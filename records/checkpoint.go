@@ -308,9 +308,9 @@ func (r *CheckpointReader) readBatch() (Batch, error) {
 	return batch, nil
 }
 
-// NextBatch returns the next data batch. After the last one, it checks that the file ends with the
+// nextBatch returns the next data batch. After the last one, it checks that the file ends with the
 // footer and returns io.EOF. Without a footer it returns io.ErrUnexpectedEOF.
-func (r *CheckpointReader) NextBatch() (Batch, error) {
+func (r *CheckpointReader) nextBatch() (Batch, error) {
 	if r.done {
 		return nil, io.EOF
 	}
@@ -361,7 +361,7 @@ func (r *CheckpointReader) readEnd(control Batch) error {
 // Next returns the records of the next data batch. After the last one it returns io.EOF if the
 // checkpoint is complete, and io.ErrUnexpectedEOF if it has no footer.
 func (r *CheckpointReader) Next() ([]Record, error) {
-	batch, err := r.NextBatch()
+	batch, err := r.nextBatch()
 	if err != nil {
 		return nil, err
 	}

@@ -148,7 +148,7 @@ func TestCheckpointWriterSplitsBatchesBetweenGroups(t *testing.T) {
 		var counts []int
 		next := 0
 		for {
-			b, err := cr.NextBatch()
+			b, err := cr.nextBatch()
 			if err == io.EOF {
 				break
 			}
@@ -272,7 +272,7 @@ func TestCheckpointReaderReturnsTheErrorOfItsSourceAfterTheFooter(t *testing.T) 
 	source := io.MultiReader(bytes.NewReader(someCheckpoint(t, 20, 5)), errReader{err: broken})
 	cr, err := ReadCheckpoint(source)
 	for err == nil {
-		_, err = cr.NextBatch()
+		_, err = cr.nextBatch()
 	}
 	if !errors.Is(err, broken) {
 		t.Errorf("the error is %v", err)

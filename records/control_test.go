@@ -13,7 +13,7 @@ func TestOddControlKeysAreReadAsInApache(t *testing.T) {
 		if v.Kind != "control-key" {
 			return
 		}
-		typ, err := ParseControlKey(v.Hex)
+		typ, err := parseControlKey(v.Hex)
 		if (err == nil) != v.Apache.Accepted {
 			t.Errorf("line %d: %s: %v, Apache accepts: %v", line, v.Case, err, v.Apache.Accepted)
 		} else if err == nil && typ.String() != v.Apache.Type {
@@ -37,7 +37,7 @@ func TestOddControlValuesAreReadAsInApache(t *testing.T) {
 		if !ok {
 			return
 		}
-		r, err := ReadControl(AppendControlKey(nil, types[name]), v.Hex)
+		r, err := ReadControl(appendControlKey(nil, types[name]), v.Hex)
 		// Only Apache accepts a version above the highest known one.
 		if want := v.Apache.Accepted && v.Case != "SnapshotHeader version 1"; (err == nil) != want {
 			t.Errorf("line %d: %s: %v, Apache accepts: %v", line, v.Case, err, v.Apache.Accepted)
@@ -53,7 +53,7 @@ func TestOddControlValuesAreReadAsInApache(t *testing.T) {
 }
 
 func TestLeaderChangeOfVersionOneIsRefused(t *testing.T) {
-	key := AppendControlKey(nil, ControlLeaderChange)
+	key := appendControlKey(nil, ControlLeaderChange)
 	v0, _ := hex.DecodeString("00000000000102000000010002000000010000")
 	r, err := ReadControl(key, v0)
 	if err != nil || !reflect.DeepEqual(r, &LeaderChange{LeaderID: 1, Voters: []int32{1}, GrantingVoters: []int32{1}}) {
@@ -66,17 +66,17 @@ func TestLeaderChangeOfVersionOneIsRefused(t *testing.T) {
 		t.Errorf("accepted as %v", r)
 	}
 	inner, _ := hex.DecodeString("00010000000102000000010002000000010000")
-	if _, err := ReadControlStrict(key, inner); err == nil {
+	if _, err := readControlStrict(key, inner); err == nil {
 		t.Error("the strict reader accepts an inner version of 1")
 	}
-	if _, err := ReadControlStrict(key, v0); err != nil {
+	if _, err := readControlStrict(key, v0); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestOnlyTheStrictReaderRefusesBytesAfterAControlValue(t *testing.T) {
-	key := AppendControlKey(nil, ControlKRaftVersion)
-	value, err := AppendControl(nil, &KRaftVersion{Version: 1})
+	key := appendControlKey(nil, ControlKRaftVersion)
+	value, err := appendControl(nil, &KRaftVersion{Version: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestOnlyTheStrictReaderRefusesBytesAfterAControlValue(t *testing.T) {
 		if r, err := ReadControl(c.key, c.value); err != nil || !reflect.DeepEqual(r, &KRaftVersion{Version: 1}) {
 			t.Errorf("%x %x: %v, %v", c.key, c.value, r, err)
 		}
-		if _, err := ReadControlStrict(c.key, c.value); err == nil {
+		if _, err := readControlStrict(c.key, c.value); err == nil {
 			t.Errorf("%x %x: accepted by the strict reader", c.key, c.value)
 		}
 	}

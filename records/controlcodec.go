@@ -20,9 +20,9 @@ const (
 	controlKeySize = 4
 )
 
-// ParseControlKey returns the type in a control record's key. Like Apache's reader, it accepts
+// parseControlKey returns the type in a control record's key. Like Apache's reader, it accepts
 // later versions of the key and ignores bytes after it.
-func ParseControlKey(key []byte) (ControlType, error) {
+func parseControlKey(key []byte) (ControlType, error) {
 	if len(key) < controlKeySize {
 		return 0, fmt.Errorf("records: a control record's key has %d bytes, not %d", len(key), controlKeySize)
 	}
@@ -34,14 +34,14 @@ func ParseControlKey(key []byte) (ControlType, error) {
 	return ControlType(binary.BigEndian.Uint16(key[atControlType:])), nil
 }
 
-// AppendControlKey appends the key of a control record.
-func AppendControlKey(dst []byte, t ControlType) []byte {
+// appendControlKey appends the key of a control record.
+func appendControlKey(dst []byte, t ControlType) []byte {
 	dst = append(dst, 0, 0) // These two bytes are the version of the key.
 	return binary.BigEndian.AppendUint16(dst, uint16(t))
 }
 
-// AppendControl appends the value of a control record. Unlike a metadata record, it has no frame.
-func AppendControl(dst []byte, r ControlRecord) ([]byte, error) {
+// appendControl appends the value of a control record. Unlike a metadata record, it has no frame.
+func appendControl(dst []byte, r ControlRecord) ([]byte, error) {
 	c := newCodec()
 	defer c.free()
 
@@ -71,7 +71,7 @@ func (c *codec) appendControl(r ControlRecord) error {
 // ReadControl reads a control record from its key and value, like Apache's raft reader. It fails
 // for types that the metadata log does not have, and ignores bytes after the value.
 func ReadControl(key, value []byte) (ControlRecord, error) {
-	controlType, err := ParseControlKey(key)
+	controlType, err := parseControlKey(key)
 	if err != nil {
 		return nil, err
 	}
@@ -92,8 +92,8 @@ func ReadControl(key, value []byte) (ControlRecord, error) {
 	return record, nil
 }
 
-// ReadControlStrict reads a control record. It fails if AppendControl would write it differently.
-func ReadControlStrict(key, value []byte) (ControlRecord, error) {
+// readControlStrict reads a control record. It fails if appendControl would write it differently.
+func readControlStrict(key, value []byte) (ControlRecord, error) {
 	record, err := ReadControl(key, value)
 	if err != nil {
 		return nil, err
@@ -105,11 +105,11 @@ func ReadControlStrict(key, value []byte) (ControlRecord, error) {
 		return nil, fmt.Errorf("records: LEADER_CHANGE has version %d, not 0", change.version)
 	}
 
-	canonicalValue, err := AppendControl(nil, record)
+	canonicalValue, err := appendControl(nil, record)
 	if err != nil {
 		return nil, err
 	}
-	canonicalKey := AppendControlKey(nil, record.ControlType())
+	canonicalKey := appendControlKey(nil, record.ControlType())
 	if !bytes.Equal(canonicalValue, value) || !bytes.Equal(canonicalKey, key) {
 		return nil, fmt.Errorf("records: %v: %w", record.ControlType(), errNotCanonical)
 	}

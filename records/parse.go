@@ -21,7 +21,7 @@ import (
 // UnmarshalJSON reads what AppendJSON appends. It fails for a member that the version does not
 // have, and for a missing member unless that is a tagged field.
 func UnmarshalJSON(k Key, version int16, data []byte) (Record, error) {
-	r, ok := NewRecord(k)
+	r, ok := newRecord(k)
 	if !ok || version > HighestVersion(k) {
 		return nil, fmt.Errorf("records: %v has no version %d", k, version)
 	}

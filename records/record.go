@@ -115,8 +115,8 @@ func (k Key) String() string {
 	return recordTypes[k].name
 }
 
-// NewRecord returns an empty record of the type. An empty PartitionChange changes nothing.
-func NewRecord(k Key) (Record, bool) {
+// newRecord returns an empty record of the type. An empty PartitionChange changes nothing.
+func newRecord(k Key) (Record, bool) {
 	if !k.known() {
 		return nil, false
 	}

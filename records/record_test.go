@@ -153,17 +153,17 @@ func TestKeysAndNames(t *testing.T) {
 		t.Errorf("%d types", len(allKeys()))
 	}
 	for _, k := range allKeys() {
-		r, ok := NewRecord(k)
+		r, ok := newRecord(k)
 		if !ok || r.APIKey() != k || !strings.HasSuffix(k.String(), "Record") {
 			t.Errorf("%v: %v", k, r)
 		}
 	}
 	for _, k := range []Key{6, 13, 16, 30, 65535} {
-		if r, ok := NewRecord(k); ok || r != nil || HighestVersion(k) != -1 {
+		if r, ok := newRecord(k); ok || r != nil || HighestVersion(k) != -1 {
 			t.Errorf("%d: %v", k, r)
 		}
 	}
-	if r, _ := NewRecord(KeyPartitionChange); !reflect.DeepEqual(r, NewPartitionChange(ZeroUUID, 0)) {
+	if r, _ := newRecord(KeyPartitionChange); !reflect.DeepEqual(r, NewPartitionChange(ZeroUUID, 0)) {
 		t.Errorf("%+v", r)
 	}
 }
@@ -181,7 +181,7 @@ func TestOnlyTypesOfThisPackageAreRecords(t *testing.T) {
 	if _, err := AppendJSON(nil, foreign{}, 0); err == nil {
 		t.Error("printed")
 	}
-	if _, err := AppendControl(nil, foreign{}); err == nil {
+	if _, err := appendControl(nil, foreign{}); err == nil {
 		t.Error("written as control record")
 	}
 	if _, err := AppendControlJSON(nil, foreign{}); err == nil {
@@ -247,7 +247,7 @@ func TestRandomUUIDsAreUsable(t *testing.T) {
 
 func TestFirstHundredUUIDsAreReserved(t *testing.T) {
 	for u, want := range map[UUID]bool{{}: true, {15: 99}: true, {15: 100}: false, {8: 0x80}: false, {0: 1}: false} {
-		if u.Reserved() != want {
+		if u.reserved() != want {
 			t.Errorf("%v: want %v", u, want)
 		}
 	}

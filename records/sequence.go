@@ -206,7 +206,7 @@ func (b Batch) opensEpoch() bool {
 		if err != nil {
 			return false
 		}
-		controlType, err := ParseControlKey(first.Key)
+		controlType, err := parseControlKey(first.Key)
 		return err == nil && controlType == ControlLeaderChange
 	}
 	return false

@@ -102,9 +102,9 @@ func RandomUUID(r io.Reader) UUID {
 	}
 }
 
-// Reserved reports whether the id is one of the first hundred, which Kafka keeps for directories
+// reserved reports whether the id is one of the first hundred, which Kafka keeps for directories
 // with a special meaning.
-func (u UUID) Reserved() bool {
+func (u UUID) reserved() bool {
 	high, low := u.halves()
 	return high == 0 && uint64(low) < reservedIDs
 }

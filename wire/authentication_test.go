@@ -186,7 +186,7 @@ func TestOtherProtocolsFollowALogin(t *testing.T) {
 	if err := LogIn(t.Context(), nc, "test", loginOf(t, "alice")); err != nil {
 		t.Fatal(err)
 	}
-	send(t, nc, []byte(RaftMagic))
+	send(t, nc, []byte(raftMagic))
 	got, err := m.Raft().Accept()
 	if err != nil {
 		t.Fatal(err)

@@ -93,7 +93,7 @@ func FuzzMux(f *testing.F) {
 		switch {
 		case bytes.HasPrefix(first, []byte{0}):
 			want = "kafka"
-		case bytes.HasPrefix(first, []byte(RaftMagic)):
+		case bytes.HasPrefix(first, []byte(raftMagic)):
 			want = "raft"
 		case len(first) > 0 && first[0] != 'Y' && first[0] >= 'A' && first[0] <= 'Z':
 			want = "http"

@@ -25,8 +25,8 @@ import (
 	"yakt/wire/ssl"
 )
 
-// RaftMagic starts every connection of raft.
-const RaftMagic = "YAKtraft"
+// raftMagic starts every connection of raft.
+const raftMagic = "YAKtraft"
 
 // LoginMagic starts a connection that authenticates with SASL before it speaks another protocol
 // than Kafka's. The same requests follow as on a Kafka connection, then the first bytes of that
@@ -177,7 +177,7 @@ func (m *Mux) Add(l net.Listener, config MuxConfig) {
 // Kafka returns the listener for connections of the Kafka protocol.
 func (m *Mux) Kafka() net.Listener { return m.kafka }
 
-// Raft returns the listener for connections of raft. They still start with RaftMagic.
+// Raft returns the listener for connections of raft. They still start with raftMagic.
 func (m *Mux) Raft() net.Listener { return m.raft }
 
 // HTTP returns the listener for connections of HTTP.
@@ -360,7 +360,7 @@ func (m *Mux) updateController(c *muxConn) {
 // LoginMagic it authenticates the client, and starts again with the bytes that follow.
 func (m *Mux) detectProtocol(ctx context.Context, c *muxConn) (*protocolListener, error) {
 	// Both magic strings have this length, so no byte of a SASL request is read too early.
-	first := make([]byte, 0, len(RaftMagic))
+	first := make([]byte, 0, len(raftMagic))
 	for {
 		n, readErr := c.Conn.Read(first[len(first):cap(first)])
 		first = first[:len(first)+n]
@@ -416,9 +416,9 @@ func (m *Mux) listenerFor(first []byte) (*protocolListener, error) {
 		return nil, nil
 	case first[0] == 0:
 		return m.kafka, nil
-	case string(first) == RaftMagic:
+	case string(first) == raftMagic:
 		return m.raft, nil
-	case bytes.HasPrefix([]byte(RaftMagic), first), bytes.HasPrefix([]byte(LoginMagic), first):
+	case bytes.HasPrefix([]byte(raftMagic), first), bytes.HasPrefix([]byte(LoginMagic), first):
 		return nil, nil
 	case startsHTTPMethod(first[0]):
 		return m.http, nil
@@ -433,5 +433,5 @@ func (m *Mux) listenerFor(first []byte) (*protocolListener, error) {
 // Y of the magic strings.
 func startsHTTPMethod(b byte) bool {
 	upperCase := 'A' <= b && b <= 'Z'
-	return upperCase && b != RaftMagic[0]
+	return upperCase && b != raftMagic[0]
 }

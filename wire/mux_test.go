@@ -168,7 +168,7 @@ func TestPortsShareListenersAndLimits(t *testing.T) {
 			nc.Close()
 		}
 		raft := second.Dial()
-		send(t, raft, []byte(RaftMagic))
+		send(t, raft, []byte(raftMagic))
 		expectClosed(t, raft)
 		synctest.Wait() // the log line follows
 		if !strings.Contains(log.String(), "controller.listener.names") {

@@ -48,7 +48,7 @@ func TestTLSSecuresAllProtocolsOfAPort(t *testing.T) {
 		{"alice", "\x00\x00\x00\x10", "User:alice", m.Kafka()},
 		{"", "\x00\x00\x00\x10", Anonymous, m.Kafka()},
 		{"bob", "GET / HTTP/1.1", "User:bob", LimitConnections(m.HTTP(), "HTTP", 10, log.logger())},
-		{"node", RaftMagic, "User:node", m.Raft()},
+		{"node", raftMagic, "User:node", m.Raft()},
 	} {
 		nc, err := tls.Dial("tcp", l.Addr().String(), ca.Client(t, test.name))
 		if err != nil {

@@ -27,7 +27,7 @@ func TestPortAcceptsPlaintextBesideTLS(t *testing.T) {
 		bytes    string
 		listener net.Listener
 	}{
-		{"\x00\x00\x00\x10", m.Kafka()}, {"GET / HTTP/1.1", m.HTTP()}, {RaftMagic, m.Raft()},
+		{"\x00\x00\x00\x10", m.Kafka()}, {"GET / HTTP/1.1", m.HTTP()}, {raftMagic, m.Raft()},
 	} {
 		for _, encrypted := range []bool{false, true} {
 			nc, want := dial(t, l.Addr().String()), Anonymous

@@ -10,9 +10,9 @@ import (
 	"yakt/integration/harness"
 )
 
-// StartController starts Apache's own controller and returns its address once it serves. The
+// startController starts Apache's own controller and returns its address once it serves. The
 // controller has node id 1, is the only voter and uses Kafka's defaults, except for properties.
-func StartController(t testing.TB, tools *Toolbox, clusterID string, properties ...string) string {
+func startController(t testing.TB, tools *Toolbox, clusterID string, properties ...string) string {
 	t.Helper()
 	addr, dir := harness.FreeAddr(t), harness.TempDir(t)
 	file := filepath.Join(dir, "controller.properties")

@@ -23,7 +23,7 @@ func TestDelegationTokensWorkAsWithApache(t *testing.T) {
 	var outputs [2]string
 	t.Run("Apache", func(t *testing.T) {
 		id := "AAAAAAAAQACAAAAAAAAAAA"
-		outputs[0] = useToken(t, tools, id, StartController(t, tools, id, tokenKey))
+		outputs[0] = useToken(t, tools, id, startController(t, tools, id, tokenKey))
 	})
 	t.Run("YAKt", func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "controller.properties")

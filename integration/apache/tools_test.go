@@ -32,7 +32,7 @@ func TestToolsPrintTheSameAsWithApache(t *testing.T) {
 	var expected [2][]string // outputs of bothBrokersUp and oneBrokerDown
 	t.Run("Apache", func(t *testing.T) {
 		id := "AAAAAAAAQACAAAAAAAAAAA"
-		c := startCluster(t, tools, id, StartController(t, tools, id, authorized...), nil)
+		c := startCluster(t, tools, id, startController(t, tools, id, authorized...), nil)
 		apache := &route{name: "Apache", cluster: c, broker: c.brokers[0].Addr}
 		expected[0] = apache.runScript(t, tools, bothBrokersUp, nil)
 		c.brokers[1].Stop(t)

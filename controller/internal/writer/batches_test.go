@@ -16,7 +16,7 @@ func TestUnwritableRecordsAreRefused(t *testing.T) {
 	}
 	text := strings.Repeat("x", 32000)
 	var tooMany []records.Record
-	for range MaxTransactionBytes / len(text) {
+	for range maxTransactionBytes / len(text) {
 		tooMany = append(tooMany, config(text, text))
 	}
 	for want, recs := range map[*kerr.Error][]records.Record{

@@ -27,9 +27,9 @@ import (
 	"yakt/records"
 )
 
-// MaxTransactionBytes limits one metadata transaction: its memory, and the time that other
+// maxTransactionBytes limits one metadata transaction: its memory, and the time that other
 // operations wait for it.
-const MaxTransactionBytes = 64 << 20
+const maxTransactionBytes = 64 << 20
 
 // transactionBatch is one batch of a metadata transaction, ready to be appended.
 type transactionBatch struct {
@@ -113,9 +113,9 @@ func (w *Writer) splitIntoBatches(
 			batches = append(batches, full)
 
 			totalBytes += len(full)
-			if totalBytes > MaxTransactionBytes {
+			if totalBytes > maxTransactionBytes {
 				return nil, fmt.Errorf("%w: the change exceeds the limit of %d bytes for a metadata transaction",
-					records.ErrBatchFull, MaxTransactionBytes)
+					records.ErrBatchFull, maxTransactionBytes)
 			}
 
 			// The log takes a batch for the next part only if it has the next offset and the next timestamp.

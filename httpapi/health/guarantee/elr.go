@@ -18,12 +18,12 @@ import (
 // kafkasDefaultMinISR stands in for the file of a dummy broker, which has none.
 const kafkasDefaultMinISR = 1
 
-// MinISRs has the distinct values of min.insync.replicas that some brokers use, in ascending order. 0 stands for unknown ones.
-type MinISRs []int
+// minISRs has the distinct values of min.insync.replicas that some brokers use, in ascending order. 0 stands for unknown ones.
+type minISRs []int
 
-// MinISRsInUse returns the values that the brokers apply to a topic which sets none.
-func MinISRsInUse(img *image.Image, facts Facts) MinISRs {
-	var values MinISRs
+// minISRsInUse returns the values that the brokers apply to a topic which sets none.
+func minISRsInUse(img *image.Image, facts Facts) minISRs {
+	var values minISRs
 	for b := range img.Brokers() {
 		inFile := facts.MinISRs[b.ID].Static
 		if b.Manual() {
@@ -35,8 +35,8 @@ func MinISRsInUse(img *image.Image, facts Facts) MinISRs {
 	return slices.Compact(values)
 }
 
-// Common returns the value that all brokers are known to use, or 0.
-func (m MinISRs) Common() int {
+// common returns the value that all brokers are known to use, or 0.
+func (m minISRs) common() int {
 	if len(m) != 1 {
 		return 0
 	}
@@ -44,12 +44,12 @@ func (m MinISRs) Common() int {
 }
 
 // areKeptBy reports whether no broker's value changes if all get the one that an image stores for all.
-func (m MinISRs) areKeptBy(img *image.Image) bool {
-	return len(m) == 0 || (m.Common() != 0 && m.Common() == storedMinISR(img, allBrokers))
+func (m minISRs) areKeptBy(img *image.Image) bool {
+	return len(m) == 0 || (m.common() != 0 && m.common() == storedMinISR(img, allBrokers))
 }
 
 // whyNotCommon says why Common returns 0, as a part of a sentence.
-func (m MinISRs) whyNotCommon() string {
+func (m minISRs) whyNotCommon() string {
 	var known []string
 	for _, value := range m {
 		if value != 0 {
@@ -69,25 +69,25 @@ func (m MinISRs) whyNotCommon() string {
 // command that stores a value, or a placeholder, for all brokers.
 func AdviceBeforeELR(img *image.Image, facts Facts, storeCommand func(value string) string) string {
 	const effect = "Enabling ELR gives all brokers one min.insync.replicas, which overrides their own"
-	switch inUse := MinISRsInUse(img, facts); {
+	switch inUse := minISRsInUse(img, facts); {
 	case inUse.areKeptBy(img):
 		return ""
-	case inUse.Common() == 0:
+	case inUse.common() == 0:
 		return effect + ", and " + inUse.whyNotCommon() + ". So first choose a value N, and store it: `" + storeCommand("N") + "`."
 	default:
-		return effect + ". So first store the value that they use today: `" + storeCommand(strconv.Itoa(inUse.Common())) + "`."
+		return effect + ". So first store the value that they use today: `" + storeCommand(strconv.Itoa(inUse.common())) + "`."
 	}
 }
 
 // RisksOfEnablingELR warns if the records that enable ELR change the min.insync.replicas of any broker, or may.
 func RisksOfEnablingELR(before, after *image.Image, facts Facts) []risks.Risk {
-	inUse := MinISRsInUse(before, facts)
+	inUse := minISRsInUse(before, facts)
 	if inUse.areKeptBy(after) {
 		return nil
 	}
 
 	const cause = "enabling ELR stores one min.insync.replicas for all brokers and deletes those of single brokers"
-	from, to := inUse.Common(), storedMinISR(after, allBrokers)
+	from, to := inUse.common(), storedMinISR(after, allBrokers)
 	var message string
 	switch {
 	case from == 0:

@@ -136,8 +136,8 @@ type Reason struct {
 	Message   string `json:"message" doc:"The finding, for people. Its wording may change."`
 }
 
-// Reasons returns the conditions that decide the status. It is never nil.
-func (v Verdict) Reasons() []Reason {
+// reasons returns the conditions that decide the status. It is never nil.
+func (v Verdict) reasons() []Reason {
 	reasons := []Reason{}
 	for _, d := range descriptions {
 		switch {
@@ -153,7 +153,7 @@ func (v Verdict) Reasons() []Reason {
 // Because returns the reasons as one part of a sentence.
 func (v Verdict) Because() string {
 	var messages []string
-	for _, reason := range v.Reasons() {
+	for _, reason := range v.reasons() {
 		messages = append(messages, reason.Message)
 	}
 	return strings.Join(messages, "; ")

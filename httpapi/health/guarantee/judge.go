@@ -83,7 +83,7 @@ func NewJudge(img *image.Image, facts Facts) *Judge {
 	j.defaultMinISR = storedMinISR(img, allBrokers)
 	if !img.ELREnabled() {
 		j.ofAll.Lacks |= ELR
-		j.defaultMinISR = MinISRsInUse(img, facts).Common()
+		j.defaultMinISR = minISRsInUse(img, facts).common()
 	}
 	if j.onlyDummies {
 		return j
@@ -212,8 +212,8 @@ type Configs struct {
 	MinISR, Unclean string
 }
 
-// ConfigsOf reads them from an image.
-func ConfigsOf(img *image.Image, topic string) (own Configs) {
+// configsOf reads them from an image.
+func configsOf(img *image.Image, topic string) (own Configs) {
 	for key, value := range img.Configs(image.ConfigTopic, topic) {
 		switch key {
 		case configs.MinISR:
@@ -290,7 +290,7 @@ func (j *Judge) Topic(t *image.Topic) Answer {
 	for _, p := range t.Partitions() {
 		placement.add(j.PlacementOf(&p))
 	}
-	return j.decide(ConfigsOf(j.img, t.Name), placement)
+	return j.decide(configsOf(j.img, t.Name), placement)
 }
 
 // decide is the one place where a verdict is made, for existing topics and for the results of changes.
@@ -324,7 +324,7 @@ func (j *Judge) decide(own Configs, placement Placement) Answer {
 // Report returns the verdict on a topic for a caller; see Verdict.ShownTo.
 func (j *Judge) Report(t *image.Topic, seesCluster bool) Report {
 	v := j.Topic(t).ShownTo(seesCluster)
-	report := Report{Status: v.Status(), Reasons: v.Reasons()}
+	report := Report{Status: v.Status(), Reasons: v.reasons()}
 	switch {
 	case report.Status == Outside:
 		report.Summary = "One failure can lose acknowledged messages: " + v.Because() + "."

@@ -11,9 +11,9 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-// Margin is the share by which an operation may exceed its budget. It leaves room for another release of Go or another
+// margin is the share by which an operation may exceed its budget. It leaves room for another release of Go or another
 // platform. Two runs of the same build differ by less than one percent.
-const Margin = 0.10
+const margin = 0.10
 
 // Budget is what one operation allocated when its test was last updated.
 type Budget struct {
@@ -44,8 +44,8 @@ func Check(t testing.TB, budget Budget, operations int, work func()) {
 	objects := float64(after.Mallocs-before.Mallocs) / float64(operations)
 	t.Logf("each operation allocates {Bytes: %.0f, Objects: %.2f}", bytes, objects)
 
-	if bytes > budget.Bytes*(1+Margin) || objects > budget.Objects*(1+Margin) {
+	if bytes > budget.Bytes*(1+margin) || objects > budget.Objects*(1+margin) {
 		t.Errorf("that exceeds the budget %+v by more than %.0f %%; find the new allocations with -memprofile",
-			budget, 100*Margin)
+			budget, 100*margin)
 	}
 }

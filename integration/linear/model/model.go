@@ -105,8 +105,8 @@ type State interface {
 	equal(State) bool
 }
 
-// Empty returns the state of an object that does not exist.
-func Empty(t ObjectType) State {
+// empty returns the state of an object that does not exist.
+func empty(t ObjectType) State {
 	switch t {
 	case Topic:
 		return TopicState{}
@@ -127,7 +127,7 @@ func New(initial func(Object) State) porcupine.Model {
 				return s
 			}
 		}
-		return Empty(o.Type)
+		return empty(o.Type)
 	}
 	return porcupine.Model{
 		Partition: partition,

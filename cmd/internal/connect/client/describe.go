@@ -157,7 +157,7 @@ func (c *Client) describeVia(ctx context.Context, server string, tags []uint32, 
 	resp, err := c.Request(ctx, q.LeaderAddr, NewDescribeQuorum(tags...))
 	if wire.HungUp(err) {
 		// A leader of Kafka 3.8 closes the connection, because it lacks this version of the request.
-		if unsupported := c.CheckRelease(ctx, q.LeaderAddr); unsupported != nil {
+		if unsupported := c.checkRelease(ctx, q.LeaderAddr); unsupported != nil {
 			return nil, Final{unsupported}
 		}
 	}

@@ -20,13 +20,13 @@ const releaseTimeout = 2 * time.Second
 
 // CheckReleases returns an error if one of the servers runs a release that YAKt does not support.
 func (c *Client) CheckReleases(ctx context.Context) error {
-	check := func(addr string) error { return c.CheckRelease(ctx, addr) }
+	check := func(addr string) error { return c.checkRelease(ctx, addr) }
 	return cmp.Or(peers.All(c.Servers, check)...)
 }
 
-// CheckRelease returns an error if the controller at an address runs a release that YAKt does not support. It returns nil
+// checkRelease returns an error if the controller at an address runs a release that YAKt does not support. It returns nil
 // if the controller does not answer, because the caller's next request reports that.
-func (c *Client) CheckRelease(ctx context.Context, addr string) error {
+func (c *Client) checkRelease(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
 	defer cancel()
 

@@ -123,7 +123,7 @@ func dialVoter(
 	}
 
 	// A node trusts its own machine with more, such as profiles and passwords in plain text.
-	if IsLoopback(voter.RemoteAddr()) && !IsLoopback(caller.RemoteAddr()) {
+	if isLoopback(voter.RemoteAddr()) && !isLoopback(caller.RemoteAddr()) {
 		voter.Close()
 		return nil, relayNoVoter
 	}
@@ -150,8 +150,8 @@ func splice(ctx context.Context, caller, voter net.Conn) {
 	})
 }
 
-// IsLoopback reports whether an address is on this machine's loopback interface.
-func IsLoopback(addr net.Addr) bool {
+// isLoopback reports whether an address is on this machine's loopback interface.
+func isLoopback(addr net.Addr) bool {
 	tcp, _ := addr.(*net.TCPAddr)
 	return tcp != nil && tcp.IP.IsLoopback()
 }

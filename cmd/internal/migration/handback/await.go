@@ -73,7 +73,7 @@ func awaitNode(ctx context.Context, cluster *client.Client, voter records.Voter,
 	for {
 		node = pollNode(ctx, cluster, voter, node)
 		node.ID = voter.ID
-		node.Endpoint = Endpoint(voter)
+		node.Endpoint = endpoint(voter)
 
 		hasFinished := node.State == HandedBack || node.State == Apache
 		staysDown := node.State == Down && time.Since(start) >= timeout
@@ -115,7 +115,7 @@ func AwaitCombined(ctx context.Context, cluster *client.Client) (notes []string,
 	askState := func(ctx context.Context, addr string) Answer {
 		ctx, cancel := context.WithTimeout(ctx, downTimeout)
 		defer cancel()
-		answer, _ := Ask(ctx, cluster.Caller(), addr, State) // The next round asks again.
+		answer, _ := ask(ctx, cluster.Caller(), addr, State) // The next round asks again.
 		return answer
 	}
 	const noHeadStart = 0 // All nodes are asked at once, and the first good answer ends the wait.

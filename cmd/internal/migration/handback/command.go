@@ -113,8 +113,8 @@ func leaderKnownAt(ctx context.Context, cluster *client.Client, addr string) str
 
 // AskNode is Ask for a command. Its error says what else runs at the address.
 func AskNode(ctx context.Context, cluster *client.Client, addr string, q Question) (Answer, error) {
-	answer, err := Ask(ctx, cluster.Caller(), addr, q)
-	if err == nil || errors.Is(err, ErrOlder) {
+	answer, err := ask(ctx, cluster.Caller(), addr, q)
+	if err == nil || errors.Is(err, errOlder) {
 		return answer, err
 	}
 
@@ -185,7 +185,7 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Question
 	}
 
 	switch {
-	case errors.Is(err, ErrOlder) && q == Rehearse:
+	case errors.Is(err, errOlder) && q == Rehearse:
 		return a, false, explainUnknownQuestion(ctx, cluster, addr, err)
 	case err != nil && !redirected && q != Commit && client.DialFailed(err): // The error names the address.
 		return a, false, err
@@ -201,7 +201,7 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Question
 	return a, false, nil
 }
 
-// explainUnknownQuestion tells a node that still waits to take over from one of an older release. Both cause ErrOlder.
+// explainUnknownQuestion tells a node that still waits to take over from one of an older release. Both cause errOlder.
 func explainUnknownQuestion(ctx context.Context, cluster *client.Client, addr string, err error) error {
 	status, _ := takeover.Ask(ctx, cluster.Caller(), addr, false) // After a failure, the role is not Waiting.
 	if status.Role == takeover.Waiting {

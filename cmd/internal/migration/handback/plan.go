@@ -73,7 +73,7 @@ func (m *Member) checkVoters(ctx context.Context, voters []records.Voter, img *i
 	nodes := peers.All(voters, func(voter records.Voter) Node {
 		node := m.checkVoter(ctx, voter, img)
 		node.ID = voter.ID
-		node.Endpoint = Endpoint(voter)
+		node.Endpoint = endpoint(voter)
 		return node
 	})
 	slices.SortFunc(nodes, func(a, b Node) int { return int(a.ID) - int(b.ID) })
@@ -93,7 +93,7 @@ func (m *Member) checkVoter(ctx context.Context, voter records.Voter, img *image
 
 	answer, err := m.ask(ctx, peers.AddrOf(voter), q)
 	switch {
-	case errors.Is(err, ErrOlder):
+	case errors.Is(err, errOlder):
 		return notReadyNode(fmt.Sprintf("%v; upgrade it", err))
 	case errors.Is(err, os.ErrInvalid): // It has refused the handshake.
 		return notReadyNode(fmt.Sprintf("it refuses the leader: %v", err))
@@ -272,7 +272,7 @@ func (m *Member) checkCombined(ctx context.Context, plan *Plan, img *image.Image
 			node = notReadyNode(row.Problem)
 		}
 		node.ID = row.ID
-		node.Endpoint = Endpoint(voters[i])
+		node.Endpoint = endpoint(voters[i])
 		plan.Combined = append(plan.Combined, node)
 	}
 

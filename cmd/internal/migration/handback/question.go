@@ -120,16 +120,16 @@ const (
 	Apache = "Apache"
 )
 
-// ErrOlder means that a node does not know the question.
-var ErrOlder = errors.New("the node does not accept rollback requests, because it runs an older release of YAKt, " +
+// errOlder means that a node does not know the question.
+var errOlder = errors.New("the node does not accept rollback requests, because it runs an older release of YAKt, " +
 	"is shutting down, or has not finished its take-over; check its release and its log")
 
-// Ask asks the node at an address. If there is no error, an Entry in the answer can be parsed.
-func Ask(ctx context.Context, from peers.Caller, addr string, q Question) (Answer, error) {
+// ask asks the node at an address. If there is no error, an Entry in the answer can be parsed.
+func ask(ctx context.Context, from peers.Caller, addr string, q Question) (Answer, error) {
 	answer, err := Kind.Call(ctx, from, addr, q)
 	switch {
 	case errors.Is(err, peers.ErrUnknownRPC):
-		return answer, ErrOlder
+		return answer, errOlder
 	case err != nil:
 		return answer, err
 	case answer.Entry != nil && records.ParseHandBack(answer.Entry) == nil:
@@ -138,8 +138,8 @@ func Ask(ctx context.Context, from peers.Caller, addr string, q Question) (Answe
 	return answer, nil
 }
 
-// Endpoint returns the address of a voter with the name of its listener.
-func Endpoint(v records.Voter) string {
+// endpoint returns the address of a voter with the name of its listener.
+func endpoint(v records.Voter) string {
 	endpoint, _ := v.Endpoint("", false) // This is the one that peers.AddrOf takes.
 	return fmt.Sprintf("%s://%s", endpoint.Name, peers.AddrOf(v))
 }

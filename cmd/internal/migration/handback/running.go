@@ -208,7 +208,7 @@ func (m *Member) commitLastEntry(successors []records.Voter, a *Answer) {
 func apacheVoters(voters []records.Voter, img *image.Image) (all []records.Voter) {
 	for _, voter := range voters {
 		for _, inImage := range img.Voters().Voters {
-			if inImage.ID == voter.ID && Endpoint(inImage) == Endpoint(voter) {
+			if inImage.ID == voter.ID && endpoint(inImage) == endpoint(voter) {
 				voter.Endpoints = inImage.Endpoints
 			}
 		}
@@ -229,5 +229,5 @@ func (m *Member) ask(ctx context.Context, addr string, q Question) (Answer, erro
 
 	log := m.log.Load()
 	hello := peers.Hello(log.ClusterID(), m.settings.NodeID, log.DirectoryID().String())
-	return Ask(ctx, peers.Caller{Connect: peers.Dialing(dial), Hello: hello}, addr, q)
+	return ask(ctx, peers.Caller{Connect: peers.Dialing(dial), Hello: hello}, addr, q)
 }

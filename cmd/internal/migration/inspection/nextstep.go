@@ -45,8 +45,8 @@ var stepTexts = map[agreement.Action]string{
 		"waits to join after a minute, restart it.",
 }
 
-// NextStep returns the next step, and whether the migration to YAKt is complete.
-func (r *Report) NextStep() (step string, complete bool) {
+// nextStep returns the next step, and whether the migration to YAKt is complete.
+func (r *Report) nextStep() (step string, complete bool) {
 	if r.Unsupported != "" {
 		return r.nextForUnsupported(), false
 	}

@@ -36,7 +36,7 @@ func TestNextStep(t *testing.T) {
 		if all[0].Leads {
 			r.Active = takeover.Apache
 		}
-		if step, complete := r.NextStep(); complete || !strings.Contains(step, want) {
+		if step, complete := r.nextStep(); complete || !strings.Contains(step, want) {
 			t.Errorf("got %q, want %q", step, want)
 		}
 	}
@@ -49,7 +49,7 @@ func TestControllersWithoutIDsAreNotACompleteMigration(t *testing.T) {
 		s.add(-1, addr).Runs = takeover.Apache
 	}
 	r := Report{Controllers: s.uniqueControllers()}
-	if step, complete := r.NextStep(); complete || !strings.Contains(step, "at a:9093 has a leader") {
+	if step, complete := r.nextStep(); complete || !strings.Contains(step, "at a:9093 has a leader") {
 		t.Errorf("got %q", step)
 	}
 }
@@ -75,7 +75,7 @@ func TestNextStepBesideCombinedNodes(t *testing.T) {
 	} {
 		r.hasCombined = true
 		r.yaktNodeResponded = true
-		if step, complete := r.NextStep(); complete || !strings.Contains(step, want) {
+		if step, complete := r.nextStep(); complete || !strings.Contains(step, want) {
 			t.Errorf("got %q, want %q", step, want)
 		}
 	}

@@ -99,7 +99,7 @@ func (s *search) report(ctx context.Context) *Report {
 	r.markFollowers(members)
 	s.describeCombined(r)
 
-	r.Next, r.Complete = r.withoutHungStrangers().NextStep()
+	r.Next, r.Complete = r.withoutHungStrangers().nextStep()
 	if unreachable := r.unreachableAddresses(); len(unreachable) > 0 && s.runsOutside() {
 		// Any other step would rest on the guess that those controllers are down.
 		r.Next = fmt.Sprintf("Run this command where %s can be reached. It cannot reach that from here, so the next step is unknown.",

@@ -31,7 +31,7 @@ func TestStepsUnderStrimziNameItsPods(t *testing.T) {
 				facts:   agreement.Controller{Follows: true, Votes: true},
 			})
 		}
-		if step, _ := report.NextStep(); !strings.Contains(step, c.want) {
+		if step, _ := report.nextStep(); !strings.Contains(step, c.want) {
 			t.Errorf("with %v the step is %q, want %q", c.runs, step, c.want)
 		}
 	}

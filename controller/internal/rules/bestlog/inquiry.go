@@ -90,9 +90,9 @@ func (a *Answer) Log() *Log {
 	return &a.log
 }
 
-// Holds reports whether the answer counts for a process of a broker and a state of the partition. A later process may have
+// holds reports whether the answer counts for a process of a broker and a state of the partition. A later process may have
 // lost the end of the log, and in a later state the log may have been written or truncated.
-func (a *Answer) Holds(b *image.Broker, partitionEpoch int32) bool {
+func (a *Answer) holds(b *image.Broker, partitionEpoch int32) bool {
 	return a.Broker == b.ID && a.BrokerEpoch == b.Epoch && a.PartitionEpoch == partitionEpoch
 }
 
@@ -111,7 +111,7 @@ var silence Answer
 // AnswerOf returns the answer of a broker, or the zero value if none holds. The caller must not change the result.
 func (e *Evidence) AnswerOf(b *image.Broker, partitionEpoch int32) *Answer {
 	for i := range e.Answers {
-		if e.Answers[i].Holds(b, partitionEpoch) {
+		if e.Answers[i].holds(b, partitionEpoch) {
 			return &e.Answers[i]
 		}
 	}

@@ -66,9 +66,9 @@ type Place struct {
 	Client string
 }
 
-// Has reports whether a broker is a dummy that is hosted by the controllers, or whose address leads the client to this one. A real
+// has reports whether a broker is a dummy that is hosted by the controllers, or whose address leads the client to this one. A real
 // broker never counts: if it has advertised the controller's address by mistake, clients must find that out.
-func (p Place) Has(b *image.Broker) bool {
+func (p Place) has(b *image.Broker) bool {
 	if !b.Manual() {
 		return false
 	}
@@ -91,7 +91,7 @@ func (p Place) Has(b *image.Broker) bool {
 // HasID is Has for the broker with an id, which need not be registered.
 func (p Place) HasID(img *image.Image, id int32) bool {
 	b, registered := img.Broker(id)
-	return registered && p.Has(b)
+	return registered && p.has(b)
 }
 
 // Coordinator returns the dummy that clients are told of as the coordinator of all groups and transactions. Only a cluster
@@ -102,7 +102,7 @@ func (p Place) Coordinator(img *image.Image) (*image.Broker, bool) {
 	}
 
 	for b := range img.Brokers() {
-		if !b.Fenced && p.Has(b) {
+		if !b.Fenced && p.has(b) {
 			return b, true
 		}
 	}
