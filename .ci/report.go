@@ -117,7 +117,7 @@ func (r *report) add(e event) {
 		fmt.Fprint(r.out, r.output[id])
 		r.problems = append(r.problems, e.Test+": "+reason(r.output[id]))
 	case e.Action == "skip" && wanted:
-		r.noteSkip(id)
+		r.recordSkip(id)
 	case e.Action != "pass" && e.Action != "skip":
 		return
 	}
@@ -128,8 +128,8 @@ func (r *report) add(e event) {
 	}
 }
 
-// noteSkip accepts or rejects the skip of a listed test.
-func (r *report) noteSkip(id test) {
+// recordSkip accepts or rejects the skip of a listed test.
+func (r *report) recordSkip(id test) {
 	output := r.output[id]
 	for line := range strings.Lines(output) {
 		if message := sourcePosition.ReplaceAllString(strings.TrimSpace(line), ""); strings.HasPrefix(message, lacks) {

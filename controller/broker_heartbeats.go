@@ -138,9 +138,9 @@ func (c *Controller) shareOf(req kmsg.Request) fair.Share {
 	return writer.ShareBrokers
 }
 
-// noteRefusal takes the refusal of any request, and remembers it for RefusedBrokers if it shuts a broker
+// recordRefusal takes the refusal of any request, and remembers it for RefusedBrokers if it shuts a broker
 // out of the cluster. That is the case for a registration, and for a broker's Fetch of the metadata log.
-func (c *Controller) noteRefusal(from access.Caller, req kmsg.Request, refusal *plan.Refusal) {
+func (c *Controller) recordRefusal(from access.Caller, req kmsg.Request, refusal *plan.Refusal) {
 	var id int32
 	switch req := req.(type) {
 	case *kmsg.BrokerRegistrationRequest:
@@ -160,16 +160,16 @@ func (c *Controller) noteRefusal(from access.Caller, req kmsg.Request, refusal *
 	}
 }
 
-// noteOtherCluster counts a Fetch as a refusal of its broker if it names another cluster. Such a broker
+// recordOtherCluster counts a Fetch as a refusal of its broker if it names another cluster. Such a broker
 // never gets as far as its registration.
-func (c *Controller) noteOtherCluster(from access.Caller, req *kmsg.FetchRequest) {
+func (c *Controller) recordOtherCluster(from access.Caller, req *kmsg.FetchRequest) {
 	if req.ClusterID == nil || *req.ClusterID == c.clusterID {
 		return
 	}
 
 	message := fmt.Sprintf(
 		"This is cluster %s, not %.40s; check the controllers' addresses in the broker's properties.", c.clusterID, *req.ClusterID)
-	c.noteRefusal(from, req, &plan.Refusal{Err: kerr.InconsistentClusterID, Message: message})
+	c.recordRefusal(from, req, &plan.Refusal{Err: kerr.InconsistentClusterID, Message: message})
 }
 
 // RefusedBrokers returns the brokers that this node has refused lately, unless their id has registered since.
@@ -196,13 +196,13 @@ func (c *Controller) BrokerAccounts() map[int32]report.Account {
 	now := c.clock()
 	img := c.Image()
 	hasNewReplicas := report.BrokersWithNewReplicas(img)
-	accounts := map[int32]report.Account{}
+	statuses := map[int32]report.Account{}
 	for broker := range img.Brokers() {
-		account := c.brokers.Describe(broker, now)
-		account.NewDirectory = hasNewReplicas[broker.ID] && account.FailedDirs == 0
-		accounts[broker.ID] = account
+		status := c.brokers.Describe(broker, now)
+		status.NewDirectory = hasNewReplicas[broker.ID] && status.FailedDirs == 0
+		statuses[broker.ID] = status
 	}
-	return accounts
+	return statuses
 }
 
 // brokersWithFailedDirs returns the brokers whose heartbeats report a failed log directory.

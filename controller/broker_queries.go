@@ -47,7 +47,7 @@ func (c *Controller) storeSuspensions(now time.Time) {
 	if q.busy {
 		return
 	}
-	recs := q.gate.MarkChanges(c.Image(), func(b *image.Broker) (offset int64, stalled bool) {
+	recs := q.gate.SuspensionChanges(c.Image(), func(b *image.Broker) (offset int64, stalled bool) {
 		return c.brokers.MetadataOffset(b.ID, b.Epoch), c.brokers.Describe(b, now).StalledSeconds > 0
 	})
 	if len(recs) == 0 {

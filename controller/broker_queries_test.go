@@ -119,8 +119,8 @@ func testHungLeader(t *testing.T, duration time.Duration) {
 			}
 		}
 		s.wait(5)
-		if account := s.c.BrokerAccounts()[11]; !account.CanTakeOver() {
-			s.t.Errorf("after the repair, the account is %+v", account)
+		if status := s.c.BrokerAccounts()[11]; !status.CanTakeOver() {
+			s.t.Errorf("after the repair, the account is %+v", status)
 		}
 	})
 }
@@ -186,8 +186,8 @@ func TestBrokerAtItsConnectionLimitIsNoSuccessorAndIsNotDemoted(t *testing.T) {
 		s.failOver()
 		for range 180 {
 			s.wait(1)
-			if account := s.c.BrokerAccounts()[11]; account.CanTakeOver() {
-				s.t.Fatalf("a stop may rely on the account %+v", account)
+			if status := s.c.BrokerAccounts()[11]; status.CanTakeOver() {
+				s.t.Fatalf("a stop may rely on the account %+v", status)
 			}
 		}
 		s.brokers[11].wantCondition(report.Unresponsive)

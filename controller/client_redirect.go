@@ -79,7 +79,7 @@ func metadata(c *Controller, ctx context.Context, from access.Caller, req *kmsg.
 
 	isLibrdkafka := c.visitors.IsLibrdkafka(ctx, from)
 	if isLibrdkafka && isOutage(c.Image()) {
-		c.visitors.NoteOutage(ctx, from) // for findCoordinator
+		c.visitors.RecordOutage(ctx, from) // for findCoordinator
 	}
 
 	// A client that must repeat its request at a broker sees only brokers.
@@ -112,7 +112,7 @@ func findCoordinator(
 	// connection. Otherwise it begins to join its group with a Metadata request to this node, and drops this node with that
 	// request as soon as a broker lists the others. It then waits five minutes for the response.
 	if isOutage(c.Image()) {
-		c.visitors.NoteOutage(ctx, from)
+		c.visitors.RecordOutage(ctx, from)
 	} else if c.visitors.IsLibrdkafkaFromOutage(ctx, from) {
 		return answer{response: query.NoCoordinator(req)}, errAskAnotherNode
 	}

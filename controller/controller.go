@@ -235,7 +235,7 @@ func (c *Controller) newWriter(cfg *Config) *writer.Writer {
 		MaxBatch:      cfg.MaxBatch,
 		Sessions:      c.viewForWriter,
 		ChangeSession: c.brokers.ChangeSession,
-		Refused:       c.noteRefusal,
+		Refused:       c.recordRefusal,
 		Planned:       c.noteChanges,
 		Hurry:         c.observers.Hurry,
 		OwnEnded:      c.reportOperation,

@@ -29,8 +29,8 @@ const (
 	firstDummyID = 101
 	// dummyPollInterval is how often AwaitDummyBrokers looks at the image. A test waits for it at each start.
 	dummyPollInterval = time.Millisecond
-	// dummyFetchPause delays the error for a Fetch. Some consumers and followers send the next one at once, for ever.
-	dummyFetchPause = 200 * time.Millisecond
+	// dummyFetchDelay delays the error for a Fetch. Some consumers and followers send the next one at once, for ever.
+	dummyFetchDelay = 200 * time.Millisecond
 )
 
 // DummyHostFeature is the name of a feature for the registration of a node that sets Config.CallController. Only such a
@@ -250,7 +250,7 @@ func (c *Controller) beginFetchFromDummy(ctx context.Context, from access.Caller
 	}
 
 	return func() (answer, error) {
-		sleep.For(ctx, dummyFetchPause)
+		sleep.For(ctx, dummyFetchDelay)
 		return answer{response: resp}, nil
 	}
 }

@@ -118,8 +118,8 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 		if c.observers.MayHaveLostPermission(from, req) {
 			refusal = errNotAvailable
 		}
-		c.observers.NoteDenied(from, req)
-		c.noteRefusal(from, req, refusal)
+		c.observers.RecordDenied(from, req)
+		c.recordRefusal(from, req, refusal)
 		refused := row.answer(req, writer.Outcome{Err: refusal})
 		return func() (answer, error) { return refused, nil }, true
 	}

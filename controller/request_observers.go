@@ -16,13 +16,13 @@ import (
 
 // fetch serves Fetch v4–18. The request is also evidence that its broker lives, which is noted on arrival.
 func fetch(c *Controller, ctx context.Context, from access.Caller, req *kmsg.FetchRequest) finishFunc {
-	c.noteOtherCluster(from, req)
+	c.recordOtherCluster(from, req)
 
 	// After the crash of another broker, waitCtx ends early. The Fetch then returns, and the next one proves
 	// that this broker has survived.
-	waitCtx, noteAnswered := c.brokers.TrackFetch(ctx, observers.ReplicaID(req))
+	waitCtx, recordAnswered := c.brokers.TrackFetch(ctx, observers.ReplicaID(req))
 	return func() (answer, error) {
-		defer noteAnswered()
+		defer recordAnswered()
 		resp, disconnect := c.observers.Fetch(waitCtx, from, req)
 		return redirectIf(resp, disconnect)
 	}
@@ -50,14 +50,14 @@ func describeQuorum(
 	if !wantsRisks || notLeader {
 		return a, nil
 	}
-	accounts := c.BrokerAccounts()
-	if accounts == nil {
+	statuses := c.BrokerAccounts()
+	if statuses == nil {
 		return a, nil // This node is not the active controller.
 	}
 
 	img := c.Image()
-	isGone := func(account report.Account) bool { return !account.CanTakeOver() }
-	risks := report.FaultsOf(accounts, isGone, c.brokerConfigs.staticMinISRs(img)).StopRisks(img)
+	isGone := func(status report.Account) bool { return !status.CanTakeOver() }
+	risks := report.FaultsOf(statuses, isGone, c.brokerConfigs.staticMinISRs(img)).StopRisks(img)
 	encoded, err := json.Marshal(risks)
 	resp.UnknownTags.Set(report.StopRisksTag, encoded)
 	return a, err

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// calmRecoveryPause is the time between two rounds while all partitions have a leader, and the longest one otherwise.
-	calmRecoveryPause = time.Second
+	// idleRecoveryInterval is the time between two rounds while all partitions have a leader, and the longest one otherwise.
+	idleRecoveryInterval = time.Second
 	// recoveryRestFactor is how many times its own duration passes after a round. Each looks at all partitions without a
 	// leader, and must leave the processors to the quorum if those are many.
 	recoveryRestFactor = 4
@@ -45,7 +45,7 @@ type recovering struct {
 
 // configure turns unclean recovery on, if the config allows it.
 func (r *recovering) configure(
-	cfg *Config, collector *brokerinfo.Collector, account func(*image.Broker, time.Time) report.Account,
+	cfg *Config, collector *brokerinfo.Collector, status func(*image.Broker, time.Time) report.Account,
 ) {
 	if cfg.Brokers == nil || cfg.RecoveryTimeout <= 0 {
 		return
@@ -56,7 +56,7 @@ func (r *recovering) configure(
 		Limit:      cfg.RecoveryStartupTimeout,
 		ChecksOnce: cfg.NoPeriodicQueries,
 		Collector:  collector,
-		Account:    account,
+		Account:    status,
 		CanAsk:     cfg.Brokers.CanAsk,
 		MayRead:    cfg.MayReadLogs,
 	}
@@ -84,9 +84,9 @@ func (c *Controller) recoverPartitions(now time.Time) {
 		return
 	}
 
-	pause := calmRecoveryPause
+	pause := idleRecoveryInterval
 	if c.Image().NumLeaderless() > 0 {
-		pause = min(recoveryRestFactor*r.lastTook, calmRecoveryPause)
+		pause = min(recoveryRestFactor*r.lastTook, idleRecoveryInterval)
 	}
 	if now.Sub(r.lastEnded).Abs() < pause {
 		return

@@ -22,8 +22,8 @@ import (
 
 var errFailedLogin error = transport.RefusalError{Err: errors.New("wrong password")}
 
-// wantObstacle checks that the report gives a reason why each broker cannot be asked.
-func (o *blackout) wantObstacle(reason string) {
+// wantAccessError checks that the report gives a reason why each broker cannot be asked.
+func (o *blackout) wantAccessError(reason string) {
 	o.t.Helper()
 	if shown := o.c.Recoveries().Unaskable; len(shown) != 3 || !strings.Contains(shown[11], reason) {
 		o.t.Errorf("the report has %v, expected %q for each broker", shown, reason)
@@ -51,7 +51,7 @@ func TestClusterWithoutCredentialsDoesNotWait(t *testing.T) {
 	inBlackout(t, noCredentials, func(o *blackout) {
 		o.kill(13, 12, 11)
 		o.failOver()
-		o.wantObstacle("no such listener")
+		o.wantAccessError("no such listener")
 		o.boot(12, 90)
 		o.boot(11, 80)
 		o.wantLeader(11)
@@ -64,7 +64,7 @@ func TestBrokersThatWereAlwaysBehindAFirewallCostNoWait(t *testing.T) {
 			o.fail(failure, 11, 12, 13)
 			o.wait(65)
 			o.kill(13, 12, 11)
-			o.wantObstacle(failure.Error())
+			o.wantAccessError(failure.Error())
 			o.boot(12, 90)
 			o.boot(11, 80)
 			o.wantLeader(11)
@@ -112,7 +112,7 @@ func TestWrongCredentialsCostTenSeconds(t *testing.T) {
 			obstruct(o)
 			o.wait(90)
 			o.kill(13, 12, 11)
-			o.wantObstacle(reason)
+			o.wantAccessError(reason)
 			o.boot(12, 90)
 			o.boot(11, 80)
 			o.wantLeaderAfter(9, records.NoLeader)

@@ -23,9 +23,9 @@ const (
 	// failoverTimeout is how long a node holds a change after the first failed attempt. An election takes 0.1 s after a
 	// crash, and a second or two if the leader falls silent.
 	failoverTimeout = 5 * time.Second
-	// The pause between two attempts doubles from minRetryPause to maxRetryPause.
-	minRetryPause = 10 * time.Millisecond
-	maxRetryPause = 200 * time.Millisecond
+	// The pause between two attempts doubles from minRetryBackoff to maxRetryBackoff.
+	minRetryBackoff = 10 * time.Millisecond
+	maxRetryBackoff = 200 * time.Millisecond
 	// leaderCheckInterval is how often a node that waits for the leader checks whether that is still the leader.
 	leaderCheckInterval = 50 * time.Millisecond
 )
@@ -34,7 +34,7 @@ const (
 // instead if this node is the active controller, or becomes it meanwhile. The caller must then make the change.
 func (s *Server) forwardUnlessActive(w http.ResponseWriter, r *http.Request, body []byte) (answered bool) {
 	var giveUpAt time.Time
-	for pause := minRetryPause; !s.config.Admin.Active(); pause = min(2*pause, maxRetryPause) {
+	for pause := minRetryBackoff; !s.config.Admin.Active(); pause = min(2*pause, maxRetryBackoff) {
 		p, mayRetry := s.forward(w, r, body)
 		if p == nil {
 			return true

@@ -19,8 +19,8 @@ const (
 	kindsOfNode = "cmd/internal/connect/peers/kinds.go"
 )
 
-// firstQuestion is the lowest kind that is not reserved for requests about the quorum.
-const firstQuestion = 128
+// firstRequest is the lowest kind that is not reserved for requests about the quorum.
+const firstRequest = 128
 
 // TestRPCKindsAreUniqueAndDocumented compares the constants of both files with the table in docs/design/formats.md.
 func TestRPCKindsAreUniqueAndDocumented(t *testing.T) {
@@ -29,8 +29,8 @@ func TestRPCKindsAreUniqueAndDocumented(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(declared)) {
 		kind := declared[name]
 		names[kind] = append(names[kind], name)
-		if strings.HasPrefix(name, "peers.") && kind < firstQuestion {
-			t.Errorf("%s is %d, but the kinds below %d belong to the quorum", name, kind, firstQuestion)
+		if strings.HasPrefix(name, "peers.") && kind < firstRequest {
+			t.Errorf("%s is %d, but the kinds below %d belong to the quorum", name, kind, firstRequest)
 		}
 	}
 

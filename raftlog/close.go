@@ -72,9 +72,9 @@ func (l *Log) Resign() {
 // resign lets another voter lead. After the last entry of a hand-back to Apache's controllers there is nothing to
 // lead, so the leader only stays until the followers that answer have that entry.
 func (l *Log) resign() {
-	handBackIndex := l.handBack.index.Load()
-	if handBackIndex != 0 {
-		l.lingerAfterHandBack(handBackIndex)
+	rollbackIndex := l.rollback.index.Load()
+	if rollbackIndex != 0 {
+		l.lingerAfterRollback(rollbackIndex)
 		return
 	}
 

@@ -132,8 +132,8 @@ type Config struct {
 	Awaits func(reason string)
 
 	// HandedBack is called when the last entry is applied, after which Apache's controllers continue the log; see
-	// Log.HandBack. It must not block. It is optional.
-	HandedBack func(*records.HandBack)
+	// Log.RollBack. It must not block. It is optional.
+	HandedBack func(*records.Rollback)
 
 	// LeaderTimeout sets two limits. The first is how long a majority waits for a silent leader, by default 1 s. The
 	// second is how long a leader waits for its majority or its disk, by default 2 s. A leader whose process ends is

@@ -73,9 +73,9 @@ func (l *Log) FreeBytes() (uint64, bool) {
 // for its own files, and a failed write would end the process.
 func (l *Log) criticalFreeBytes() int64 { return l.config.MinFreeBytes / criticalFraction }
 
-// noteDiskUse counts applied bytes, and asks for a check of the disk once they are many compared to the next limit.
+// recordDiskUse counts applied bytes, and asks for a check of the disk once they are many compared to the next limit.
 // Otherwise fast writes could use all the space below that limit between two regular checks.
-func (l *Log) noteDiskUse(bytes int64) {
+func (l *Log) recordDiskUse(bytes int64) {
 	nextLimit := l.config.MinFreeBytes
 	if l.disk.low.Load() {
 		nextLimit = l.criticalFreeBytes()

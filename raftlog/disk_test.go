@@ -108,7 +108,7 @@ func TestDiskIsCheckedBeforeWritesCanReachItsNextLimit(t *testing.T) {
 		l.disk.lastTransfer = time.Now()
 		l.checkDisk()
 
-		l.noteAppliedBytes(int(test.written))
+		l.recordAppliedBytes(int(test.written))
 		if due := len(l.disk.checkDue) > 0; due != test.due {
 			t.Errorf("%s: a check is due: %v", name, due)
 		}
@@ -119,7 +119,7 @@ func TestDiskIsCheckedBeforeWritesCanReachItsNextLimit(t *testing.T) {
 func TestSnapshotLeavesTheLastBytesToTheLog(t *testing.T) {
 	l := logWithEntries(t)
 	l.config.MinFreeBytes = 1600
-	l.noteAppliedBytes(500)
+	l.recordAppliedBytes(500)
 	if err := l.checkRoomForSnapshot(); err != nil {
 		t.Errorf("a disk of unknown size takes no snapshot: %v", err)
 	}

@@ -539,7 +539,7 @@ func TestEachEntryThatARequestNamesIsCompared(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := loneVoter(t, func(*Config) {})
 			must(n.store.StoreLog(&raft.Log{Index: 2, Term: 1, Data: []byte("own")}))
-			n.store.NoteCommitted(2)
+			n.store.RecordCommitted(2)
 
 			var err error
 			switch request := test.request.(type) {

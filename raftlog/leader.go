@@ -54,7 +54,7 @@ func (p *publishedLeader) publish(id, epoch int32) (changed bool, err error) {
 		}
 	}
 
-	p.elections.note(p.id, id)
+	p.elections.observe(p.id, id)
 	p.id = id
 	p.epoch = epoch
 	if id != noLeader {
@@ -109,7 +109,7 @@ func (l *Log) publishOwnLeadership(id, epoch int32) {
 	}
 
 	// All that was committed before this term precedes the record, so this node has caught up.
-	l.replay.noteCommit(l.replay.applied.Load())
+	l.replay.recordCommit(l.replay.applied.Load())
 	l.publish(id, epoch)
 }
 

@@ -106,7 +106,7 @@ func TestControllerIsNotifiedWithoutAnyChangeInRaft(t *testing.T) {
 			{"a move", func() { n.transport.Learn(initialVoter(1).ID, "moved:9093") }},
 			{"new members", func() { n.setMembers(raft.Configuration{}, 1) }},
 			{"the end of a seat", func() {
-				n.noteSeats(raft.Configuration{Servers: []raft.Server{initialVoter(1)}}, 1)
+				n.recordSeats(raft.Configuration{Servers: []raft.Server{initialVoter(1)}}, 1)
 				n.endVacantSeat(2)
 			}},
 			{"a dropped batch", func() { n.fsm.drop(&raft.Log{Index: 2}, ErrDropped) }},

@@ -116,8 +116,8 @@ type Log struct {
 	handingOver chan struct{}
 	// resigned is set once this node has resigned as the leader, as it does when it stops.
 	resigned atomic.Bool
-	// handBack says how far the quorum is in handing its log back to Apache's controllers.
-	handBack handBackState
+	// rollback says how far the quorum is in handing its log back to Apache's controllers.
+	rollback rollbackState
 
 	// What the applied entries have shown.
 

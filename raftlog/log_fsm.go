@@ -84,7 +84,7 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 		return results
 	}
 	lastIndex := entries[len(entries)-1].Index
-	f.log.store.NoteCommitted(lastIndex)
+	f.log.store.RecordCommitted(lastIndex)
 	f.log.transport.AnnounceCommit(lastIndex) // This comes first, so that the followers apply while the leader does.
 
 	effects := entryEffects{batches: make([]records.Batch, 0, len(entries))}
@@ -93,7 +93,7 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 		case raft.LogConfiguration:
 			effects.members = new(raft.DecodeConfiguration(entry.Data))
 			effects.membersIndex = entry.Index
-			f.log.noteSeats(*effects.members, entry.Index)
+			f.log.recordSeats(*effects.members, entry.Index)
 		case raft.LogCommand:
 			if err := f.takeCommand(entry, &effects); err != nil {
 				results[i] = err
@@ -109,9 +109,9 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 // the batch is dropped.
 func (f *fsm) takeCommand(entry *raft.Log, effects *entryEffects) error {
 	counting, err := f.advanceSequence(entry)
-	if errors.Is(err, records.ErrHandBack) {
+	if errors.Is(err, records.ErrRollback) {
 		// This entry ends the log, for Apache's controllers. It has no batch that counts, but it has done its job.
-		f.log.applyHandBack(entry)
+		f.log.applyRollback(entry)
 		return nil
 	}
 	if err != nil {
@@ -195,9 +195,9 @@ func (f *fsm) publish(effects *entryEffects, lastIndex uint64) {
 		f.applyToMachine(effects.batches, lastIndex)
 		l.offsets.advance(f.sequence.End)
 		l.wakeWaiters()
-		l.noteAppliedBytes(effects.bytes)
+		l.recordAppliedBytes(effects.bytes)
 	}
-	f.noteApplied(lastIndex)
+	f.recordApplied(lastIndex)
 
 	if effects.leaderChange != nil {
 		l.publishOwnLeadership(effects.leaderChange.LeaderID, f.sequence.Epoch)
@@ -224,10 +224,10 @@ func (f *fsm) applyToMachine(batches []records.Batch, lastIndex uint64) {
 	}
 }
 
-// noteApplied records that the state machine has all entries up to an index.
-func (f *fsm) noteApplied(index uint64) {
+// recordApplied records that the state machine has all entries up to an index.
+func (f *fsm) recordApplied(index uint64) {
 	f.log.replay.applied.Store(index)
-	f.log.offsets.noteApplied(index, f.sequence.End)
+	f.log.offsets.recordApplied(index, f.sequence.End)
 }
 
 // Snapshot implements raft.FSM. It captures the applied state, unless a snapshot would do harm now.
@@ -269,7 +269,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 func (f *fsm) mustKeepEntries() bool {
 	// The next start must meet again the entry which shows that the log has diverged, or was handed back to Apache's
 	// controllers. A snapshot would hide it.
-	if f.diverged || f.log.handBack.index.Load() > 0 {
+	if f.diverged || f.log.rollback.index.Load() > 0 {
 		return true
 	}
 	// The log of a node that is quarantined may be the only one with some records.
@@ -319,9 +319,9 @@ func (f *fsm) continueAfter(restored snapshot.Snapshot) error {
 		return err
 	}
 
-	l.noteSeats(restored.Row.Configuration, restored.Row.ConfigurationIndex)
+	l.recordSeats(restored.Row.Configuration, restored.Row.ConfigurationIndex)
 	l.setMembers(restored.Row.Configuration, restored.Row.ConfigurationIndex)
-	f.noteApplied(restored.Row.Index)
+	f.recordApplied(restored.Row.Index)
 	l.wakeWaiters()
 	l.logger.Info("raftlog: restored a snapshot", "offset", id.EndOffset, "epoch", id.Epoch, "index", restored.Row.Index)
 	return nil
@@ -386,8 +386,8 @@ type replay struct {
 	applied atomic.Uint64
 }
 
-// noteCommit makes a commit index the goal, unless there is one.
-func (r *replay) noteCommit(index uint64) { r.goal.CompareAndSwap(0, index) }
+// recordCommit makes a commit index the goal, unless there is one.
+func (r *replay) recordCommit(index uint64) { r.goal.CompareAndSwap(0, index) }
 
 // Replayed reports whether this node has applied all entries that were committed when it first
 // heard a leader, or became one. It then stays true. A node knows its leader earlier than that.
@@ -398,4 +398,4 @@ func (l *Log) Replayed() bool {
 
 // Committed implements link.Node. It takes the commit index in a request of the leader. A heartbeat has 0, which sets
 // no goal.
-func (n localNode) Committed(index uint64) { n.log.replay.noteCommit(index) }
+func (n localNode) Committed(index uint64) { n.log.replay.recordCommit(index) }

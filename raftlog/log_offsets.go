@@ -246,20 +246,20 @@ func (o *offsets) hashSumBelow(offset int64) uint64 {
 	return o.hashSum
 }
 
-// noteApplied records that the log ends at an offset once all entries up to an index are applied.
-func (o *offsets) noteApplied(index uint64, end int64) {
+// recordApplied records that the log ends at an offset once all entries up to an index are applied.
+func (o *offsets) recordApplied(index uint64, end int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.appliedIndex = index
 	o.appliedEnd = end
 }
 
-// extent returns the offsets from the log's start to the end that noteApplied has last got, with the index of that end.
+// extent returns the offsets from the log's start to the end that recordApplied has last got, with the index of that end.
 func (o *offsets) extent() contact.Extent {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
 
-	// A restored snapshot can move the start before noteApplied is called for it. The range is empty meanwhile.
+	// A restored snapshot can move the start before recordApplied is called for it. The range is empty meanwhile.
 	from := min(o.start, o.appliedEnd)
 	applied := contact.Range{From: from, To: o.appliedEnd}
 	return contact.Extent{Offsets: applied, Index: o.appliedIndex}

@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	// minHandBackLinger is how long a leader stays at least after the last entry, so that raft tells the followers
+	// minRollbackLinger is how long a leader stays at least after the last entry, so that raft tells the followers
 	// that it is committed.
-	minHandBackLinger = 150 * time.Millisecond
-	// maxHandBackLinger is how long a leader sends the end of its log to a follower that lags.
-	maxHandBackLinger = 5 * time.Second
+	minRollbackLinger = 150 * time.Millisecond
+	// maxRollbackLinger is how long a leader sends the end of its log to a follower that lags.
+	maxRollbackLinger = 5 * time.Second
 	// lingerPollInterval is how often it looks at the followers meanwhile.
 	lingerPollInterval = 10 * time.Millisecond
 	// followerSilentAfter is the time without a response after which it no longer stays for a follower.
@@ -34,8 +34,8 @@ const (
 
 var errHandingBack = errors.New("raftlog: the quorum is rolling back to Apache's controllers")
 
-// handBackState says how far a hand-back is.
-type handBackState struct {
+// rollbackState says how far a hand-back is.
+type rollbackState struct {
 	// epoch closes the log: nothing is appended in this epoch or an earlier one. It is 0 without a hand-back, the
 	// leader's term while the last entry is under way, and the highest possible epoch once that is applied.
 	epoch atomic.Int32
@@ -43,12 +43,12 @@ type handBackState struct {
 	index atomic.Uint64
 }
 
-// HandBack stops taking changes and commits the last entry. voters are Apache's controllers. They have the node ids
+// RollBack stops taking changes and commits the last entry. voters are Apache's controllers. They have the node ids
 // of all present members, or of none if they are combined nodes. After an error the entry may still be committed; if
 // it is not, the quorum continues. Config.HandedBack is called if it is.
-func (l *Log) HandBack(voters []records.Voter) (err error) {
+func (l *Log) RollBack(voters []records.Voter) (err error) {
 	term, leads := l.Leading()
-	closedEpoch := l.handBack.epoch.Load()
+	closedEpoch := l.rollback.epoch.Load()
 	if !leads {
 		return errors.New("raftlog: this node is not the leader")
 	}
@@ -57,14 +57,14 @@ func (l *Log) HandBack(voters []records.Voter) (err error) {
 	}
 
 	// Of two calls at the same time, only one closes the log.
-	if !l.handBack.epoch.CompareAndSwap(closedEpoch, term) {
+	if !l.rollback.epoch.CompareAndSwap(closedEpoch, term) {
 		return errHandingBack
 	}
 
 	err = l.commitLastEntry(term, voters)
 	if err != nil {
 		// The log takes changes again, unless the entry was applied after all and has closed it for good.
-		l.handBack.epoch.CompareAndSwap(term, closedEpoch)
+		l.rollback.epoch.CompareAndSwap(term, closedEpoch)
 	}
 	return err
 }
@@ -78,15 +78,15 @@ func (l *Log) commitLastEntry(term int32, voters []records.Voter) error {
 		return err
 	}
 
-	if !mayHandBackTo(localNode{l}.Latest(), voters) {
+	if !mayRollBackTo(localNode{l}.Latest(), voters) {
 		return errors.New("raftlog: the members of the quorum have changed since the rollback was checked")
 	}
-	handBack, err := records.NewHandBack(l.EndOffset(), term, records.Restoration{Time: time.Now()}, voters)
+	rollback, err := records.NewRollback(l.EndOffset(), term, records.Restoration{Time: time.Now()}, voters)
 	if err != nil {
 		return err
 	}
 
-	future := l.raft.ApplyLog(raft.Log{Data: handBack.Entry()}, noEnqueueTimeout)
+	future := l.raft.ApplyLog(raft.Log{Data: rollback.Entry()}, noEnqueueTimeout)
 	if err := l.wait(future); err != nil {
 		return err
 	}
@@ -94,10 +94,10 @@ func (l *Log) commitLastEntry(term int32, voters []records.Voter) error {
 	return whyDropped
 }
 
-// mayHandBackTo reports whether the members fit Apache's voters. The nodes that store the last entry must overlap with
+// mayRollBackTo reports whether the members fit Apache's voters. The nodes that store the last entry must overlap with
 // each majority of Apache's controllers, or those could elect one that lacks records. So the two quorums must have the
 // same voters. The exception is combined nodes, which have other node ids than all of YAKt's voters.
-func mayHandBackTo(members []quorum.Member, apacheVoters []records.Voter) bool {
+func mayRollBackTo(members []quorum.Member, apacheVoters []records.Voter) bool {
 	votersInBoth := 0
 	for _, member := range members {
 		hasSameID := func(voter records.Voter) bool { return voter.ID == member.ID }
@@ -113,24 +113,24 @@ func mayHandBackTo(members []quorum.Member, apacheVoters []records.Voter) bool {
 
 // isHandingBack reports whether the last entry is proposed in this term, or applied.
 func (l *Log) isHandingBack() bool {
-	closedEpoch := l.handBack.epoch.Load()
+	closedEpoch := l.rollback.epoch.Load()
 	return closedEpoch > 0 && uint64(closedEpoch) >= l.raft.CurrentTerm()
 }
 
-// applyHandBack takes the last entry when it is committed, and closes the log for all epochs.
-func (l *Log) applyHandBack(entry *raft.Log) {
-	l.handBack.epoch.Store(math.MaxInt32)
-	l.handBack.index.Store(entry.Index)
+// applyRollback takes the last entry when it is committed, and closes the log for all epochs.
+func (l *Log) applyRollback(entry *raft.Log) {
+	l.rollback.epoch.Store(math.MaxInt32)
+	l.rollback.index.Store(entry.Index)
 
 	l.logger.Info("raftlog: rollback: the entry that closes YAKt's log is committed, and this quorum accepts no more changes",
 		"offset", l.fsm.sequence.End, "epoch", entry.Term)
 	if l.config.HandedBack != nil {
-		l.config.HandedBack(records.ParseHandBack(entry.Data))
+		l.config.HandedBack(records.ParseRollback(entry.Data))
 	}
 }
 
-// PendingHandBack returns the last entry if this node has stored one, committed or not.
-func (l *Log) PendingHandBack() *records.HandBack {
+// PendingRollback returns the last entry if this node has stored one, committed or not.
+func (l *Log) PendingRollback() *records.Rollback {
 	// Only raft's own entries, such as the no-op of a new leader, are skipped.
 	lastIndex := localNode{l}.LastIndex()
 	for index := lastIndex; index > 0; index-- {
@@ -139,7 +139,7 @@ func (l *Log) PendingHandBack() *records.HandBack {
 			return nil
 		}
 		if entry.Type == raft.LogCommand {
-			return records.ParseHandBack(entry.Data)
+			return records.ParseRollback(entry.Data)
 		}
 	}
 	return nil
@@ -160,15 +160,15 @@ func (l *Log) MissedPeers(within time.Duration) (addresses []string) {
 	return addresses
 }
 
-// lingerAfterHandBack keeps a leader that stops running until the followers that answer have the last entry.
-func (l *Log) lingerAfterHandBack(lastIndex uint64) {
+// lingerAfterRollback keeps a leader that stops running until the followers that answer have the last entry.
+func (l *Log) lingerAfterRollback(lastIndex uint64) {
 	start := time.Now()
-	for time.Since(start) < maxHandBackLinger {
+	for time.Since(start) < maxRollbackLinger {
 		_, leads := l.Leading()
 		if !leads {
 			return
 		}
-		if time.Since(start) > minHandBackLinger && !l.answeringFollowerLacks(lastIndex) {
+		if time.Since(start) > minRollbackLinger && !l.answeringFollowerLacks(lastIndex) {
 			return
 		}
 

@@ -17,7 +17,7 @@ import (
 	"yakt/records"
 )
 
-func (n *node) handedBack() bool { return n.handBack.index.Load() > 0 }
+func (n *node) handedBack() bool { return n.rollback.index.Load() > 0 }
 
 // TestNothingIsCommittedAfterTheLastEntry cuts the leader off at each point of a hand-back: its
 // requests or the responses end after more and more bytes. Either the next leader continues, and no
@@ -39,7 +39,7 @@ func TestNothingIsCommittedAfterTheLastEntry(t *testing.T) {
 			for _, i := range cut {
 				c.net.limitBytes(address(i), limit)
 			}
-			err := old.HandBack(old.Voters())
+			err := old.RollBack(old.Voters())
 			c.net.isolate(address(at), true)
 			for _, i := range cut {
 				c.net.limitBytes(address(i), -1)
@@ -83,10 +83,10 @@ func TestLastEntrySurvivesSnapshotsAndRestarts(t *testing.T) {
 		c.stop(down)
 		l.set("a", "1")
 		end := l.EndOffset()
-		if err := l.HandBack(l.Voters()); err != nil {
+		if err := l.RollBack(l.Voters()); err != nil {
 			t.Fatal(err)
 		}
-		entry := l.PendingHandBack().Entry()
+		entry := l.PendingRollback().Entry()
 		if err := l.append(l.build("a", "2")); !errors.Is(err, errHandingBack) {
 			t.Errorf("a change: %v", err)
 		}
@@ -94,7 +94,7 @@ func TestLastEntrySurvivesSnapshotsAndRestarts(t *testing.T) {
 		if !errors.Is(err, errHandingBack) {
 			t.Errorf("a change of the members: %v", err)
 		}
-		l.handBack.epoch.Store(0)
+		l.rollback.epoch.Store(0)
 		if err := l.append(l.build("a", "3")); !errors.Is(err, ErrDropped) {
 			t.Errorf("a change without the refusal: %v", err)
 		}
@@ -122,7 +122,7 @@ func TestLastEntrySurvivesSnapshotsAndRestarts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if h := d.HandBack(); h == nil || !bytes.Equal(h.Entry(), entry) || d.EndOffset() != end {
+			if h := d.Rollback(); h == nil || !bytes.Equal(h.Entry(), entry) || d.EndOffset() != end {
 				t.Errorf("node %d ends at %d with %+v", i+1, d.EndOffset(), h)
 			}
 			if err := d.Recover(records.Restoration{Time: time.Now()}); !mentions(err, "ends with a rollback") {
@@ -137,10 +137,10 @@ func TestHandBackForOtherMembersChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		l := c.leader(0, 1, 2)
-		if err := l.HandBack(l.Voters()[1:]); !mentions(err, "members of the quorum have changed") {
+		if err := l.RollBack(l.Voters()[1:]); !mentions(err, "members of the quorum have changed") {
 			t.Error(err)
 		}
-		if err := c.nodes[c.others(l)[0]].HandBack(l.Voters()); !mentions(err, "not the leader") {
+		if err := c.nodes[c.others(l)[0]].RollBack(l.Voters()); !mentions(err, "not the leader") {
 			t.Error(err)
 		}
 		l.set("a", "1")
@@ -162,7 +162,7 @@ func TestRollbackNeedsTheSameVotersOrNoneOfThem(t *testing.T) {
 		"one has left":      {members, []records.Voter{{ID: 1}, {ID: 2}, {ID: 3}}, false},
 		"one does not vote": {joining, []records.Voter{{ID: 1}, {ID: 2}, {ID: 3}}, false},
 	} {
-		if got := mayHandBackTo(test.members, test.apache); got != test.want {
+		if got := mayRollBackTo(test.members, test.apache); got != test.want {
 			t.Errorf("%s: the rollback is allowed: %v", name, got)
 		}
 	}
@@ -170,11 +170,11 @@ func TestRollbackNeedsTheSameVotersOrNoneOfThem(t *testing.T) {
 
 func TestRollbackClosesOnlyItsOwnTermUntilItIsCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var handedBack *records.HandBack
-		n := openNode(t, vfs.NewMem(), "d", func(c *Config) { c.HandedBack = func(h *records.HandBack) { handedBack = h } })
+		var handedBack *records.Rollback
+		n := openNode(t, vfs.NewMem(), "d", func(c *Config) { c.HandedBack = func(h *records.Rollback) { handedBack = h } })
 		term := n.lead()
-		n.handBack.epoch.Store(term) // Another call is under way.
-		if n.HandBack(n.Voters()) == nil || n.append(n.build("a", "1")) == nil {
+		n.rollback.epoch.Store(term) // Another call is under way.
+		if n.RollBack(n.Voters()) == nil || n.append(n.build("a", "1")) == nil {
 			t.Error("the term accepts a second rollback or a change")
 		}
 
@@ -182,7 +182,7 @@ func TestRollbackClosesOnlyItsOwnTermUntilItIsCommitted(t *testing.T) {
 		await(t, n, "a later term", func() bool { next, leads := n.Leading(); return leads && next > term })
 		n.lead()
 		n.set("a", "2")
-		if err := n.HandBack(n.Voters()); err != nil || handedBack == nil {
+		if err := n.RollBack(n.Voters()); err != nil || handedBack == nil {
 			t.Errorf("the rollback ends with %v and reports %v", err, handedBack)
 		}
 	})
@@ -193,11 +193,11 @@ func TestRollbackNeedsALeaderAndFreezesTheMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, leader := three(t)
 		follower := c.nodes[1]
-		if err := follower.HandBack(follower.Voters()); !mentions(err, "this node is not the leader") || follower.isHandingBack() {
+		if err := follower.RollBack(follower.Voters()); !mentions(err, "this node is not the leader") || follower.isHandingBack() {
 			t.Errorf("a follower's rollback ends with %v", err)
 		}
 
-		must(leader.HandBack(leader.Voters()))
+		must(leader.RollBack(leader.Voters()))
 		_, version := leader.membership()
 		_, err := localNode{leader.Log}.Change(quorum.Change{Kind: quorum.Remove, Server: follower.self}, version)
 		if !errors.Is(err, errHandingBack) {
@@ -217,24 +217,24 @@ func TestLeaderStaysAfterARollbackOnlyForFollowersThatAnswer(t *testing.T) {
 		last := leader.raft.LastIndex()
 		checkStay := func(name string, n *node, index uint64, least, most time.Duration) {
 			start := time.Now()
-			n.lingerAfterHandBack(index)
+			n.lingerAfterRollback(index)
 			if stayed := time.Since(start); stayed < least || stayed > most {
 				t.Errorf("%s: the node stays for %v", name, stayed)
 			}
 		}
 		checkStay("a follower", c.nodes[1], last, 0, 0)
-		checkStay("all have the entry", leader, last, minHandBackLinger, 2*minHandBackLinger)
-		checkStay("the followers lack it", leader, last+1, maxHandBackLinger, maxHandBackLinger+lingerPollInterval)
+		checkStay("all have the entry", leader, last, minRollbackLinger, 2*minRollbackLinger)
+		checkStay("the followers lack it", leader, last+1, maxRollbackLinger, maxRollbackLinger+lingerPollInterval)
 
 		c.stop(2)
 		leader.set("a", "2")
-		checkStay("a dead follower lacks it", leader, last+1, minHandBackLinger, followerSilentAfter+minHandBackLinger)
+		checkStay("a dead follower lacks it", leader, last+1, minRollbackLinger, followerSilentAfter+minRollbackLinger)
 	})
 }
 
 // TestLastEntryIsPendingUntilABatchFollowsIt checks what a node finds in its log before it knows what is committed.
 func TestLastEntryIsPendingUntilABatchFollowsIt(t *testing.T) {
-	handBack, err := records.NewHandBack(1, 1, records.Restoration{Time: time.Now()}, []records.Voter{voterAt(0, "node1")})
+	rollback, err := records.NewRollback(1, 1, records.Restoration{Time: time.Now()}, []records.Voter{voterAt(0, "node1")})
 	must(err)
 	for name, test := range map[string]struct {
 		next    raft.Log
@@ -243,8 +243,8 @@ func TestLastEntryIsPendingUntilABatchFollowsIt(t *testing.T) {
 		"the no-op of a new leader": {raft.Log{Index: 2, Type: raft.LogNoop}, true},
 		"a batch":                   {raft.Log{Index: 2, Data: controlBatch(1, 2, &records.LeaderChange{})}, false},
 	} {
-		l := logWithEntries(t, &raft.Log{Index: 1, Data: handBack.Entry()}, &test.next)
-		if pending := l.PendingHandBack() != nil; pending != test.pending {
+		l := logWithEntries(t, &raft.Log{Index: 1, Data: rollback.Entry()}, &test.next)
+		if pending := l.PendingRollback() != nil; pending != test.pending {
 			t.Errorf("after %s, a rollback is pending: %v", name, pending)
 		}
 	}

@@ -29,8 +29,8 @@ type leaderHint struct {
 	seeking atomic.Bool
 }
 
-// note learns who leads from the reply of the server at an address.
-func (h *leaderHint) note(reply quorum.Reply, from quorum.Self, address string) {
+// observe learns who leads from the reply of the server at an address.
+func (h *leaderHint) observe(reply quorum.Reply, from quorum.Self, address string) {
 	switch reply.Outcome {
 	case quorum.AskLeader:
 		h.named.Store(&Peer{NodeID: reply.Leader.ID, Addr: reply.Address})

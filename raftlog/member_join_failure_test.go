@@ -257,13 +257,13 @@ func TestJoinerMayLeadBeforeItsJoinIsAnswered(t *testing.T) {
 		l := c.nodes[0]
 		c.join(1, 0)
 		c.awaitVoters(l, 1, 2)
-		patience, cancel := context.WithTimeout(t.Context(), time.Minute)
+		timeout, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		joined := make(chan *node, 1)
 		var dials atomic.Int32
 		go func() {
 			n, err := c.open(2, func(config *Config) {
-				config.Peers, config.Context = peersOf(0), patience
+				config.Peers, config.Context = peersOf(0), timeout
 				dial := config.Dial
 				config.Dial = func(ctx context.Context, to string) (net.Conn, error) {
 					if to != address(0) {

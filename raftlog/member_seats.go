@@ -32,9 +32,9 @@ func (l *Log) Seats() []records.Voter {
 	return l.votersAmong(localNode{l}.membersOf(servers))
 }
 
-// noteSeats gives each server of a committed configuration the seat of its node id. Each node does that, also in a
+// recordSeats gives each server of a committed configuration the seat of its node id. Each node does that, also in a
 // replay, so the next leader knows a seat whose holder has just been removed.
-func (l *Log) noteSeats(configuration raft.Configuration, index uint64) {
+func (l *Log) recordSeats(configuration raft.Configuration, index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 

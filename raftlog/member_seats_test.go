@@ -31,7 +31,7 @@ func TestSeatOutlastsItsHolderUntilARecovery(t *testing.T) {
 		{"a rejoin", []raft.Server{first, replacement}, map[int32]raft.Server{1: first, 2: replacement}, contact.Superseded{old.ID: 3}},
 		{"a recovery", []raft.Server{recovered}, map[int32]raft.Server{1: recovered}, contact.Superseded{old.ID: 3}},
 	} {
-		l.noteSeats(raft.Configuration{Servers: step.servers}, uint64(i))
+		l.recordSeats(raft.Configuration{Servers: step.servers}, uint64(i))
 		if !maps.Equal(l.seats, step.seats) || !maps.Equal(l.superseded.all(), step.superseded) {
 			t.Errorf("after %s, the seats are %v, and %v are superseded", step.name, l.seats, l.superseded.all())
 		}

@@ -100,7 +100,7 @@ func TestClientsGetNoVotersThatMayBeOfAnotherCluster(t *testing.T) {
 			n.learnVoters(&records.KRaftVoters{Voters: []records.Voter{voterAt(0, test.hostInLog)}}, nil)
 			n.publish(test.leader, 2)
 			if test.replayed {
-				n.replay.noteCommit(1)
+				n.replay.recordCommit(1)
 				n.replay.applied.Store(1)
 			}
 			if got := n.MayNameOtherVoters(); got != test.want {

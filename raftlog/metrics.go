@@ -94,8 +94,8 @@ type elections struct {
 	durations histogram.Histogram
 }
 
-// note takes a change of the published leader or its epoch. Either node id may be noLeader.
-func (e *elections) note(formerLeader, newLeader int32) {
+// observe takes a change of the published leader or its epoch. Either node id may be noLeader.
+func (e *elections) observe(formerLeader, newLeader int32) {
 	if newLeader == noLeader {
 		// A failed election leads from one epoch without a leader to the next, and the time runs on.
 		if formerLeader != noLeader || e.leaderlessSince.IsZero() {

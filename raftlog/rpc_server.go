@@ -177,7 +177,7 @@ func (n localNode) Ask(ctx context.Context, address string, self quorum.Self,
 	}
 	reply, err := exchange(conn, req)
 	if err == nil {
-		n.log.leaderHint.note(reply, peer, address)
+		n.log.leaderHint.observe(reply, peer, address)
 	}
 	return reply, peer, err
 }

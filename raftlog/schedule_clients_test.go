@@ -63,7 +63,7 @@ func (p *process) writeRound(writes int) bool {
 	if err == nil {
 		err = p.proposeAll(writes)
 	}
-	p.noteRound(term, err)
+	p.recordRound(term, err)
 	return err == nil
 }
 
@@ -108,8 +108,8 @@ func (p *process) batchesOf(w *write) (batches []records.Batch) {
 	return []records.Batch{p.batch(w.names[0], fmt.Sprint(w.offset), padding...)}
 }
 
-// noteRound takes the result of a round in a term. A leader may be slow or be deposed, but must not go on refusing changes.
-func (p *process) noteRound(term int32, err error) {
+// recordRound takes the result of a round in a term. A leader may be slow or be deposed, but must not go on refusing changes.
+func (p *process) recordRound(term int32, err error) {
 	w := &p.writer
 	if err == nil {
 		w.activeTerm = term

@@ -63,7 +63,7 @@ type delays struct {
 	milestoneAt atomic.Int64
 }
 
-func (d *delays) noteLogLine(message string) {
+func (d *delays) recordLogLine(message string) {
 	if slices.Contains(milestones, message) {
 		d.milestoneAt.Store(time.Now().UnixNano())
 		signal(d.milestone)

@@ -51,11 +51,11 @@ func (h *history) agree(node int32, subject string, value any) {
 	h.facts[subject] = shown
 }
 
-func (h *history) noteBatch(node int32, batch records.Batch) {
+func (h *history) recordBatch(node int32, batch records.Batch) {
 	h.agree(node, fmt.Sprint("the checksum of the batch at offset ", batch.BaseOffset()), crc32.ChecksumIEEE(batch))
 }
 
-func (h *history) noteLeader(node, leader, epoch int32) {
+func (h *history) recordLeader(node, leader, epoch int32) {
 	h.agree(node, fmt.Sprint("the leader of epoch ", epoch), leader)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -123,7 +123,7 @@ func (m checkedMachine) Apply(batches []records.Batch) {
 	// A killed leader still completes its write, on a disk that no longer counts, and may commit with the responses that it has.
 	if p := m.process; p.isAlive() {
 		for _, batch := range batches {
-			p.host.history.noteBatch(p.host.id, batch)
+			p.host.history.recordBatch(p.host.id, batch)
 			p.checkSynced(batch)
 		}
 	}
@@ -171,10 +171,10 @@ func (p *process) observe() {
 
 		h.history.agree(h.id, fmt.Sprint("the list of members at entry ", version), members)
 		if leader != noLeader {
-			h.history.noteLeader(h.id, leader, epoch)
+			h.history.recordLeader(h.id, leader, epoch)
 		}
 		if term, leads := p.Leading(); leads {
-			h.history.noteLeader(h.id, h.id, term)
+			h.history.recordLeader(h.id, h.id, term)
 		}
 		if reason := p.QuarantineReason(); reason != "" {
 			h.violate("node %d is quarantined: %s", h.id, reason)

@@ -57,7 +57,7 @@ func (l *ledger) disk(server raft.ServerID) *syncedState {
 	return l.disks[server]
 }
 
-func (l *ledger) noteSynced(server raft.ServerID, entries ...*raft.Log) {
+func (l *ledger) recordSynced(server raft.ServerID, entries ...*raft.Log) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, entry := range entries {
@@ -72,7 +72,7 @@ func (l *ledger) noteSynced(server raft.ServerID, entries ...*raft.Log) {
 	}
 }
 
-func (l *ledger) noteDeleted(server raft.ServerID, from, to uint64) {
+func (l *ledger) recordDeleted(server raft.ServerID, from, to uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for index := from; index <= to; index++ {
@@ -80,7 +80,7 @@ func (l *ledger) noteDeleted(server raft.ServerID, from, to uint64) {
 	}
 }
 
-func (l *ledger) noteVote(server raft.ServerID, term uint64) {
+func (l *ledger) recordVote(server raft.ServerID, term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.disk(server).voteTerm = max(l.disk(server).voteTerm, term)
@@ -97,7 +97,7 @@ func (l *ledger) checkRestart(server raft.ServerID, log *Log) {
 			found = append(found, entry)
 		}
 	}
-	defer l.noteSynced(server, found...)
+	defer l.recordSynced(server, found...)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -183,14 +183,14 @@ func (r recordedLogs) StoreLogs(entries []*raft.Log) error {
 
 	err := r.LogStore.StoreLogs(entries)
 	if err == nil && r.process.isAlive() {
-		h.ledger.noteSynced(r.server, entries...)
+		h.ledger.recordSynced(r.server, entries...)
 	}
 	return err
 }
 
 func (r recordedLogs) DeleteRange(from, to uint64) error {
 	if r.process.isAlive() {
-		r.process.host.ledger.noteDeleted(r.server, from, to)
+		r.process.host.ledger.recordDeleted(r.server, from, to)
 	}
 	return r.LogStore.DeleteRange(from, to)
 }
@@ -206,7 +206,7 @@ func (t recordedTransport) RequestVote(
 ) error {
 	err := t.preemptedTransport.RequestVote(id, address, req, resp)
 	if err == nil && resp.Granted {
-		t.ledger.noteVote(id, req.Term)
+		t.ledger.recordVote(id, req.Term)
 	}
 	return err
 }

@@ -114,7 +114,7 @@ func newSchedule(t *testing.T, seed uint64) *schedule {
 	s.conditions = drawConditions(s.plan)
 	s.noise = s.plan.fork()
 	s.delays = &delays{conditions: s.conditions, dice: s.noise, milestone: make(chan struct{})}
-	s.trace = newTrace(s.delays.noteLogLine)
+	s.trace = newTrace(s.delays.recordLogLine)
 	s.history = newHistory(s.violate)
 	s.ledger = newLedger(s.violate)
 	s.net = newTCPNetwork(s.noise, s.delays.stall)
@@ -200,7 +200,7 @@ func (s *schedule) checkNodesAgree() {
 			s.violate("nodes %d and %d have different states", p.host.id, first.host.id)
 		}
 		for _, batch := range readAll(s.t, p.Log, 1<<20) {
-			s.history.noteBatch(p.host.id, batch)
+			s.history.recordBatch(p.host.id, batch)
 		}
 	}
 	s.history.checkWrites(first.machine.copy())

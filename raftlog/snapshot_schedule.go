@@ -61,14 +61,14 @@ func signal(c chan struct{}) {
 	}
 }
 
-// noteAppliedBytes counts applied bytes. Enough of them cause a snapshot or a check of the disk.
-func (l *Log) noteAppliedBytes(bytes int) {
+// recordAppliedBytes counts applied bytes. Enough of them cause a snapshot or a check of the disk.
+func (l *Log) recordAppliedBytes(bytes int) {
 	sinceSnapshot := l.schedule.bytesSinceLast.Add(int64(bytes))
 	if sinceSnapshot >= l.config.SnapshotBytes {
 		signal(l.schedule.due)
 	}
 
-	l.noteDiskUse(int64(bytes))
+	l.recordDiskUse(int64(bytes))
 }
 
 // maintenance is the goroutine that takes the snapshots that are due, and watches the disk.

@@ -232,7 +232,7 @@ func TestSnapshotTimerNeitherSpinsNorForgetsAFailure(t *testing.T) {
 			{0, 1, snapshotRetryInterval},
 		} {
 			time.Sleep(step.passed) // virtual
-			l.noteAppliedBytes(step.applied)
+			l.recordAppliedBytes(step.applied)
 			requested := len(l.schedule.due) > 0
 			if got := l.untilSnapshotDue(); got != step.want || requested != (step.want == snapshotRetryInterval) {
 				t.Errorf("after %+v, a snapshot is due in %v, and is requested: %v", step, got, requested)

@@ -126,16 +126,16 @@ func (b *BatchBuilder) Len() int { return int(b.count) }
 // Size returns the size of the batch so far, in bytes.
 func (b *BatchBuilder) Size() int { return len(b.buf) }
 
-// BatchMark is a state of a BatchBuilder to which Rollback can return.
-type BatchMark struct {
+// Savepoint is a state of a BatchBuilder to which Rollback can return.
+type Savepoint struct {
 	// size is the number of bytes that the batch had.
 	size int
 	// count is the number of records that the batch had.
 	count int32
 }
 
-// Mark returns the current state.
-func (b *BatchBuilder) Mark() BatchMark { return BatchMark{size: len(b.buf), count: b.count} }
+// Savepoint returns the current state.
+func (b *BatchBuilder) Savepoint() Savepoint { return Savepoint{size: len(b.buf), count: b.count} }
 
 // Rollback copies the batch to a smaller buffer if it has more memory than maxCapacityFactor times its size, plus
 // maxUnusedBytes. The latter spares small batches the copy.
@@ -146,7 +146,7 @@ const (
 
 // Rollback removes the records added since the mark. If they were most of the batch, it also frees
 // their memory, because the batch can be kept for long.
-func (b *BatchBuilder) Rollback(m BatchMark) {
+func (b *BatchBuilder) Rollback(m Savepoint) {
 	b.buf = b.buf[:m.size]
 	b.count = m.count
 

@@ -14,7 +14,7 @@ func TestRollbackFreesMemory(t *testing.T) {
 	if err := b.Add(&Config{ResourceType: 4, Name: "a", Value: &small}, 0); err != nil {
 		t.Fatal(err)
 	}
-	mark := b.Mark()
+	mark := b.Savepoint()
 	for range 100 {
 		if err := b.Add(r, 0); err != nil {
 			t.Fatal(err)

@@ -6,7 +6,7 @@ package records
 //
 // The last entry is a batch with one record. That is no metadata record, and brokers never see it. Its value is:
 //
-//	handBackMagic | int32 epoch in which Apache's controllers start | a control batch with KRaftVoters
+//	rollbackMagic | int32 epoch in which Apache's controllers start | a control batch with KRaftVoters
 
 import (
 	"bytes"
@@ -16,42 +16,42 @@ import (
 	"slices"
 )
 
-// handBackMagic begins the only record of a last entry, and ends with the version of its format. No metadata record
+// rollbackMagic begins the only record of a last entry, and ends with the version of its format. No metadata record
 // begins like that, so a release that does not know last entries stops at one, and never counts anything after it.
-const handBackMagic = "YAKtlast\x01"
+const rollbackMagic = "YAKtlast\x01"
 
-// ErrHandBack means that a batch is the last entry of its log. It takes no offset, and no batch
+// ErrRollback means that a batch is the last entry of its log. It takes no offset, and no batch
 // counts after it.
-var ErrHandBack = fmt.Errorf("%w: it closes the log for a rollback to Apache's controllers", ErrNotNext)
+var ErrRollback = fmt.Errorf("%w: it closes the log for a rollback to Apache's controllers", ErrNotNext)
 
-// HandBack is the content of the last entry that a quorum commits before Apache's controllers
+// Rollback is the content of the last entry that a quorum commits before Apache's controllers
 // continue its log.
-type HandBack struct {
+type Rollback struct {
 	// Epoch is the leader epoch in which Apache's controllers start.
 	Epoch int32
 	// Last is the batch that ends the log which they get. It has a KRaftVoters record that names them.
 	Last Batch
 }
 
-// NewHandBack returns the HandBack of a log that ends at an offset in lastEpoch. Of r it uses only the
+// NewRollback returns the Rollback of a log that ends at an offset in lastEpoch. Of r it uses only the
 // time. voters are Apache's controllers.
-func NewHandBack(offset int64, lastEpoch int32, r Restoration, voters []Voter) (*HandBack, error) {
+func NewRollback(offset int64, lastEpoch int32, r Restoration, voters []Voter) (*Rollback, error) {
 	builder := NewBatchBuilder(offset, lastEpoch, r.Time.UnixMilli())
 	if err := builder.AddControl(&KRaftVoters{Voters: voters}); err != nil {
 		return nil, err
 	}
-	return &HandBack{Epoch: r.Epoch(lastEpoch), Last: builder.Batch()}, nil
+	return &Rollback{Epoch: r.Epoch(lastEpoch), Last: builder.Batch()}, nil
 }
 
 // Lists reports whether one of Apache's voters has a node id.
-func (h *HandBack) Lists(node int32) bool {
+func (h *Rollback) Lists(node int32) bool {
 	voters := h.Last.KRaftVoters().Voters
 	return slices.ContainsFunc(voters, func(v Voter) bool { return v.ID == node })
 }
 
 // Entry returns the batch for the raft log. It has the offset, the epoch and the time of Last.
-func (h *HandBack) Entry() Batch {
-	value := []byte(handBackMagic)
+func (h *Rollback) Entry() Batch {
+	value := []byte(rollbackMagic)
 	value = binary.BigEndian.AppendUint32(value, uint32(h.Epoch))
 	value = append(value, h.Last...)
 
@@ -67,7 +67,7 @@ func (h *HandBack) Entry() Batch {
 //
 // Only the whole log ends with Last, and only that batch names the new directories as voters. So a controller
 // with a shorter log, which may lack committed records, cannot stand for election.
-func (h *HandBack) Log(own iter.Seq2[Batch, error], stored *HandBack) (log iter.Seq2[Batch, error], whole bool) {
+func (h *Rollback) Log(own iter.Seq2[Batch, error], stored *Rollback) (log iter.Seq2[Batch, error], whole bool) {
 	hasThisEntry := stored != nil && bytes.Equal(stored.Entry(), h.Entry())
 	if !hasThisEntry {
 		// The node still hands back what it has. Its controller does vote, but not for a controller from before the
@@ -86,17 +86,17 @@ func (h *HandBack) Log(own iter.Seq2[Batch, error], stored *HandBack) (log iter.
 	return wholeLog, true
 }
 
-// ParseHandBack reads the result of Entry. It returns nil for any other data.
-func ParseHandBack(entry []byte) *HandBack {
+// ParseRollback reads the result of Entry. It returns nil for any other data.
+func ParseRollback(entry []byte) *Rollback {
 	batch, _, err := ParseBatch(entry)
 	if err != nil {
 		return nil
 	}
-	return batch.handBack()
+	return batch.rollback()
 }
 
-// handBack returns the content of a batch that is a last entry, or nil for any other batch.
-func (b Batch) handBack() *HandBack {
+// rollback returns the content of a batch that is a last entry, or nil for any other batch.
+func (b Batch) rollback() *Rollback {
 	if b.Control() || b.Count() != 1 {
 		return nil
 	}
@@ -105,15 +105,15 @@ func (b Batch) handBack() *HandBack {
 		if err != nil {
 			return nil
 		}
-		return parseHandBackValue(only.Value)
+		return parseRollbackValue(only.Value)
 	}
 	return nil
 }
 
-// parseHandBackValue reads the value of the record in a last entry. It returns nil for any other value. The result
+// parseRollbackValue reads the value of the record in a last entry. It returns nil for any other value. The result
 // does not refer to value.
-func parseHandBackValue(value []byte) *HandBack {
-	content, hasMagic := bytes.CutPrefix(value, []byte(handBackMagic))
+func parseRollbackValue(value []byte) *Rollback {
+	content, hasMagic := bytes.CutPrefix(value, []byte(rollbackMagic))
 	if !hasMagic || len(content) < int32Size {
 		return nil
 	}
@@ -123,5 +123,5 @@ func parseHandBackValue(value []byte) *HandBack {
 	if err != nil || last.KRaftVoters() == nil {
 		return nil
 	}
-	return &HandBack{Epoch: epoch, Last: last}
+	return &Rollback{Epoch: epoch, Last: last}
 }

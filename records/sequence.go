@@ -33,7 +33,7 @@ type Sequence struct {
 
 	// held describes the batches of the open transaction. It is zero if there is none.
 	held heldBatches
-	// handedBack says that a HandBack has ended the log, so that Apache's controllers can continue it.
+	// handedBack says that a Rollback has ended the log, so that Apache's controllers can continue it.
 	handedBack bool
 }
 
@@ -69,7 +69,7 @@ func (s *Sequence) NextIn(data []byte, term int32) (b Batch, counts int, err err
 // Next takes the next batch that raft committed, and the term of its raft entry. It returns how
 // many batches count from now on: the batch and those held back before it. It returns 0 if it holds
 // the batch back too. After ErrNotNext the Sequence is unchanged, except that nothing counts after
-// ErrHandBack.
+// ErrRollback.
 //
 // A batch continues the log under three conditions:
 //   - Its base offset is the end of the log.
@@ -90,9 +90,9 @@ func (s *Sequence) Next(b Batch, term int32) (counts int, err error) {
 		if err := s.checkContinuesLog(b, term); err != nil {
 			return 0, err
 		}
-		if b.handBack() != nil {
+		if b.rollback() != nil {
 			s.handedBack = true
-			return 0, ErrHandBack
+			return 0, ErrRollback
 		}
 		// The batch takes the place of any that are held back, so those never count.
 		s.held = heldBatches{}

@@ -59,7 +59,7 @@ func BenchmarkVerdict(b *testing.B) {
 			}
 		}
 		perReport := (cpuTime(b) - before).Seconds() / float64(b.N)
-		b.ReportMetric(100*perReport/monitor.PauseAfter(&report).Seconds(), "%-of-a-core")
+		b.ReportMetric(100*perReport/monitor.IntervalAfter(&report).Seconds(), "%-of-a-core")
 	}
 
 	b.Run("lagging", measure)

@@ -18,8 +18,8 @@ func (e *Event) LogsCompared() (all, known bool) {
 	return text == allLogs, text != ""
 }
 
-// NoteLogsCompared takes one more election into account for LogsCompared.
-func (e *Event) NoteLogsCompared(all bool) {
+// RecordLogsCompared takes one more election into account for LogsCompared.
+func (e *Event) RecordLogsCompared(all bool) {
 	i := slices.IndexFunc(e.Values, func(v Value) bool { return v.Name == logsCompared })
 	if i < 0 {
 		i = len(e.Values)

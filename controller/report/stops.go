@@ -44,11 +44,11 @@ type BrokerFaults struct {
 }
 
 // FaultsOf returns the faults in the brokers' accounts. isGone is the predicate by which a broker counts as stopped.
-func FaultsOf(accounts map[int32]Account, isGone func(Account) bool, staticMinISR func(broker int32) int) BrokerFaults {
+func FaultsOf(statuses map[int32]Account, isGone func(Account) bool, staticMinISR func(broker int32) int) BrokerFaults {
 	faults := BrokerFaults{Gone: map[int32]bool{}, FailedDirectory: map[int32]bool{}, StaticMinISR: staticMinISR}
-	for id, account := range accounts {
-		faults.Gone[id] = isGone(account)
-		faults.FailedDirectory[id] = account.FailedDirs > 0
+	for id, status := range statuses {
+		faults.Gone[id] = isGone(status)
+		faults.FailedDirectory[id] = status.FailedDirs > 0
 	}
 	return faults
 }

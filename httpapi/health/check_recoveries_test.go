@@ -149,7 +149,7 @@ func TestWhySaysHowToEndTheWaitForAStartingBroker(t *testing.T) {
 func TestNoteOfALossSaysWhetherAllLogsWereCompared(t *testing.T) {
 	for all, want := range map[bool]string{true: "The logs of all replicas were", false: "Not all"} {
 		election := &events.Event{Time: now, Type: events.PartitionsUnclean, Count: 1}
-		election.NoteLogsCompared(all)
+		election.RecordLogsCompared(all)
 		w := newWorld(true)
 		w.History = past{election}
 		if summary := w.Status(w.img).Checks[0].Summary; !strings.Contains(summary, want) {

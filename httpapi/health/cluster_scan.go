@@ -49,7 +49,7 @@ func (c *cluster) addToScan(result *scanResult, topic *image.Topic, id int32, st
 	}
 	if p.state != Well {
 		c.addToGroup(result.groups.of(p.state), &p, count)
-		c.noteFailedDisks(&p)
+		c.recordFailedDisks(&p)
 	}
 	if p.state.severity() == Failure {
 		c.addNeeds(&result.needs, &p, count)
@@ -59,8 +59,8 @@ func (c *cluster) addToScan(result *scanResult, topic *image.Topic, id int32, st
 	c.addRisk(&result.nextFailure, &p, count)
 }
 
-// noteFailedDisks remembers the brokers on which a replica of a partition is in a failed log directory.
-func (c *cluster) noteFailedDisks(p *partition) {
+// recordFailedDisks remembers the brokers on which a replica of a partition is in a failed log directory.
+func (c *cluster) recordFailedDisks(p *partition) {
 	for _, broker := range p.Replicas {
 		serves := slices.Contains(p.margin.Serving, broker) // This is much cheaper than a look at the disk.
 		if !serves && c.onFailedDisk(p, broker) {

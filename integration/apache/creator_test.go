@@ -58,7 +58,7 @@ func startFastCreator(t testing.TB, addrs []string, prefix string) *creator {
 // startShortTimeoutCreator is startCreator for controllers that may not respond. The caller sets
 // the pause after each create.
 func startShortTimeoutCreator(t testing.TB, addrs []string, prefix string, pace time.Duration) *creator {
-	return runCreator(t, &creator{addrs: addrs, pace: pace, timeout: silencePatience}, prefix)
+	return runCreator(t, &creator{addrs: addrs, pace: pace, timeout: silenceTimeout}, prefix)
 }
 
 func runCreator(t testing.TB, c *creator, prefix string) *creator {

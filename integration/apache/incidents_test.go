@@ -17,8 +17,8 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-// stagePatience limits each wait of a staged incident.
-const stagePatience = 5 * time.Minute
+// stageTimeout limits each wait of a staged incident.
+const stageTimeout = 5 * time.Minute
 
 const noLeader = -1
 
@@ -54,7 +54,7 @@ func TestReportPredictsWhatYAKtDoes(t *testing.T) {
 	s.awaitLeaders(unclean.Topics.First, unclean.YAKtLeaders.First)
 
 	s.replaceDisk()
-	harness.Eventually(t, stagePatience, "YAKt leaves the election to an operator", func() error {
+	harness.Eventually(t, stageTimeout, "YAKt leaves the election to an operator", func() error {
 		out, _ := harness.RunYakt(t, "why", "wiped", "--server", y.Addr)
 		if !strings.Contains(out, directoryID(t, s.dataOfFirst())) || !strings.Contains(out, "--unclean") {
 			harness.Pause(t.Context(), time.Second)
@@ -119,7 +119,7 @@ func stageUnderApache(t *testing.T) []reportedIncident {
 	}
 
 	s.enableUncleanElections()
-	harness.Eventually(t, stagePatience, "the shadow has the new config", func() error {
+	harness.Eventually(t, stageTimeout, "the shadow has the new config", func() error {
 		if all := incidents(); len(all) == 0 {
 			return fmt.Errorf("got %+v", all)
 		}
@@ -224,7 +224,7 @@ func (s *stage) start(brokers ...*Broker) {
 }
 
 func (s *stage) awaitStarted(brokers ...*Broker) {
-	ctx, cancel := context.WithTimeout(s.t.Context(), stagePatience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), stageTimeout)
 	defer cancel()
 	for _, b := range brokers {
 		started := func(log string) bool { return strings.Contains(log, "Kafka Server started") }
@@ -235,7 +235,7 @@ func (s *stage) awaitStarted(brokers ...*Broker) {
 }
 
 func awaitPort(t *testing.T, addr string) {
-	harness.Eventually(t, stagePatience, addr+" accepts connections", func() error {
+	harness.Eventually(t, stageTimeout, addr+" accepts connections", func() error {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {
 			return err
@@ -246,7 +246,7 @@ func awaitPort(t *testing.T, addr string) {
 
 func (s *stage) awaitPartitions(topics []string, what string, ok func(harness.Partition) bool) {
 	s.t.Helper()
-	harness.Eventually(s.t, stagePatience, fmt.Sprint(topics, " have ", what), func() error {
+	harness.Eventually(s.t, stageTimeout, fmt.Sprint(topics, " have ", what), func() error {
 		m, err := s.metadata.Metadata()
 		for _, name := range topics {
 			if topic, _ := m.Topic(name); err != nil || len(topic.Partitions) != 1 || !ok(topic.Partitions[0]) {
@@ -273,7 +273,7 @@ func (s *stage) awaitLeaders(topics []string, brokers []int32) {
 // awaitRecords waits until the second broker has so many records of a topic on its disk.
 func (s *stage) awaitRecords(topic string, want int32) {
 	s.t.Helper()
-	harness.Eventually(s.t, stagePatience, fmt.Sprintf("broker %d has %d records of %s", s.second.ID, want, topic), func() error {
+	harness.Eventually(s.t, stageTimeout, fmt.Sprintf("broker %d has %d records of %s", s.second.ID, want, topic), func() error {
 		var got int32
 		for _, batch := range s.second.batches(s.t, topic) {
 			got += batch.NumRecords

@@ -9,8 +9,8 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-// silencePatience is the timeout of a CreateTopics request. A frozen controller never responds.
-const silencePatience = time.Second
+// silenceTimeout is the timeout of a CreateTopics request. A frozen controller never responds.
+const silenceTimeout = time.Second
 
 // TestThreeBrokersOutliveSilentControllers disturbs the active one of three controllers in four
 // ways:

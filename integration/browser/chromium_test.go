@@ -19,8 +19,8 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-// patience limits each wait. It only guards against hangs.
-const patience = 2 * time.Minute
+// waitTimeout limits each wait. It only guards against hangs.
+const waitTimeout = 2 * time.Minute
 
 // networkChanged is the error of a request that Chromium has aborted because the machine's interfaces have changed.
 const networkChanged = "net::ERR_NETWORK_CHANGED"
@@ -218,7 +218,7 @@ func (c *chromium) call(method string, params object, result any) error {
 	}
 	select {
 	case m = <-answer:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		return fmt.Errorf("%s: the browser does not answer", method)
 	}
 	switch {
@@ -239,7 +239,7 @@ func (c *chromium) do(t testing.TB, method string, params object) {
 // loses a network interface, as other tests make it do. A page that has lost a script that way is loaded again.
 func (c *chromium) open(t testing.TB, address string) {
 	t.Helper()
-	check(t, harness.Poll(patience, func() error {
+	check(t, harness.Poll(waitTimeout, func() error {
 		abortedBefore := c.numAborted.Load()
 
 		var result struct{ ErrorText string }
@@ -288,7 +288,7 @@ func (c *chromium) run(t testing.TB, expression string) {
 // wait waits until the value of an expression satisfies a condition.
 func (c *chromium) wait(t testing.TB, expression, want string, ok func(string) bool) {
 	t.Helper()
-	err := harness.Poll(patience, func() error {
+	err := harness.Poll(waitTimeout, func() error {
 		got, err := c.evaluate(expression)
 		if err == nil && !ok(got) {
 			err = fmt.Errorf("it is %q", got)

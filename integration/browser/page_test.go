@@ -41,7 +41,7 @@ func (c *chromium) waitVerdict(t testing.TB, words ...string) {
 // error or one of an earlier success.
 func ask(t testing.TB, y *harness.Yakt, clientID string, req kmsg.Request) {
 	t.Helper()
-	harness.Eventually(t, patience, kmsg.NameForKey(req.Key()), func() error {
+	harness.Eventually(t, waitTimeout, kmsg.NameForKey(req.Key()), func() error {
 		conn, err := y.Dial(t.Context(), clientID)
 		if err != nil {
 			return err
@@ -82,7 +82,7 @@ func register(t testing.TB, y *harness.Yakt, id int, rack string) {
 	t.Helper()
 	body := fmt.Sprintf(`{"brokerId": %d, "brokerHost": "127.0.0.1", "brokerPort": %d, "rackId": %q}`,
 		id, 20000+id, rack)
-	harness.Eventually(t, patience, "register a broker", func() error {
+	harness.Eventually(t, waitTimeout, "register a broker", func() error {
 		resp, err := y.Do("POST", "/register_broker", strings.NewReader(body))
 		if err != nil {
 			return err

@@ -35,7 +35,7 @@ func TestPageShowsSizesAndEffectiveConfigsOfRealBrokers(t *testing.T) {
 	ask(t, y, "test", topics(102, "audit", "visits"))
 
 	producer, err := kgo.NewClient(kgo.SeedBrokers(first.Addr), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.UnknownTopicRetries(-1), kgo.RecordDeliveryTimeout(patience)) // The brokers may not know the topics yet.
+		kgo.UnknownTopicRetries(-1), kgo.RecordDeliveryTimeout(waitTimeout)) // The brokers may not know the topics yet.
 	check(t, err)
 	defer producer.Close()
 	check(t, producer.ProduceSync(t.Context(),

@@ -194,7 +194,7 @@ func (f *Follower) fetch(conn *Conn) error {
 	p := &resp.Topics[0].Partitions[0]
 	switch {
 	case p.ErrorCode != 0:
-		f.noteLeader(p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch)
+		f.recordLeader(p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch)
 		return errNotLeader
 	case p.SnapshotID.EndOffset >= 0:
 		return f.loadSnapshot(conn, records.SnapshotID{EndOffset: p.SnapshotID.EndOffset, Epoch: p.SnapshotID.Epoch})
@@ -213,8 +213,8 @@ func (f *Follower) fetch(conn *Conn) error {
 	return nil
 }
 
-// noteLeader takes the leader and the epoch from a response. The id is -1 during an election.
-func (f *Follower) noteLeader(id, epoch int32) {
+// recordLeader takes the leader and the epoch from a response. The id is -1 during an election.
+func (f *Follower) recordLeader(id, epoch int32) {
 	f.leaderEpoch = max(f.leaderEpoch, epoch)
 	if id > 0 {
 		f.leader.Store(id - 1)

@@ -269,7 +269,7 @@ func (c *cluster) acknowledged() []string {
 // commit waits until the quorum has taken a change.
 func (c *cluster) commit() {
 	c.t.Helper()
-	harness.Eventually(c.t, patience, "a change commits", c.createTopic)
+	harness.Eventually(c.t, waitTimeout, "a change commits", c.createTopic)
 }
 
 // keepChanging creates topics until check is called, which fails if a majority was not always ready.

@@ -43,8 +43,8 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-// patience guards against hangs.
-const patience = 8 * time.Minute
+// waitTimeout guards against hangs.
+const waitTimeout = 8 * time.Minute
 
 // shared holds what is built once for all tests.
 var shared string
@@ -123,7 +123,7 @@ func await(t *testing.T, name string, f func() error) {
 	t.Helper()
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
-	harness.Eventually(t, patience, name, func() error {
+	harness.Eventually(t, waitTimeout, name, func() error {
 		<-tick.C
 		return f()
 	})

@@ -52,7 +52,7 @@ func newOperator(t *testing.T) *operator {
 // try runs a script, and returns its standard output and error.
 func (o *operator) try(script string) (stdout, stderr string, err error) {
 	// Cleanups run scripts too, when the test's context has ended.
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	defer cancel()
 
 	cmd := o.rig.Command("sh", "-ec", o.exports+script)

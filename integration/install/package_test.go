@@ -43,7 +43,7 @@ func newMachine(t *testing.T) machine {
 		echo mounted; exec sleep infinity`
 	cmd := command("unshare", "--mount", "--propagation", "private", "sh", "-ec", script, "sh", harness.TempDir(t))
 	p := harness.StartProcess(t, "mounts", cmd)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if err := p.Output().WaitFor(ctx, func(text string) bool { return text == "mounted\n" }); err != nil {
 		t.Fatalf("cannot mount overlays: %v", err)
@@ -134,7 +134,7 @@ func (m machine) startService(t *testing.T, addr string) *harness.Yakt {
 		"setpriv", "--reuid", field("User"), "--regid", field("Group"), "--init-groups", "--no-new-privs",
 		"--pdeathsig", "keep", "env", "-i", "NOTIFY_SOCKET=" + socket, "sh", "-ec", script,
 	})...))
-	notices.SetDeadline(time.Now().Add(patience))
+	notices.SetDeadline(time.Now().Add(waitTimeout))
 	for notice := make([]byte, 4096); !strings.HasPrefix(string(notice), "READY=1"); {
 		if _, _, err := notices.ReadFrom(notice); err != nil {
 			t.Fatalf("the service has not reported readiness: %v", err)
@@ -205,7 +205,7 @@ func TestDropInTakesOverAsKafkasUser(t *testing.T) {
 	m.sh(t, dpkgInstall+artifact(t, platform+".deb"))
 	old := apache.Apache{Version: apache.Current, Voters: 1}.Start(t)
 	old.WaitInSync(t)
-	if err := old.Process(0).Stop(patience); err != nil && !strings.Contains(err.Error(), "exit status 143") {
+	if err := old.Process(0).Stop(waitTimeout); err != nil && !strings.Contains(err.Error(), "exit status 143") {
 		t.Fatal(err)
 	}
 	properties := filepath.Join(filepath.Dir(old.Dirs[0]), "controller.properties")

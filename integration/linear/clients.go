@@ -17,7 +17,7 @@ import (
 
 const (
 	requestTimeout = 1500 * time.Millisecond
-	retryPause     = 30 * time.Millisecond // after a failed attempt to connect
+	retryBackoff   = 30 * time.Millisecond // after a failed attempt to connect
 )
 
 // cluster is the state that clients and nemesis share.
@@ -95,7 +95,7 @@ func (c *cluster) client(seed uint64, id int) *client {
 
 // rest leaves the processors to others for a moment.
 func (c *client) rest(ctx context.Context) {
-	harness.Pause(ctx, time.Duration(c.rand.Int64N(int64(retryPause))))
+	harness.Pause(ctx, time.Duration(c.rand.Int64N(int64(retryBackoff))))
 }
 
 // disconnect closes the connection. A client that is not pinned goes to another node.
@@ -136,7 +136,7 @@ func (c *client) connect(ctx context.Context) bool {
 			break
 		}
 		if int(leader-1) == c.node {
-			in := c.leaderQuestion()
+			in := c.leaderOnlyRequest()
 			return !c.send(in, request("", in)).Unknown
 		}
 		c.disconnect()
@@ -146,8 +146,8 @@ func (c *client) connect(ctx context.Context) bool {
 	return false
 }
 
-// leaderQuestion returns a request that only the leader can answer and that changes nothing.
-func (c *client) leaderQuestion() model.Input {
+// leaderOnlyRequest returns a request that only the leader can answer and that changes nothing.
+func (c *client) leaderOnlyRequest() model.Input {
 	topic := model.Object{Type: model.Topic, Name: c.topics.peek(c.rand)}
 	return model.Input{Kind: model.ValidateTopic, Partitions: 1, Object: topic}
 }
@@ -170,7 +170,7 @@ func (c *client) do(ctx context.Context, in model.Input, req kmsg.Request) model
 		if ctx.Err() != nil {
 			return model.Output{Unknown: true} // the history does not need it, because the client did not send it
 		}
-		harness.Pause(ctx, retryPause)
+		harness.Pause(ctx, retryBackoff)
 	}
 	return c.send(in, req)
 }
@@ -278,7 +278,7 @@ func (c *client) runBrokers(ctx context.Context) {
 		}
 		out := c.do(ctx, in, request(c.clusterID, in))
 		if out.Unknown || out.Code != 0 {
-			harness.Pause(ctx, 5*retryPause) // another process holds the id
+			harness.Pause(ctx, 5*retryBackoff) // another process holds the id
 			continue
 		}
 		epoch := out.Epoch
@@ -329,13 +329,13 @@ func (c *client) probe(ctx context.Context, maxRest time.Duration) {
 	c.pinned = true
 	for ctx.Err() == nil {
 		if !c.connect(ctx) {
-			harness.Pause(ctx, 10*retryPause)
+			harness.Pause(ctx, 10*retryBackoff)
 			continue
 		}
 		harness.Pause(ctx, time.Duration(c.rand.Int64N(int64(maxRest))))
-		in := c.leaderQuestion()
+		in := c.leaderOnlyRequest()
 		if c.do(ctx, in, request("", in)).Unknown {
-			harness.Pause(ctx, 5*retryPause)
+			harness.Pause(ctx, 5*retryBackoff)
 		}
 	}
 }

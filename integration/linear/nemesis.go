@@ -66,7 +66,7 @@ var faults = []fault{
 	}},
 	{name: "shut the leader down", tolerated: true, start: func(n *nemesis, leader int) (func() error, error) {
 		err := n.quorum.Nodes[leader].Process().Stop(time.Minute)
-		n.noteExit(leader)
+		n.recordExit(leader)
 		return n.launcher(leader), err
 	}},
 	{name: "freeze the leader", tolerated: true, start: func(n *nemesis, leader int) (func() error, error) {
@@ -203,11 +203,11 @@ func (n *nemesis) follower(leader int) int { return (leader + 1 + n.rand.IntN(2)
 
 func (n *nemesis) kill(i int) {
 	n.quorum.Nodes[i].Kill()
-	n.noteExit(i)
+	n.recordExit(i)
 }
 
-// noteExit notes the end of a process and keeps its log.
-func (n *nemesis) noteExit(i int) {
+// recordExit records the end of a process and keeps its log.
+func (n *nemesis) recordExit(i int) {
 	n.nodeRestarts[i].Add(1)
 	n.outputs[i] = append(n.outputs[i], n.quorum.Nodes[i].Process().Output().String())
 }

@@ -80,7 +80,7 @@ func (c *client) read(ctx context.Context, all *images) {
 	var nextImage time.Duration
 	for ctx.Err() == nil {
 		if !c.connect(ctx) {
-			harness.Pause(ctx, 10*retryPause)
+			harness.Pause(ctx, 10*retryBackoff)
 			continue
 		}
 		if view == nil || view.restarts != c.restarts {
@@ -88,13 +88,13 @@ func (c *client) read(ctx context.Context, all *images) {
 		}
 		if err := c.readTopics(view); err != nil {
 			c.disconnect()
-			harness.Pause(ctx, retryPause)
+			harness.Pause(ctx, retryBackoff)
 		}
 		if now := c.now(); now > nextImage && c.conn != nil {
 			nextImage = now + imageInterval
 			c.readImage(view, all)
 		}
-		harness.Pause(ctx, retryPause)
+		harness.Pause(ctx, retryBackoff)
 	}
 }
 

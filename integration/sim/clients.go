@@ -86,7 +86,7 @@ func (k *call) submit() {
 	w, n := k.conn.w, k.node
 	w.tracef("%s #%d: to node %d: %v", k.conn.name, k.serial, n.id, requestText{k.request})
 	if h, ok := k.request.(*kmsg.BrokerHeartbeatRequest); ok {
-		n.noteHeartbeat(h)
+		n.recordHeartbeat(h)
 	}
 	if n.ctl.Active() {
 		w.histories.begin(k)

@@ -164,8 +164,8 @@ func (n *node) prober() func(context.Context, string, func(string, error)) {
 // mayAwait notes a reason for unclean elections to wait. A request in the writer prolongs that.
 func (n *node) mayAwait() { n.guesses.awaitsUntil = n.w.now + 2*n.w.pace.session }
 
-// noteTick ends the wait of unclean elections. A late tick prolongs all sessions.
-func (n *node) noteTick() {
+// recordTick ends the wait of unclean elections. A late tick prolongs all sessions.
+func (n *node) recordTick() {
 	g := &n.guesses
 	switch {
 	case g.awaitsUntil > 0 && n.w.now-g.lastTick > 2*time.Second:
@@ -210,8 +210,8 @@ func (n *node) checkEarlyFencing(key registration, inTransaction bool) {
 	}
 }
 
-// noteCrashes follows the brokers that were fenced early through a committed record.
-func (o *oracle) noteCrashes(now *image.Image, r records.Record, by author) {
+// recordCrashes follows the brokers that were fenced early through a committed record.
+func (o *oracle) recordCrashes(now *image.Image, r records.Record, by author) {
 	switch r := r.(type) {
 	case *records.BrokerRegistrationChange:
 		switch {

@@ -36,8 +36,8 @@ func (b *broker) noteVanished() {
 	}
 }
 
-// noteFetch notes that a Fetch has arrived. If no fencing can be on its way, the broker is back.
-func (b *broker) noteFetch(n *node) {
+// recordFetch records that a Fetch has arrived. If no fencing can be on its way, the broker is back.
+func (b *broker) recordFetch(n *node) {
 	idle := n == b.w.leader() && n.ctl.Active() && len(n.unreported) == 0 && len(n.log) == len(b.w.committed)
 	if idle && b.connection != nil {
 		b.w.life(b.processID).vanished = 0

@@ -393,7 +393,7 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "forget-the-suspension", // each new active controller queries a hung broker again
 		File: "controller/internal/brokers/brokergate/marks.go",
-		Old:  "return p.mark.stored || p.anyRepeatingLane",
+		Old:  "return p.suspension.stored || p.anyRepeatingLane",
 		New:  "return p.anyRepeatingLane",
 	}, "hung-disks-block-few-handlers"},
 }

@@ -104,7 +104,7 @@ func (b *broker) fetch() {
 		return
 	}
 	resp := n.answerFetch(b.connect(), b.id, b.fetchRequest())
-	b.noteFetch(n)
+	b.recordFetch(n)
 	b.handleFetch(n, resp)
 }
 

@@ -73,8 +73,8 @@ func (e *exposure) damaged(least damage) (count int) {
 	return count
 }
 
-// noteExposure follows a partition through a committed change.
-func (c *changeCheck) noteExposure(now *image.Image, clean bool) {
+// recordExposure follows a partition through a committed change.
+func (c *changeCheck) recordExposure(now *image.Image, clean bool) {
 	w, key := c.o.w, c.key()
 	past := w.pastOf(key)
 	past.minISR = min(cmp.Or(past.minISR, c.rules.minISR), c.rules.minISR, len(c.replicas))
@@ -86,7 +86,7 @@ func (c *changeCheck) noteExposure(now *image.Image, clean bool) {
 	if !c.before.HasLeader() && c.record.Leader >= 0 {
 		c.checkRecentReplicasAreAwaited()
 	}
-	c.noteDepartures(now)
+	c.recordDepartures(now)
 
 	switch {
 	case !clean && c.uncleanRequested():
@@ -106,8 +106,8 @@ func (c *changeCheck) noteExposure(now *image.Image, clean bool) {
 	}
 }
 
-// noteMinISR follows all partitions through a change of configs.
-func (w *world) noteMinISR(img *image.Image) {
+// recordMinISR follows all partitions through a change of configs.
+func (w *world) recordMinISR(img *image.Image) {
 	img.EachPartition(func(t *image.Topic, id int32, _ *image.Partition) bool {
 		past := w.pastOf(partitionKey{t.ID, id})
 		past.minISR = min(past.minISR, w.oracle.rulesOf(img, t.Name).minISR)

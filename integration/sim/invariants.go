@@ -12,9 +12,9 @@ import (
 // checkRecord checks a record before the oracle replays it on the image now. The record belongs to
 // an operation that begins at the offset start.
 func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start int64, by author) {
-	o.noteCrashes(now, r, by)
+	o.recordCrashes(now, r, by)
 	if o.w.ledger != nil {
-		o.w.noteBrokerChange(r, by)
+		o.w.recordBrokerChange(r, by)
 	}
 	if o.w.operator != nil {
 		o.w.operator.checkRecord(now, r, by)

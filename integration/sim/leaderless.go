@@ -59,8 +59,8 @@ func (n *node) checkIdle() {
 	})
 }
 
-// noteResult notes a result that the log reports to the controller.
-func (n *node) noteResult(err error) {
+// recordResult records a result that the log reports to the controller.
+func (n *node) recordResult(err error) {
 	if err != nil {
 		n.retry = retryUnknown
 	}

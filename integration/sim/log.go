@@ -110,7 +110,7 @@ func (n *node) stepSoon() {
 	n.once("step", max(d, n.busyUntil-n.w.now), func() {
 		for range n.w.upTo(3) {
 			more := n.ctl.Step()
-			n.noteSessions()
+			n.recordSessions()
 			n.checkPublished()
 			if !more {
 				n.checkIdle()
@@ -135,11 +135,11 @@ func (n *node) tickTimer() {
 func (n *node) tick() {
 	n.ctl.Tick()
 	n.w.runTasks()
-	n.noteTick()
+	n.recordTick()
 	if n.retry == retryAtTick {
 		n.retry = noRetry
 	}
-	n.noteSessions()
+	n.recordSessions()
 	n.checkPublished()
 	n.stepSoon()
 }
@@ -241,7 +241,7 @@ func (n *node) reportSoon() {
 			n.unreported = n.unreported[1:]
 			n.w.tracef("node %d: result of the append at %d of epoch %d: %v",
 				n.id, p.batch.BaseOffset(), p.batch.LeaderEpoch(), p.err)
-			n.noteResult(p.err)
+			n.recordResult(p.err)
 			p.done(p.err)
 			p.done = nil // releases memory
 			n.stepSoon()
@@ -331,7 +331,7 @@ func (n *node) Verify(result func(error)) {
 	n.verifying++
 	done := func(err error) {
 		n.verifying--
-		n.noteResult(err)
+		n.recordResult(err)
 		result(err)
 	}
 	if !n.leading {

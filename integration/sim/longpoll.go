@@ -69,7 +69,7 @@ func (b *broker) fetchAndWait() {
 			return
 		}
 		finish, _ := n.ctl.Begin(ctx, raftClient(b.id), req)
-		b.noteFetch(n)
+		b.recordFetch(n)
 		n.hold(req, func() {
 			resp, _ := finish() // an error only closes the connection
 			answer := resp.(*kmsg.FetchResponse)

@@ -35,8 +35,8 @@ func (w *world) pastOf(key partitionKey) *partitionPast {
 	return w.pasts[key]
 }
 
-// noteBrokerChange follows the brokers with records through a committed record.
-func (w *world) noteBrokerChange(r records.Record, by author) {
+// recordBrokerChange follows the brokers with records through a committed record.
+func (w *world) recordBrokerChange(r records.Record, by author) {
 	switch r := r.(type) {
 	case *records.RegisterBroker:
 		b := w.broker(r.BrokerID)
@@ -62,8 +62,8 @@ func (w *world) noteBrokerChange(r records.Record, by author) {
 	}
 }
 
-// notePast notes a change of a partition with records.
-func (c *changeCheck) notePast(now *image.Image) {
+// recordPast records a change of a partition with records.
+func (c *changeCheck) recordPast(now *image.Image) {
 	w := c.o.w
 	past := w.pastOf(c.key())
 	restarted := func(id int32) bool { return w.broker(id).restarted || report.IsCrashedLastMember(now, id) }

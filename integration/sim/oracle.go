@@ -217,7 +217,7 @@ func (o *oracle) replayOperations(e *entry) {
 		for _, r := range all[next : next+a.Records] {
 			offset := b.BaseOffset() + int64(next)
 			o.checkRecord(edit.View(), r, offset, op.start, a)
-			o.noteRecord(r, e, op)
+			o.observeRecord(r, e, op)
 			edit.Replay(r, offset)
 			next++
 		}
@@ -244,7 +244,7 @@ func (o *oracle) endOperation(op *operation) {
 	o.states = append(o.states, state{Image: o.head, api: op.api, removed: op.removed})
 	o.w.count("operation " + op.api)
 	if o.w.ledger != nil && strings.HasSuffix(op.api, "AlterConfigs") {
-		o.w.noteMinISR(o.head)
+		o.w.recordMinISR(o.head)
 		o.w.readCoverage(o.head)
 	}
 	if o.w.sick != nil {

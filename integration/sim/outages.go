@@ -81,7 +81,7 @@ var outageKinds = []outageKind{
 		if n := w.leader(); n != nil && w.unavailable() < 2 {
 			n.crash()
 			n.bootAfter(o.length)
-			w.noteNewController()
+			w.recordNewController()
 		}
 	}},
 	{"the active controller pauses", weights{Outages: 1}, 0, func(w *world, o outage) {
@@ -270,8 +270,8 @@ func (w *world) await(what string, missing func() string) {
 	}
 }
 
-// noteNewController gives the next active controller the time to notice again that a broker gets no metadata.
-func (w *world) noteNewController() {
+// recordNewController gives the next active controller the time to notice again that a broker gets no metadata.
+func (w *world) recordNewController() {
 	if slices.ContainsFunc(w.brokers, func(b *broker) bool { return b.starved }) {
 		w.hiddenUntil = max(w.hiddenUntil, w.now+untilStarving)
 	}

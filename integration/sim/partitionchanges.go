@@ -97,8 +97,8 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 	c.checkOrderOfDeaths(now)
 	if o.w.ledger != nil {
 		c.checkOrderOfExpiries(now)
-		c.notePast(now)
-		c.noteExposure(now, clean)
+		c.recordPast(now)
+		c.recordExposure(now, clean)
 		c.checkHeirsAreHeard()
 	}
 	if o.w.ledger != nil && !clean {

@@ -15,8 +15,8 @@ import (
 // recentSessions is the number of session timeouts for which a departure from an ISR counts.
 const recentSessions = 2
 
-// noteDepartures notes the replicas that a change takes out of such an ISR.
-func (c *changeCheck) noteDepartures(now *image.Image) {
+// recordDepartures records the replicas that a change takes out of such an ISR.
+func (c *changeCheck) recordDepartures(now *image.Image) {
 	w := c.o.w
 	past := w.pastOf(c.key())
 	if c.record.LeaderRecoveryState == image.Recovering {

@@ -24,7 +24,7 @@ func (w *world) followRemedies() {
 			return
 		case h.LeaderID < 0: // nothing else can be repaired
 			w.followCheck(checks[0])
-			w.noteNewController()
+			w.recordNewController()
 		case len(h.Partitions) > 0 && w.plot.IntN(4) > 0:
 			w.followWhy(h.Partitions[0].Topic, h.Partitions[0].Partition)
 		default:

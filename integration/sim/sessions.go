@@ -26,8 +26,8 @@ type registration struct {
 	epoch  int64
 }
 
-// noteHeartbeat notes a heartbeat that arrives.
-func (n *node) noteHeartbeat(h *kmsg.BrokerHeartbeatRequest) {
+// recordHeartbeat records a heartbeat that arrives.
+func (n *node) recordHeartbeat(h *kmsg.BrokerHeartbeatRequest) {
 	s := &n.sessions
 	if !s.active || !n.ctl.Active() {
 		return
@@ -42,8 +42,8 @@ func (n *node) noteHeartbeat(h *kmsg.BrokerHeartbeatRequest) {
 	}
 }
 
-// noteSessions notes expired sessions after each step and tick.
-func (n *node) noteSessions() {
+// recordSessions records expired sessions after each step and tick.
+func (n *node) recordSessions() {
 	s := &n.sessions
 	active := n.ctl.Active()
 	if active && !s.active {

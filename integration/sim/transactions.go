@@ -56,8 +56,8 @@ func (o *oracle) checkTransaction(e *entry, authors []author) {
 	}
 }
 
-// noteRecord adds a record to its operation. Some records begin or end a transaction.
-func (o *oracle) noteRecord(r records.Record, e *entry, op *operation) {
+// observeRecord adds a record to its operation. Some records begin or end a transaction.
+func (o *oracle) observeRecord(r records.Record, e *entry, op *operation) {
 	switch r := r.(type) {
 	case *records.Topic:
 		op.created = append(op.created, r)

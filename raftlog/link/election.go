@@ -86,18 +86,18 @@ type candidacy struct {
 
 // stand makes raft stand for election, and keeps other voters from doing so meanwhile.
 func (t *Transport) stand() {
-	t.noteCandidacy()
+	t.recordCandidacy()
 	t.Elect()
 }
 
 // standAfter is stand for a node that may have lost an election up to a term, and would still be its candidate.
 func (t *Transport) standAfter(term uint64) {
-	t.noteCandidacy()
+	t.recordCandidacy()
 	t.becomeFollower(term + 1)
 	t.Elect()
 }
 
-func (t *Transport) noteCandidacy() {
+func (t *Transport) recordCandidacy() {
 	_, epoch := t.node.LastLeader()
 	t.latestCandidacy.Store(&candidacy{after: epoch, began: time.Now()})
 }

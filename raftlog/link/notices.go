@@ -57,8 +57,8 @@ func (t *Transport) AnnounceCommit(index uint64) {
 	}
 }
 
-// noteRequest takes a request that leaves in a pipeline. It replaces the pipeline's notice by one that follows it.
-func (n *commitNotices) noteRequest(p *pipeline, req *raft.AppendEntriesRequest) {
+// recordRequest takes a request that leaves in a pipeline. It replaces the pipeline's notice by one that follows it.
+func (n *commitNotices) recordRequest(p *pipeline, req *raft.AppendEntriesRequest) {
 	notice := noticeAfter(req)
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -117,7 +117,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest,
 
 // send puts a request on the wire. The caller holds the token.
 func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	p.transport.notices.noteRequest(p, req)
+	p.transport.notices.recordRequest(p, req)
 	future, err := p.AppendPipeline.AppendEntries(req, resp)
 	if err != nil {
 		return nil, err

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// transferMark precedes the successor's server id in a heartbeat that announces a transfer. The
+	// transferPrefix precedes the successor's server id in a heartbeat that announces a transfer. The
 	// announcement uses the Leader field, which raft ignores if the header has the leader's address.
-	transferMark = "transfer to "
+	transferPrefix = "transfer to "
 
 	// votesWithoutAnnouncement is the number of votes that a successor gets anyway: its own and the leader's.
 	votesWithoutAnnouncement = 2
@@ -123,16 +123,16 @@ func (t *Transport) withAnnouncement(heartbeat *raft.AppendEntriesRequest) (*raf
 	}
 
 	marked := *heartbeat
-	//lint:ignore SA1019 the field is free because it is deprecated, see transferMark
-	marked.Leader = []byte(transferMark + string(a.successor))
+	//lint:ignore SA1019 the field is free because it is deprecated, see transferPrefix
+	marked.Leader = []byte(transferPrefix + string(a.successor))
 	return &marked, a
 }
 
 // noteAnnouncement stores the announcement in a request of the leader, if it has one. It is called after raft has
 // accepted the request. Before that, raft may not know the term yet.
 func (t *Transport) noteAnnouncement(req *raft.AppendEntriesRequest) {
-	//lint:ignore SA1019 the field is free because it is deprecated, see transferMark
-	successor, marked := strings.CutPrefix(string(req.Leader), transferMark)
+	//lint:ignore SA1019 the field is free because it is deprecated, see transferPrefix
+	successor, marked := strings.CutPrefix(string(req.Leader), transferPrefix)
 	if marked {
 		t.transfer.Store(&announcement{successor: raft.ServerID(successor), term: req.Term})
 	}

@@ -22,19 +22,19 @@ import (
 )
 
 const (
-	// handBackNote is the file that stores a HandBack.
-	handBackNote = "handed-back.json"
+	// rollbackFile is the file that stores a Rollback.
+	rollbackFile = "handed-back.json"
 	// stageFolder is the folder in Apache's directory that has its new files, until they have moved up.
 	stageFolder = ".yakt-back"
 
-	// TakeOverNote is the note of --take-over in Apache's directory.
-	TakeOverNote = "take-over.json"
+	// TakeOverFile is the note of --take-over in Apache's directory.
+	TakeOverFile = "take-over.json"
 	// InnerFolder has YAKt's files inside Apache's directory, which is the only place that is sure to
 	// be writable and on the same volume.
 	InnerFolder = "yakt"
 )
 
-// HandBack is the part of one node in the hand-back of a running quorum. It is stored as a note (see notes.go) in
+// Rollback is the part of one node in the hand-back of a running quorum. It is stored as a note (see notes.go) in
 // the data directory, and each step can be interrupted and repeated:
 //
 //  1. Begin writes the note. No node starts on the data directory from then on.
@@ -45,14 +45,14 @@ const (
 //
 // Combined nodes, which are broker and controller in one process, have the log already. So for them Finish only seals.
 // The caller waits with that until Apache leads.
-type HandBack struct {
+type Rollback struct {
 	// Cluster is the cluster id.
 	Cluster string `json:"cluster"`
 	// Node is the id of this node, and of the Apache controller that replaces it.
 	Node int32 `json:"node"`
 	// Directory is the directory id of YAKt's data directory.
 	Directory string `json:"directoryId"`
-	// Entry is the last entry of the quorum. records.ParseHandBack reads it.
+	// Entry is the last entry of the quorum. records.ParseRollback reads it.
 	Entry []byte `json:"entry"`
 	// ApacheDir is the directory on which Apache's controller will start.
 	ApacheDir string `json:"apacheDir"`
@@ -76,31 +76,31 @@ type HandBack struct {
 	EpochInLog bool `json:"epochInLog,omitempty"`
 
 	fs vfs.FS
-	// noteDir is the directory with the note: the data directory, or its InnerFolder if InPlace is set.
-	noteDir string
+	// stateDir is the directory with the note: the data directory, or its InnerFolder if InPlace is set.
+	stateDir string
 }
 
-// NewHandBack returns the hand-back of a running node, and changes nothing. Without apacheDir, the
+// NewRollback returns the hand-back of a running node, and changes nothing. Without apacheDir, the
 // data directory becomes Apache's.
-func NewHandBack(dataDir, apacheDir string, id store.Identity) *HandBack {
-	return newHandBack(vfs.Default, absolute(dataDir), absoluteOrEmpty(apacheDir), id)
+func NewRollback(dataDir, apacheDir string, id store.Identity) *Rollback {
+	return newRollback(vfs.Default, absolute(dataDir), absoluteOrEmpty(apacheDir), id)
 }
 
-func newHandBack(fs vfs.FS, dataDir, apacheDir string, id store.Identity) *HandBack {
-	h := &HandBack{
+func newRollback(fs vfs.FS, dataDir, apacheDir string, id store.Identity) *Rollback {
+	h := &Rollback{
 		Cluster:   id.Cluster,
 		Node:      id.Node,
 		Directory: id.Directory.String(),
 		ApacheDir: apacheDir,
 		fs:        fs,
-		noteDir:   dataDir,
+		stateDir:  dataDir,
 	}
 
 	inPlace := apacheDir == "" || resolved(apacheDir) == resolved(dataDir)
 	if inPlace {
 		h.ApacheDir = dataDir
 		h.InPlace = true
-		h.noteDir = fs.PathJoin(dataDir, InnerFolder)
+		h.stateDir = fs.PathJoin(dataDir, InnerFolder)
 	}
 	return h
 }
@@ -113,27 +113,27 @@ func absoluteOrEmpty(dir string) string {
 	return absolute(dir)
 }
 
-// ReadHandBack returns the hand-back that has begun in a data directory, or nil. apacheDir is where
+// ReadRollback returns the hand-back that has begun in a data directory, or nil. apacheDir is where
 // the settings expect Apache's directory at present, or empty.
-func ReadHandBack(dataDir, apacheDir string) (*HandBack, error) {
-	return readHandBack(vfs.Default, absolute(dataDir), absoluteOrEmpty(apacheDir))
+func ReadRollback(dataDir, apacheDir string) (*Rollback, error) {
+	return readRollback(vfs.Default, absolute(dataDir), absoluteOrEmpty(apacheDir))
 }
 
-func readHandBack(fs vfs.FS, dataDir, apacheDir string) (*HandBack, error) {
-	noteDir, found := findHandBackNote(fs, dataDir)
+func readRollback(fs vfs.FS, dataDir, apacheDir string) (*Rollback, error) {
+	stateDir, found := findRollbackFile(fs, dataDir)
 	if !found {
 		return nil, nil
 	}
-	h, err := readHandBackNote(fs, noteDir)
+	h, err := readRollbackFile(fs, stateDir)
 	if err != nil {
 		return nil, err
 	}
 
 	// The note has the path of Apache's directory from the time when it was written. The present path is better.
-	inInnerFolder := noteDir != dataDir
+	inInnerFolder := stateDir != dataDir
 	switch {
 	case h.InPlace:
-		h.ApacheDir = fs.PathDir(noteDir)
+		h.ApacheDir = fs.PathDir(stateDir)
 	case inInnerFolder && resolved(h.ApacheDir) != resolved(dataDir):
 		// The folder is the data directory of another node, whose hand-back has nothing to do with dataDir.
 		return nil, nil
@@ -143,18 +143,18 @@ func readHandBack(fs vfs.FS, dataDir, apacheDir string) (*HandBack, error) {
 	return h, nil
 }
 
-// findHandBackNote returns the directory with the note of a hand-back: the data directory, or else its InnerFolder.
-func findHandBackNote(fs vfs.FS, dataDir string) (noteDir string, found bool) {
+// findRollbackFile returns the directory with the note of a hand-back: the data directory, or else its InnerFolder.
+func findRollbackFile(fs vfs.FS, dataDir string) (stateDir string, found bool) {
 	// In the data directory itself, only a note that is certainly missing counts as none. After any other error, the
 	// attempt to read it reports the problem.
-	if _, err := fs.Stat(fs.PathJoin(dataDir, handBackNote)); !isMissing(err) {
+	if _, err := fs.Stat(fs.PathJoin(dataDir, rollbackFile)); !isMissing(err) {
 		return dataDir, true
 	}
 
 	// The inner folder's name may also be that of an unrelated file, or of another user's folder. Any other error may
 	// hide a note, and must not let the node start on a log that it has handed back.
 	inner := fs.PathJoin(dataDir, InnerFolder)
-	_, err := fs.Stat(fs.PathJoin(inner, handBackNote))
+	_, err := fs.Stat(fs.PathJoin(inner, rollbackFile))
 	isUnrelated := errors.Is(err, syscall.ENOTDIR) || errors.Is(err, os.ErrPermission)
 	if isMissing(err) || isUnrelated {
 		return "", false
@@ -162,18 +162,18 @@ func findHandBackNote(fs vfs.FS, dataDir string) (noteDir string, found bool) {
 	return inner, true
 }
 
-// readHandBackNote reads the note in a directory. It checks the directory id and the last entry, so that other methods
+// readRollbackFile reads the note in a directory. It checks the directory id and the last entry, so that other methods
 // can parse them without a check.
-func readHandBackNote(fs vfs.FS, noteDir string) (*HandBack, error) {
-	path := fs.PathJoin(noteDir, handBackNote)
-	h := &HandBack{fs: fs, noteDir: noteDir}
-	if err := readNote(fs, path, h); err != nil {
+func readRollbackFile(fs vfs.FS, stateDir string) (*Rollback, error) {
+	path := fs.PathJoin(stateDir, rollbackFile)
+	h := &Rollback{fs: fs, stateDir: stateDir}
+	if err := readStateFile(fs, path, h); err != nil {
 		return nil, err
 	}
 
 	_, err := records.ParseUUID(h.Directory)
-	if err != nil || records.ParseHandBack(h.Entry) == nil {
-		return nil, fmt.Errorf("%s is damaged; %s", path, adviceOnDamagedNote(handBackNote))
+	if err != nil || records.ParseRollback(h.Entry) == nil {
+		return nil, fmt.Errorf("%s is damaged; %s", path, adviceOnDamagedStateFile(rollbackFile))
 	}
 	return h, nil
 }
@@ -191,25 +191,25 @@ func ApacheDirectoryID(of records.UUID) records.UUID {
 }
 
 // apacheIdentity returns the content of Apache's new meta.properties.
-func (h *HandBack) apacheIdentity() store.Identity {
+func (h *Rollback) apacheIdentity() store.Identity {
 	own, _ := records.ParseUUID(h.Directory) // It comes from a valid id, or from a note that has been checked.
 	return store.Identity{Cluster: h.Cluster, Node: h.Node, Directory: ApacheDirectoryID(own)}
 }
 
 // dataDir returns the directory on which the node has run.
-func (h *HandBack) dataDir() string {
+func (h *Rollback) dataDir() string {
 	if h.InPlace {
 		return h.ApacheDir
 	}
-	return h.noteDir
+	return h.stateDir
 }
 
-// updateNote stores a change in the note, and only then makes it in h. So after a failed write, a retry in the same
+// updateStateFile stores a change in the note, and only then makes it in h. So after a failed write, a retry in the same
 // process does not skip a step that the disk knows nothing of.
-func (h *HandBack) updateNote(change func(next *HandBack)) error {
+func (h *Rollback) updateStateFile(change func(next *Rollback)) error {
 	next := *h
 	change(&next)
-	if err := writeNote(h.fs, h.fs.PathJoin(h.noteDir, handBackNote), &next); err != nil {
+	if err := writeStateFile(h.fs, h.fs.PathJoin(h.stateDir, rollbackFile), &next); err != nil {
 		return err
 	}
 	*h = next
@@ -217,26 +217,26 @@ func (h *HandBack) updateNote(change func(next *HandBack)) error {
 }
 
 // Begin notes that the quorum has committed its last entry. The node may still run.
-func (h *HandBack) Begin(last *records.HandBack) error {
+func (h *Rollback) Begin(last *records.Rollback) error {
 	// Combined nodes have directories of their own. So none is written here, and the data directory stays as it is.
 	if h.Combined {
-		h.noteDir = h.dataDir()
+		h.stateDir = h.dataDir()
 		h.InPlace = false
 		h.ApacheDir = ""
 	}
 
-	if err := store.MakeDir(h.fs, h.noteDir); err != nil {
+	if err := store.MakeDir(h.fs, h.stateDir); err != nil {
 		return err
 	}
-	return h.updateNote(func(next *HandBack) { next.Entry = last.Entry() })
+	return h.updateStateFile(func(next *Rollback) { next.Entry = last.Entry() })
 }
 
 // Log reads Apache's directory without a lock, so that its controller can start at any moment.
-func (h *HandBack) Log() (*Apache, error) { return readApache(h.fs, h.ApacheDir) }
+func (h *Rollback) Log() (*Apache, error) { return readApache(h.fs, h.ApacheDir) }
 
 // ApacheHasRun reports whether Apache's controller has started on its directory since the hand-back.
 // It takes no lock, so it cannot disturb such a start.
-func (h *HandBack) ApacheHasRun() bool {
+func (h *Rollback) ApacheHasRun() bool {
 	// With combined nodes, the caller only finishes once they lead.
 	if h.Combined {
 		return h.Done
@@ -256,12 +256,12 @@ func (h *HandBack) ApacheHasRun() bool {
 	// after the hand-back, or if it has reached the epoch in which Apache's new quorum starts.
 	epoch, _ := h.apacheEpoch() // It is 0 after an error.
 	reused := h.Done && id.Cluster != h.Cluster
-	return reused || epoch >= records.ParseHandBack(h.Entry).Epoch
+	return reused || epoch >= records.ParseRollback(h.Entry).Epoch
 }
 
 // Clear removes the files of the sealed data directory, so that a node can take over again. It
 // refuses while Apache's controller runs.
-func (h *HandBack) Clear() error {
+func (h *Rollback) Clear() error {
 	// YAKt's log must not be removed before Apache has it.
 	if err := h.Finish(); err != nil {
 		return err
@@ -280,17 +280,17 @@ func (h *HandBack) Clear() error {
 
 // removeNodeFiles removes all that the node has written, and leaves the files of the operator. The note goes last, so
 // that no node starts on the rest after an interruption, and Clear can be repeated.
-func (h *HandBack) removeNodeFiles() error {
-	names, err := h.fs.List(h.noteDir)
+func (h *Rollback) removeNodeFiles() error {
+	names, err := h.fs.List(h.stateDir)
 	if err != nil {
 		return err
 	}
 
 	nodeFiles := slices.DeleteFunc(names, func(name string) bool { return !isNodeFile(name) })
-	if err := removeNames(h.fs, h.noteDir, nodeFiles); err != nil {
+	if err := removeNames(h.fs, h.stateDir, nodeFiles); err != nil {
 		return err
 	}
-	return removeNames(h.fs, h.noteDir, []string{handBackNote + tmpSuffix, handBackNote})
+	return removeNames(h.fs, h.stateDir, []string{rollbackFile + tmpSuffix, rollbackFile})
 }
 
 // nodeFileNames has the fixed names in a data directory, apart from the note of the hand-back. docs/design/formats.md

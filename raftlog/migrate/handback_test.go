@@ -28,14 +28,14 @@ type layout struct {
 	missed       bool // the node lacks the entry
 
 	id   store.Identity
-	last *records.HandBack
+	last *records.Rollback
 }
 
 // prepare returns a disk with the node, and the sealed directory "old" from which it came.
 func (l *layout) prepare(t *testing.T) *vfs.MemFS {
 	t.Helper()
 	disk := after(t, newApache(t, ""), func(fs vfs.FS) error {
-		return errors.Join(moveIn(fs, "old", "yakt"), writeText(fs, "old/"+TakeOverNote, "{}"),
+		return errors.Join(moveIn(fs, "old", "yakt"), writeText(fs, "old/"+TakeOverFile, "{}"),
 			writeText(fs, "yakt/security.json", "{}"), renamePath(fs, "yakt", l.data))
 	})
 	l.end(t, disk)
@@ -51,12 +51,12 @@ func (l *layout) end(t *testing.T, fs vfs.FS) {
 	}
 	l.id = store.Identity{Cluster: d.ClusterID(), Node: 1, Directory: d.Self().DirectoryID}
 	voters := []records.Voter{{ID: 1, DirectoryID: ApacheDirectoryID(l.id.Directory)}, {ID: 2}, {ID: 3}}
-	l.last, err = records.NewHandBack(d.EndOffset(), d.Epoch(), records.Restoration{Time: time.Now()}, voters)
+	l.last, err = records.NewRollback(d.EndOffset(), d.Epoch(), records.Restoration{Time: time.Now()}, voters)
 	check(t, err, d.Close())
 	entry := l.last.Entry()
 	if l.missed { // its log ends with YAKt's voters
 		voters[0].DirectoryID = l.id.Directory
-		own, err := records.NewHandBack(d.EndOffset(), d.Epoch(), records.Restoration{}, voters)
+		own, err := records.NewRollback(d.EndOffset(), d.Epoch(), records.Restoration{}, voters)
 		check(t, err)
 		entry = own.Last
 	}
@@ -74,10 +74,10 @@ func check(t *testing.T, errs ...error) {
 }
 
 // start does what a node does at its start, if its peers tell it of the entry.
-func (l *layout) start(fs vfs.FS) (*HandBack, error) {
-	h, err := readHandBack(fs, l.data, l.apache)
+func (l *layout) start(fs vfs.FS) (*Rollback, error) {
+	h, err := readRollback(fs, l.data, l.apache)
 	if h == nil && err == nil {
-		h = newHandBack(fs, l.data, l.apache, l.id)
+		h = newRollback(fs, l.data, l.apache, l.id)
 		err = h.Begin(l.last)
 	}
 	if err != nil {
@@ -86,7 +86,7 @@ func (l *layout) start(fs vfs.FS) (*HandBack, error) {
 	return h, h.Finish()
 }
 
-func (l *layout) handBack(fs vfs.FS) error {
+func (l *layout) rollback(fs vfs.FS) error {
 	_, err := l.start(fs)
 	return err
 }
@@ -106,13 +106,13 @@ func (l *layout) checkApache(t *testing.T, at string, fs vfs.FS) {
 		a.Voters == nil || len(a.Voters.Voters) != 3 || (a.Voters.Voters[0].DirectoryID == id.Directory) == l.missed {
 		t.Errorf("%s: Apache has %+v and %+v: %v, %v", at, id, a, err, idErr)
 	}
-	for _, name := range []string{TakeOverNote, movedFile, store.DatabaseDir, "security.json"} {
+	for _, name := range []string{TakeOverFile, movedFile, store.DatabaseDir, "security.json"} {
 		if found, _ := store.Exists(fs, fs.PathJoin(l.apache, name)); found {
 			t.Errorf("%s: Apache's directory has %s", at, name)
 		}
 	}
-	h, err := readHandBack(fs, l.data, l.apache)
-	if h == nil || !mentionsSeal(store.CheckSealed(fs, h.noteDir)) || starts(fs, h.noteDir) {
+	h, err := readRollback(fs, l.data, l.apache)
+	if h == nil || !mentionsSeal(store.CheckSealed(fs, h.stateDir)) || starts(fs, h.stateDir) {
 		t.Errorf("%s: YAKt's directory is not sealed: %v", at, err)
 	}
 }
@@ -143,7 +143,7 @@ func TestCrashedHandBackIsFinishedAtTheNextStart(t *testing.T) {
 	tier.Gate(t)
 	for name, l := range layouts() {
 		t.Run(name, func(t *testing.T) {
-			crashes := crashEverywhere(t, l.prepare(t), l.handBack, func(at string, crashed func() *vfs.MemFS) {
+			crashes := crashEverywhere(t, l.prepare(t), l.rollback, func(at string, crashed func() *vfs.MemFS) {
 				for range 2 {
 					fs := crashed()
 					ran := l.apacheStarts(fs)
@@ -184,7 +184,7 @@ func TestFailedHandBackCanBeRetried(t *testing.T) {
 				}
 				return nil
 			}))
-			h := newHandBack(fs, l.data, l.apache, l.id)
+			h := newRollback(fs, l.data, l.apache, l.id)
 			if h.Begin(l.last) != nil {
 				check(t, h.Begin(l.last))
 			}
@@ -206,14 +206,14 @@ func TestFailedSealBesideCombinedNodesIsRepeated(t *testing.T) {
 		}
 		return nil
 	}))
-	h := newHandBack(full, l.data, "", l.id)
+	h := newRollback(full, l.data, "", l.id)
 	h.Combined = true
 	check(t, h.Begin(l.last))
 	if err := h.Finish(); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("got %v, want a full disk", err)
 	}
 
-	h, err := readHandBack(disk, l.data, "")
+	h, err := readRollback(disk, l.data, "")
 	check(t, err)
 	for range 2 {
 		check(t, h.Finish())
@@ -229,12 +229,12 @@ func TestFailedSealBesideCombinedNodesIsRepeated(t *testing.T) {
 
 func TestCrashedClearIsRepeated(t *testing.T) {
 	for name, l := range layouts() {
-		disk := after(t, l.prepare(t), l.handBack)
+		disk := after(t, l.prepare(t), l.rollback)
 		l.runApache(t, disk)
-		h, err := readHandBack(disk, l.data, l.apache)
-		check(t, err, writeText(disk, h.noteDir+"/notes.txt", "of the operator"))
+		h, err := readRollback(disk, l.data, l.apache)
+		check(t, err, writeText(disk, h.stateDir+"/notes.txt", "of the operator"))
 		clear := func(fs vfs.FS) error {
-			h, err := readHandBack(fs, l.data, l.apache)
+			h, err := readRollback(fs, l.data, l.apache)
 			if h == nil {
 				return err
 			}
@@ -244,7 +244,7 @@ func TestCrashedClearIsRepeated(t *testing.T) {
 			for range 2 {
 				fs := crashed()
 				err := clear(fs)
-				if left, _ := fs.List(h.noteDir); err != nil || !slices.Equal(left, []string{"notes.txt"}) ||
+				if left, _ := fs.List(h.stateDir); err != nil || !slices.Equal(left, []string{"notes.txt"}) ||
 					!l.apacheStarts(fs) {
 					t.Errorf("%s, crash at %s: %v are left: %v", name, at, left, err)
 				}
@@ -276,11 +276,11 @@ func TestHandBackLeavesOtherLogsAlone(t *testing.T) {
 		disk := l.prepare(t)
 		kept := "other/" + store.MetadataDir + "/kept"
 		check(t, store.MakeDir(disk, disk.PathDir(kept)), writeText(disk, kept, ""), write(disk))
-		_, err := newHandBack(disk, l.data, l.apache, l.id).Check(l.last.Last.LeaderEpoch(), 0)
+		_, err := newRollback(disk, l.data, l.apache, l.id).Check(l.last.Last.LeaderEpoch(), 0)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the rehearsal has %v, want %s", err, want)
 		}
-		err = l.handBack(disk)
+		err = l.rollback(disk)
 		if found, _ := store.Exists(disk, kept); !found || (err == nil) != (want == "newer than this quorum") {
 			t.Errorf("%s: kept %t, %v", want, found, err)
 		}
@@ -292,7 +292,7 @@ func TestHandBackLeavesOtherLogsAlone(t *testing.T) {
 func TestOnlyAWholeLogCanBeElected(t *testing.T) {
 	handedBack := func(name string) *Apache {
 		l := layouts()[name]
-		a, err := readApache(after(t, l.prepare(t), l.handBack), l.apache)
+		a, err := readApache(after(t, l.prepare(t), l.rollback), l.apache)
 		check(t, err)
 		return a
 	}
@@ -316,7 +316,7 @@ func TestOnlyAWholeLogCanBeElected(t *testing.T) {
 func TestFirstEpochOutlivesQuorumState(t *testing.T) {
 	l := layouts()["inside"]
 	disk := l.prepare(t)
-	h := newHandBack(disk, l.data, l.apache, l.id)
+	h := newRollback(disk, l.data, l.apache, l.id)
 	h.EpochInLog = true
 	check(t, h.Begin(l.last), h.Finish())
 
@@ -348,7 +348,7 @@ func TestLogWithoutVotersIsNotHandedBack(t *testing.T) {
 	l := layouts()["beside"]
 	l.prepare(t)
 	disk := after(t, newApache(t, ""), func(fs vfs.FS) error { return moveIn(fs, "old", l.data) })
-	if err := l.handBack(disk); err == nil || !strings.Contains(err.Error(), "had formed") || l.apacheStarts(disk) {
+	if err := l.rollback(disk); err == nil || !strings.Contains(err.Error(), "had formed") || l.apacheStarts(disk) {
 		t.Error(err)
 	}
 }
@@ -362,11 +362,11 @@ func TestRehearsalNeedsSpaceAndPermission(t *testing.T) {
 		}
 		return nil
 	}))
-	if _, err := newHandBack(readOnly, l.data, l.apache, l.id).Check(l.last.Last.LeaderEpoch(), 0); !errors.Is(err, syscall.EROFS) {
+	if _, err := newRollback(readOnly, l.data, l.apache, l.id).Check(l.last.Last.LeaderEpoch(), 0); !errors.Is(err, syscall.EROFS) {
 		t.Error(err)
 	}
 	dir := t.TempDir()
-	h := NewHandBack(dir, filepath.Join(dir, "new", "kafka"), l.id)
+	h := NewRollback(dir, filepath.Join(dir, "new", "kafka"), l.id)
 	if _, err := h.Check(1, 1<<60); err == nil || !strings.Contains(err.Error(), "free some space") {
 		t.Error(err)
 	}
@@ -390,7 +390,7 @@ func TestRootHandsBackToTheOwnerOfApachesFiles(t *testing.T) {
 	check(t, os.Rename(filepath.Join(dir, "yakt"), l.data), os.WriteFile(filepath.Join(l.apache, lockFile), nil, 0o600),
 		os.Chown(filepath.Join(l.apache, store.SealedFile), kafka, kafka))
 	l.end(t, vfs.Default)
-	check(t, l.handBack(vfs.Default))
+	check(t, l.rollback(vfs.Default))
 	l.checkApache(t, "as root", vfs.Default)
 	check(t, filepath.Walk(l.apache, func(path string, info os.FileInfo, err error) error {
 		if o, _ := ownerOf(info); err == nil && path != l.apache && o != (owner{uid: kafka, gid: kafka}) {

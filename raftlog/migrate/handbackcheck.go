@@ -1,6 +1,6 @@
 package migrate
 
-// This file rehearses a hand-back (see HandBack) on a running node. Once the quorum has committed its last entry, YAKt
+// This file rehearses a hand-back (see Rollback) on a running node. Once the quorum has committed its last entry, YAKt
 // commits nothing more, and there is no undo. So all that could keep the node from writing the directory of Apache's
 // controller is checked before: whose log is there, the permissions, the lock and the free space.
 
@@ -25,7 +25,7 @@ const mebibyte = 1 << 20
 
 // Check returns an error if Finish would fail for a running node in this epoch, whose log and
 // checkpoints have this size. It also returns the user who will own Apache's directory. It leaves no files.
-func (h *HandBack) Check(epoch int32, size int64) (user string, err error) {
+func (h *Rollback) Check(epoch int32, size int64) (user string, err error) {
 	kafkaUser, err := h.apacheOwner()
 	if err != nil {
 		return "", err
@@ -70,7 +70,7 @@ func (h *HandBack) Check(epoch int32, size int64) (user string, err error) {
 }
 
 // checkWritable creates a folder in dir and removes it again.
-func (h *HandBack) checkWritable(dir string) error {
+func (h *Rollback) checkWritable(dir string) error {
 	// The name has the node id, because the directories of several nodes may share a parent.
 	probe := h.fs.PathJoin(dir, fmt.Sprint(stageFolder, "-", h.Node))
 
@@ -86,7 +86,7 @@ func (h *HandBack) checkWritable(dir string) error {
 
 // checkFreeSpace returns an error if the disk of dir lacks the room for a log of this size and the reserve. A disk
 // whose free space cannot be read passes.
-func (h *HandBack) checkFreeSpace(dir string, size int64) error {
+func (h *Rollback) checkFreeSpace(dir string, size int64) error {
 	needed := uint64(size + size/spareFraction + spareBytes)
 	usage, err := h.fs.GetDiskUsage(dir)
 	if err != nil || usage.AvailBytes >= needed {
@@ -99,7 +99,7 @@ func (h *HandBack) checkFreeSpace(dir string, size int64) error {
 }
 
 // nearestExistingDir returns Apache's directory, or else the closest one above it that exists.
-func (h *HandBack) nearestExistingDir() string {
+func (h *Rollback) nearestExistingDir() string {
 	dir := h.ApacheDir
 	for {
 		parent := h.fs.PathDir(dir)
@@ -115,7 +115,7 @@ func (h *HandBack) nearestExistingDir() string {
 // Apache Kafka with this cluster id and node id. It returns the epoch of that log, or 0 if there is none.
 //
 // Finish calls it too, because a node that was down has missed the rehearsal.
-func (h *HandBack) checkApacheDir() (epoch int32, err error) {
+func (h *Rollback) checkApacheDir() (epoch int32, err error) {
 	// The directory then has this node's own files, which move aside.
 	if h.InPlace {
 		return 0, nil
@@ -154,7 +154,7 @@ func (h *HandBack) checkApacheDir() (epoch int32, err error) {
 
 // apacheEpoch returns the epoch in the file quorum-state of Apache's directory, or else the last one in its log. It is
 // 0 without both.
-func (h *HandBack) apacheEpoch() (int32, error) {
+func (h *Rollback) apacheEpoch() (int32, error) {
 	existing := &Apache{fs: h.fs, logDir: h.fs.PathJoin(h.ApacheDir, store.MetadataDir)}
 	if err := existing.readQuorumState(); err != nil || existing.Epoch != 0 {
 		return existing.Epoch, err
@@ -170,7 +170,7 @@ func (h *HandBack) apacheEpoch() (int32, error) {
 
 // apacheOwner returns the user for whom Apache's new files are written: the one who has formatted Apache's directory,
 // or else its owner.
-func (h *HandBack) apacheOwner() (owner, error) {
+func (h *Rollback) apacheOwner() (owner, error) {
 	// In a sealed directory, the file from the formatting is the renamed one.
 	paths := []string{h.fs.PathJoin(h.ApacheDir, store.SealedFile), h.fs.PathJoin(h.ApacheDir, store.MetaFile)}
 

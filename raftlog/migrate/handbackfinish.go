@@ -1,7 +1,7 @@
 package migrate
 
 // This file has the steps on disk with which a stopped node hands its log back to an Apache controller. The type
-// HandBack describes the whole procedure. The steps are:
+// Rollback describes the whole procedure. The steps are:
 //
 //  1. stage writes Apache's new files into a folder inside Apache's directory.
 //  2. sealDataDir makes sure that nothing starts on YAKt's files any more (see seal.go).
@@ -23,7 +23,7 @@ import (
 
 // Finish lets Apache's controller start on its directory, and nothing on the data directory. The
 // node must have stopped. Finish can be repeated after any error.
-func (h *HandBack) Finish() error {
+func (h *Rollback) Finish() error {
 	if h.Combined {
 		return h.finishForCombined()
 	}
@@ -48,18 +48,18 @@ func (h *HandBack) Finish() error {
 }
 
 // finishForCombined is Finish after the combined nodes have got the log over the network. It only seals.
-func (h *HandBack) finishForCombined() error {
+func (h *Rollback) finishForCombined() error {
 	// The note comes first. Until it says Done, a restarted node must open its log to bring it to the combined nodes,
 	// which a seal would prevent.
 	if !h.Done {
-		if err := h.noteDone(); err != nil {
+		if err := h.recordDone(); err != nil {
 			return err
 		}
 		return h.sealDataDir()
 	}
 
 	// A crash or a failure may have come between those two steps. The directory then still has a valid identity.
-	_, err := store.ReadIdentity(h.fs, h.noteDir)
+	_, err := store.ReadIdentity(h.fs, h.stateDir)
 	switch {
 	case err == nil:
 		return h.sealDataDir()
@@ -70,7 +70,7 @@ func (h *HandBack) finishForCombined() error {
 }
 
 // finishLocked takes the steps of Finish while Apache's directory is locked.
-func (h *HandBack) finishLocked(kafkaUser owner) error {
+func (h *Rollback) finishLocked(kafkaUser owner) error {
 	if err := kafkaUser.chownLockFile(h.fs, h.ApacheDir); err != nil {
 		return err
 	}
@@ -86,20 +86,20 @@ func (h *HandBack) finishLocked(kafkaUser owner) error {
 	if err := h.install(); err != nil {
 		return err
 	}
-	return h.noteDone()
+	return h.recordDone()
 }
 
-// noteDone sets Done, in the note and in h.
-func (h *HandBack) noteDone() error {
-	return h.updateNote(func(next *HandBack) { next.Done = true })
+// recordDone sets Done, in the note and in h.
+func (h *Rollback) recordDone() error {
+	return h.updateStateFile(func(next *Rollback) { next.Done = true })
 }
 
 // stageDir returns the path of the folder with Apache's new files.
-func (h *HandBack) stageDir() string { return h.fs.PathJoin(h.ApacheDir, stageFolder) }
+func (h *Rollback) stageDir() string { return h.fs.PathJoin(h.ApacheDir, stageFolder) }
 
 // stage writes Apache's new files into stageDir, and notes that they are complete.
-func (h *HandBack) stage(kafkaUser owner) (err error) {
-	last := records.ParseHandBack(h.Entry)
+func (h *Rollback) stage(kafkaUser owner) (err error) {
+	last := records.ParseRollback(h.Entry)
 	existingEpoch, err := h.checkApacheDir()
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (h *HandBack) stage(kafkaUser owner) (err error) {
 	// Apache's controller has joined its new quorum from this directory, and may have voted. New files would make it
 	// forget that. So nothing is staged, and install replaces nothing.
 	if existingEpoch >= last.Epoch {
-		return h.updateNote(func(next *HandBack) { next.Staged = true })
+		return h.updateStateFile(func(next *Rollback) { next.Staged = true })
 	}
 
 	from, err := offline.OpenFS(h.fs, h.dataDir())
@@ -127,7 +127,7 @@ func (h *HandBack) stage(kafkaUser owner) (err error) {
 		// The disk may be full, so the files do not stay.
 		return errors.Join(err, h.fs.RemoveAll(h.stageDir()))
 	}
-	return h.updateNote(func(next *HandBack) {
+	return h.updateStateFile(func(next *Rollback) {
 		next.Staged = true
 		next.Empty = !isWholeLog
 	})
@@ -136,13 +136,13 @@ func (h *HandBack) stage(kafkaUser owner) (err error) {
 // writeStagedFiles writes a whole directory of an Apache controller into stageDir. It reports whether the node has the
 // last entry. Only then does the log end with the batch that names the new voters, so a controller that may lack
 // committed records cannot stand for election.
-func (h *HandBack) writeStagedFiles(
-	from *offline.Directory, last *records.HandBack, kafkaUser owner,
+func (h *Rollback) writeStagedFiles(
+	from *offline.Directory, last *records.Rollback, kafkaUser owner,
 ) (isWholeLog bool, err error) {
 	stageDir := h.stageDir()
 	logDir := h.fs.PathJoin(stageDir, store.MetadataDir)
 
-	batches, isWholeLog := last.Log(from.Batches(), from.HandBack())
+	batches, isWholeLog := last.Log(from.Batches(), from.Rollback())
 	if isWholeLog && h.EpochInLog {
 		batches = withFirstEpoch(batches, last)
 	}
@@ -170,7 +170,7 @@ func (h *HandBack) writeStagedFiles(
 //
 // The voters and the epoch must be in one batch. A controller that had fetched only the voters could be elected in YAKt's
 // next epoch by others with short logs. A whole log would later count as newer, and replace what they had committed.
-func withFirstEpoch(log iter.Seq2[records.Batch, error], last *records.HandBack) iter.Seq2[records.Batch, error] {
+func withFirstEpoch(log iter.Seq2[records.Batch, error], last *records.Rollback) iter.Seq2[records.Batch, error] {
 	return func(yield func(records.Batch, error) bool) {
 		for batch, err := range log {
 			if err == nil && batch.BaseOffset() == last.Last.BaseOffset() {
@@ -187,7 +187,7 @@ func withFirstEpoch(log iter.Seq2[records.Batch, error], last *records.HandBack)
 
 // checkShortLog checks the log that a node without the last entry has written to logDir. That log must name some
 // voters. Otherwise Apache's controller would take those in its properties, and stand for election with a short log.
-func (h *HandBack) checkShortLog(from *offline.Directory, logDir string) error {
+func (h *Rollback) checkShortLog(from *offline.Directory, logDir string) error {
 	written := &Apache{fs: h.fs, logDir: logDir}
 	err := written.scanLog()
 
@@ -207,9 +207,9 @@ func (h *HandBack) checkShortLog(from *offline.Directory, logDir string) error {
 
 // sealDataDir seals the data directory. If that is also Apache's, YAKt's files then move into its InnerFolder, which
 // makes room for Apache's.
-func (h *HandBack) sealDataDir() error {
+func (h *Rollback) sealDataDir() error {
 	if !h.InPlace {
-		return withLock(h.fs, h.noteDir, seal)
+		return withLock(h.fs, h.stateDir, seal)
 	}
 
 	// Once install has moved Apache's log out of stageDir, the names in the directory are Apache's. A repeated call
@@ -234,8 +234,8 @@ func (h *HandBack) sealDataDir() error {
 
 // moveNodeFilesToInnerFolder moves the files of a sealed data directory into the folder with the note. The marker of
 // the seal stays where it is, and the folder gets one of its own, so nothing can start on either level.
-func (h *HandBack) moveNodeFilesToInnerFolder() error {
-	if err := writeText(h.fs, h.fs.PathJoin(h.noteDir, store.MetaFile), sealMarker); err != nil {
+func (h *Rollback) moveNodeFilesToInnerFolder() error {
+	if err := writeText(h.fs, h.fs.PathJoin(h.stateDir, store.MetaFile), sealMarker); err != nil {
 		return err
 	}
 
@@ -249,11 +249,11 @@ func (h *HandBack) moveNodeFilesToInnerFolder() error {
 	// database is there, a repeated sealDataDir seals again, and needs that file.
 	slices.Sort(names)
 	slices.Reverse(names)
-	return moveEach(h.fs, names, h.ApacheDir, h.noteDir)
+	return moveEach(h.fs, names, h.ApacheDir, h.stateDir)
 }
 
 // install moves the staged files up into Apache's directory, and removes stageDir.
-func (h *HandBack) install() error {
+func (h *Rollback) install() error {
 	stageDir := h.stageDir()
 	staged, err := h.fs.List(stageDir)
 	if err != nil && !isMissing(err) {
@@ -281,14 +281,14 @@ func (h *HandBack) install() error {
 
 // replaceLog removes Apache's old log with the files of its seal, and moves the staged files into their place.
 // logIsStaged is false if an interrupted call has moved the new log already, which then must not be removed.
-func (h *HandBack) replaceLog(stageDir string, logIsStaged bool) error {
+func (h *Rollback) replaceLog(stageDir string, logIsStaged bool) error {
 	// Until the new meta.properties replaces it in the last step, the marker keeps Apache from starting on the
 	// directory, and from formatting it.
 	if err := store.ReplaceFile(h.fs, h.fs.PathJoin(h.ApacheDir, store.MetaFile), sealMarker); err != nil {
 		return err
 	}
 
-	toRemove := []string{TakeOverNote, movedFile, store.SealedFile, sealMarkerPart}
+	toRemove := []string{TakeOverFile, movedFile, store.SealedFile, sealMarkerPart}
 	toMove := []string{store.MetaFile}
 	if logIsStaged {
 		toRemove = append(toRemove, store.MetadataDir)

@@ -56,12 +56,12 @@ func TestReadErrorIsNoDamage(t *testing.T) {
 func TestReadErrorHidesNoHandBack(t *testing.T) {
 	for cause, want := range map[error]error{syscall.EIO: syscall.EIO, syscall.ENOTDIR: nil, syscall.EACCES: nil} {
 		fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if strings.HasSuffix(op.Path, InnerFolder+"/"+handBackNote) {
+			if strings.HasSuffix(op.Path, InnerFolder+"/"+rollbackFile) {
 				return cause
 			}
 			return nil
 		}))
-		if h, err := readHandBack(fs, "data", ""); h != nil || !errors.Is(err, want) {
+		if h, err := readRollback(fs, "data", ""); h != nil || !errors.Is(err, want) {
 			t.Errorf("after %v: got %+v and %v, want %v", cause, h, err, want)
 		}
 	}
@@ -74,7 +74,7 @@ func TestReadErrorHidesNoNewerLog(t *testing.T) {
 	check(t, disk.RemoveAll(disk.PathJoin(l.apache, store.MetadataDir, quorumStateFile)))
 
 	const epochOfQuorum = 0
-	_, err := newHandBack(disk, l.data, l.apache, l.id).Check(epochOfQuorum, 0)
+	_, err := newRollback(disk, l.data, l.apache, l.id).Check(epochOfQuorum, 0)
 	if err == nil || !strings.Contains(err.Error(), "newer than this quorum") {
 		t.Errorf("with a log that can be read: %v", err)
 	}
@@ -85,7 +85,7 @@ func TestReadErrorHidesNoNewerLog(t *testing.T) {
 		}
 		return nil
 	}))
-	if _, err := newHandBack(failing, l.data, l.apache, l.id).Check(epochOfQuorum, 0); !errors.Is(err, syscall.EIO) {
+	if _, err := newRollback(failing, l.data, l.apache, l.id).Check(epochOfQuorum, 0); !errors.Is(err, syscall.EIO) {
 		t.Errorf("with a log that cannot be read: %v", err)
 	}
 }

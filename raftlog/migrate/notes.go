@@ -14,33 +14,33 @@ import (
 )
 
 const (
-	// noteVersion is the version of all notes.
-	noteVersion = 1
-	// maxNoteBytes limits how much of a note is read into memory.
-	maxNoteBytes = 1 << 20
+	// stateFileVersion is the version of all notes.
+	stateFileVersion = 1
+	// maxStateFileBytes limits how much of a note is read into memory.
+	maxStateFileBytes = 1 << 20
 )
 
-// note is the whole file, with the caller's value as its content.
-type note struct {
+// stateFile is the whole file, with the caller's value as its content.
+type stateFile struct {
 	Version int `json:"version"`
 	Content any `json:"content"`
 }
 
-// WriteNote replaces a file by a value as JSON. After a crash, it has the old value or the new one.
-func WriteNote(path string, value any) error { return writeNote(vfs.Default, path, value) }
+// WriteStateFile replaces a file by a value as JSON. After a crash, it has the old value or the new one.
+func WriteStateFile(path string, value any) error { return writeStateFile(vfs.Default, path, value) }
 
-func writeNote(fs vfs.FS, path string, value any) error {
-	text, err := json.Marshal(note{Version: noteVersion, Content: value})
+func writeStateFile(fs vfs.FS, path string, value any) error {
+	text, err := json.Marshal(stateFile{Version: stateFileVersion, Content: value})
 	if err != nil {
 		return err
 	}
 	return store.ReplaceFile(fs, path, string(text)+"\n")
 }
 
-// ReadNote reads a file of WriteNote into value, which is a pointer. Without the file, the error is os.ErrNotExist.
-func ReadNote(path string, value any) error { return readNote(vfs.Default, path, value) }
+// ReadStateFile reads a file of WriteStateFile into value, which is a pointer. Without the file, the error is os.ErrNotExist.
+func ReadStateFile(path string, value any) error { return readStateFile(vfs.Default, path, value) }
 
-func readNote(fs vfs.FS, path string, value any) error {
+func readStateFile(fs vfs.FS, path string, value any) error {
 	file, err := fs.Open(path)
 	if err != nil {
 		return err
@@ -48,32 +48,32 @@ func readNote(fs vfs.FS, path string, value any) error {
 	defer file.Close()
 
 	// Since Content holds a pointer, the decoder fills the value behind it.
-	stored := note{Content: value}
-	decoder := json.NewDecoder(io.LimitReader(file, maxNoteBytes))
+	stored := stateFile{Content: value}
+	decoder := json.NewDecoder(io.LimitReader(file, maxStateFileBytes))
 	err = decoder.Decode(&stored)
 	if isIOError(err) {
 		return err // The note may be intact, so the operator must not be told to remove it.
 	}
 	if err != nil {
-		return fmt.Errorf("%s is damaged: %w; %s", path, err, adviceOnDamagedNote(fs.PathBase(path)))
+		return fmt.Errorf("%s is damaged: %w; %s", path, err, adviceOnDamagedStateFile(fs.PathBase(path)))
 	}
 
-	if stored.Version != noteVersion {
+	if stored.Version != stateFileVersion {
 		return fmt.Errorf("%s has the unsupported format version %d; use the release of YAKt that wrote it", path, stored.Version)
 	}
 	return nil
 }
 
-// adviceOnDamagedNote says what to do about the damaged note with a file name. No backup of YAKt contains a note.
+// adviceOnDamagedStateFile says what to do about the damaged note with a file name. No backup of YAKt contains a note.
 //
 // The notes of a take-over and a rollback record what the node has promised to the other controllers. Without the note,
 // or with an older one, the node could break that promise, and a second quorum could form.
-func adviceOnDamagedNote(name string) string {
+func adviceOnDamagedStateFile(name string) string {
 	switch name {
-	case TakeOverNote:
+	case TakeOverFile:
 		return "do not remove it or use an older copy, which could cause a split brain. Keep this node stopped until the other " +
 			"controllers have a leader, and then replace it with a node that joins them on an empty directory"
-	case handBackNote:
+	case rollbackFile:
 		return "do not remove it, because this node could then start on a log that it has handed back to Apache's controllers. " +
 			"Once those have a leader, move this node's files elsewhere, format its directory for this cluster, " +
 			"and start Apache's controller"

@@ -109,7 +109,7 @@ func writeControllerDir(
 	fs vfs.FS, from *offline.Directory, dir string, id store.Identity, votersBatch records.Batch, progress func(int64),
 ) error {
 	// These are the batches that a node would hand back if it had stored a last entry with these voters.
-	lastEntry := &records.HandBack{Last: votersBatch}
+	lastEntry := &records.Rollback{Last: votersBatch}
 	batches, _ := lastEntry.Log(from.Batches(), lastEntry)
 
 	logDir := fs.PathJoin(dir, store.MetadataDir)

@@ -152,9 +152,9 @@ func (o owner) chownLockFile(fs vfs.FS, dir string) error {
 // userName returns the name of a user, or the id as text if the system knows no name.
 func userName(uid int) string {
 	id := strconv.Itoa(uid)
-	account, err := user.LookupId(id)
+	status, err := user.LookupId(id)
 	if err != nil {
 		return id
 	}
-	return account.Username
+	return status.Username
 }

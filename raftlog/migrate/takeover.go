@@ -56,9 +56,9 @@ func (a *Apache) Continue(dir string, node int32, address string, r records.Rest
 }
 
 // UnsealIf lifts a seal, unless check fails. check runs while the directory is locked, so its answer still holds when
-// the seal is lifted. Afterwards UnsealIf removes noteFile from the directory. That must be the name of a file, such as
-// TakeOverNote: an empty name would remove the whole directory.
-func UnsealIf(apacheDir string, check func() error, noteFile string) error {
+// the seal is lifted. Afterwards UnsealIf removes stateFile from the directory. That must be the name of a file, such as
+// TakeOverFile: an empty name would remove the whole directory.
+func UnsealIf(apacheDir string, check func() error, stateFile string) error {
 	return withLock(vfs.Default, apacheDir, func(fs vfs.FS, dir string) error {
 		if err := check(); err != nil {
 			return err
@@ -66,6 +66,6 @@ func UnsealIf(apacheDir string, check func() error, noteFile string) error {
 		if err := unseal(fs, dir); err != nil {
 			return err
 		}
-		return errors.Join(fs.RemoveAll(fs.PathJoin(dir, noteFile)), store.SyncDir(fs, dir))
+		return errors.Join(fs.RemoveAll(fs.PathJoin(dir, stateFile)), store.SyncDir(fs, dir))
 	})
 }

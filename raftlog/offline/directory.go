@@ -63,8 +63,8 @@ type Directory struct {
 	lastTerm int32
 	// members has the members of the quorum by the last configuration.
 	members []Member
-	// handBack is the entry that ends the log for Apache's controllers, or nil.
-	handBack *records.HandBack
+	// rollback is the entry that ends the log for Apache's controllers, or nil.
+	rollback *records.Rollback
 }
 
 // A Member is a member of the quorum.
@@ -295,9 +295,9 @@ func (d *Directory) EndOffset() int64 { return d.logEnd.End }
 // Epoch returns the leader epoch of the last batch that counts.
 func (d *Directory) Epoch() int32 { return d.logEnd.Epoch }
 
-// HandBack returns the last entry of a quorum that hands its log back to Apache's controllers, or nil. It may be
+// Rollback returns the last entry of a quorum that hands its log back to Apache's controllers, or nil. It may be
 // uncommitted.
-func (d *Directory) HandBack() *records.HandBack { return d.handBack }
+func (d *Directory) Rollback() *records.Rollback { return d.rollback }
 
 // Dropped returns the number of batches in the log that do not count.
 func (d *Directory) Dropped() int { return d.dropped }

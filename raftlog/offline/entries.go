@@ -151,9 +151,9 @@ func (d *Directory) addToSummary(entry Entry) {
 		if entry.Batch.LeaderChange() != nil {
 			d.epochStart = entry.Batch.BaseOffset()
 		}
-	case errors.Is(entry.Dropped, records.ErrHandBack):
+	case errors.Is(entry.Dropped, records.ErrRollback):
 		// The entry that hands the log back to Apache's controllers never counts, but it was not written in vain.
-		d.handBack = records.ParseHandBack(entry.Batch)
+		d.rollback = records.ParseRollback(entry.Batch)
 	case entry.Kind == KindBatch:
 		d.dropped++
 	}

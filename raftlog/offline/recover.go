@@ -84,7 +84,7 @@ func (d *Directory) checkRecoverable(self Member) error {
 	}
 
 	// Apache's controllers may be continuing this log already, and no batch after that entry would count.
-	if d.handBack != nil {
+	if d.rollback != nil {
 		return fmt.Errorf("raftlog: the log in %s ends with a rollback to Apache's controllers. If all their directories are lost, "+
 			"write new directories for them with `yakt migrate out DIR --to OUT --yes`", d.dir)
 	}

@@ -48,8 +48,8 @@ type startupState struct {
 	askers map[records.ReplicaKey]time.Time
 }
 
-// noteAsker notes a server that asks for consent, and forgets those that have stopped asking. The caller holds the lock.
-func (s *startupState) noteAsker(server records.ReplicaKey) {
+// recordAsker records a server that asks for consent, and forgets those that have stopped asking. The caller holds the lock.
+func (s *startupState) recordAsker(server records.ReplicaKey) {
 	if s.askers == nil {
 		s.askers = map[records.ReplicaKey]time.Time{}
 	}
@@ -60,8 +60,8 @@ func (s *startupState) noteAsker(server records.ReplicaKey) {
 	s.askers[server] = time.Now()
 }
 
-// noteCluster notes that a peer belongs to a cluster.
-func (s *startupState) noteCluster(cluster string) {
+// recordCluster records that a peer belongs to a cluster.
+func (s *startupState) recordCluster(cluster string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.knownCluster = cluster
@@ -208,7 +208,7 @@ func (q *Quorum) answerAsListedVoter(caller Self, req Request) Reply {
 
 	// Only the first voter acts on the consent. If two nodes have its id, each would start a quorum.
 	if caller.ID == q.config.Voters[0].NodeID {
-		q.startup.noteAsker(caller.ReplicaKey)
+		q.startup.recordAsker(caller.ReplicaKey)
 		if len(q.startup.askers) > 1 {
 			return notNow("node %d is connecting with two different directory ids: if it was not just restarted, stop one of the two nodes",
 				caller.ID)

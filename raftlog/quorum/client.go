@@ -75,7 +75,7 @@ func (q *Quorum) askLeader(ctx context.Context, peer Peer, kind RequestKind, sel
 func (q *Quorum) askPeer(ctx context.Context, peer Peer, kind RequestKind, self Self) (peerReply, error) {
 	afterHandshake := func(answering Self) (Request, error) {
 		if answering.Cluster != "" {
-			q.startup.noteCluster(answering.Cluster)
+			q.startup.recordCluster(answering.Cluster)
 		}
 		return q.requestFor(peer, answering, kind)
 	}

@@ -230,18 +230,18 @@ func (q *Quorum) switchToRejoin(attempt *joinAttempt) (switched bool) {
 func (q *Quorum) decideNewQuorum(attempt *joinAttempt, replies []error, roundBegan time.Time) roundResult {
 	var cluster string
 	var bootstrap bool
-	var obstacle error
+	var blocker error
 	if q.config.Standalone {
-		cluster, bootstrap, obstacle = q.decideStandalone(attempt.self.Cluster, replies, attempt.began, roundBegan)
+		cluster, bootstrap, blocker = q.decideStandalone(attempt.self.Cluster, replies, attempt.began, roundBegan)
 	} else {
-		cluster, bootstrap, obstacle = q.mayBootstrap(attempt.self.Cluster, replies, roundBegan)
+		cluster, bootstrap, blocker = q.mayBootstrap(attempt.self.Cluster, replies, roundBegan)
 	}
 
 	if bootstrap {
 		return roundResult{decided: true, bootstrap: true, cluster: cluster}
 	}
-	if obstacle != nil {
-		replies = append(replies, obstacle)
+	if blocker != nil {
+		replies = append(replies, blocker)
 	}
 	return roundResult{failures: replies}
 }

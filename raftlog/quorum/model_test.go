@@ -34,7 +34,7 @@ type node struct {
 	w       *world
 	self    Self
 	address string
-	marks   map[Mark]bool
+	flags   map[Mark]bool
 	index   uint64                        // of its last entry
 	slow    bool                          // gets no entries
 	where   map[records.ReplicaKey]string // the addresses that it has learned
@@ -63,7 +63,7 @@ func at(id int32) string { return fmt.Sprintf("node%d:9093", id) }
 func (w *world) node(id int32, change func(*Config)) *node {
 	ctx, stop := context.WithCancel(context.Background())
 	n := &node{w: w, self: Self{ReplicaKey: key(id, byte(id))}, address: at(id), stop: stop,
-		marks: map[Mark]bool{}, where: map[records.ReplicaKey]string{}}
+		flags: map[Mark]bool{}, where: map[records.ReplicaKey]string{}}
 	config := Config{NodeID: id, Dir: "d", Advertise: n.address, Logger: slog.New(slog.DiscardHandler)}
 	if change != nil {
 		change(&config)
@@ -282,13 +282,13 @@ func (n *node) Transfer(to records.ReplicaKey) error {
 func (n *node) Marked(m Mark) (bool, error) {
 	n.w.mu.Lock()
 	defer n.w.mu.Unlock()
-	return n.marks[m], nil
+	return n.flags[m], nil
 }
 
 func (n *node) SetMark(m Mark) error {
 	n.w.mu.Lock()
 	defer n.w.mu.Unlock()
-	n.marks[m] = true
+	n.flags[m] = true
 	return nil
 }
 

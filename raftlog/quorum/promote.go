@@ -25,7 +25,7 @@ func (q *Quorum) promoteLoop() {
 		// Without anybody to promote, this channel stays nil, and only Changed wakes the loop.
 		var nextPoll <-chan time.Time
 		if q.isLeader() && q.hasNonVoters() {
-			history.note(time.Now(), q.log.LastIndex())
+			history.observe(time.Now(), q.log.LastIndex())
 			q.promoteOne(&history)
 			nextPoll = time.After(progressPollInterval)
 		} else {
@@ -97,8 +97,8 @@ type logEnd struct {
 	index uint64
 }
 
-// note adds the present end of the log, and forgets those that are older than maxPromotionLag.
-func (h *logEndHistory) note(now time.Time, index uint64) {
+// observe adds the present end of the log, and forgets those that are older than maxPromotionLag.
+func (h *logEndHistory) observe(now time.Time, index uint64) {
 	h.ends = append(h.ends, logEnd{at: now, index: index})
 	for len(h.ends) > 1 && now.Sub(h.ends[0].at) > maxPromotionLag {
 		h.ends = h.ends[1:]

@@ -72,7 +72,7 @@ func (q *Quorum) answerStandalone(asker records.ReplicaKey) Reply {
 
 	// Of several standalone nodes that ask, only the one with the lowest id gets the consent. If two have that id,
 	// neither does.
-	state.noteAsker(asker)
+	state.recordAsker(asker)
 	for other := range state.askers {
 		if other != asker && other.ID <= asker.ID {
 			return notNow("node %s has --standalone too", other)

@@ -18,14 +18,14 @@ const committedName = "Committed"
 // committedRowLen is enough room for the key and the value of that bound in a Pebble batch.
 const committedRowLen = 32
 
-// NoteCommitted records that all entries up to an index are committed. It does not wait for the disk.
-func (s *Store) NoteCommitted(index uint64) {
+// RecordCommitted records that all entries up to an index are committed. It does not wait for the disk.
+func (s *Store) RecordCommitted(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.committed = max(s.committed, index)
 }
 
-// Committed returns the highest index that NoteCommitted has got in this process, or that an earlier process has
+// Committed returns the highest index that RecordCommitted has got in this process, or that an earlier process has
 // stored. It returns 0 if there is none.
 func (s *Store) Committed() uint64 {
 	s.mu.Lock()
@@ -33,7 +33,7 @@ func (s *Store) Committed() uint64 {
 	return s.committed
 }
 
-// SyncCommitted stores what NoteCommitted has got since the last append. A node calls it when it stops. It does
+// SyncCommitted stores what RecordCommitted has got since the last append. A node calls it when it stops. It does
 // nothing in a store that has failed.
 func (s *Store) SyncCommitted() error {
 	value, changed := s.takeCommitted()

@@ -276,7 +276,7 @@ func TestBusyDatabaseLosesNoFile(t *testing.T) {
 	go func() {
 		var err error
 		for index := uint64(1); index < 500 && err == nil; index++ {
-			s.NoteCommitted(index) // This row makes the tables overlap, so that Pebble compacts them.
+			s.RecordCommitted(index) // This row makes the tables overlap, so that Pebble compacts them.
 			err = s.StoreLog(sizedEntry(index, 9000))
 		}
 		done <- err

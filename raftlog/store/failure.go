@@ -123,7 +123,7 @@ func eventListener(s *Store, dir string, logger *slog.Logger) *pebble.EventListe
 	var flush, compaction latestError
 
 	return &pebble.EventListener{
-		WALCreated:    s.noteWALCreated,
+		WALCreated:    s.recordWALCreated,
 		FlushEnd:      func(info pebble.FlushInfo) { flush.set(info.Err) },
 		CompactionEnd: func(info pebble.CompactionInfo) { compaction.set(info.Err) },
 		BackgroundError: func(err error) {

@@ -118,7 +118,7 @@ func TestFaultOfTheDiskIsReportedAsSuch(t *testing.T) {
 		if err := writeFile(fs, "data/000009.log", ""); err != nil {
 			return err
 		}
-		return list.noteWrite(fs, "data")
+		return list.recordWrite(fs, "data")
 	})
 
 	must(testIdentity(2).Write(disk, "data"))
@@ -171,7 +171,7 @@ func TestFailedStoreAcknowledgesAndChangesNothing(t *testing.T) {
 			if s.Err() != syscall.EIO || (len(reports) == 1) != started || len(reports) > 1 {
 				t.Errorf("%s: %d reports, and the failure is %v", name, len(reports), s.Err())
 			}
-			s.NoteCommitted(3)
+			s.RecordCommitted(3)
 			if s.SyncCommitted() != nil || s.Bootstrap(raft.Configuration{}) == nil {
 				t.Errorf("%s: the store fails again as it stops, or can be bootstrapped", name)
 			}
@@ -215,7 +215,7 @@ func TestUnreadableTableIsAFailureAndNoMissingRow(t *testing.T) {
 		"listed files": (*Store).checkListedFiles,
 	} {
 		s, broken := openWithBreakableTables(t)
-		s.NoteCommitted(1)
+		s.RecordCommitted(1)
 		fill(t, s, 2)
 		must(s.SetValue(KeyAdmitted, []byte{1}))
 		must(s.StoreSnapshotRow(1, 1, "name", nil))

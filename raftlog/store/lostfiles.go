@@ -64,8 +64,8 @@ type openWAL struct {
 	onDisk os.FileInfo
 }
 
-// noteWALCreated is called by Pebble before the first write to a write-ahead log.
-func (s *Store) noteWALCreated(info pebble.WALCreateInfo) {
+// recordWALCreated is called by Pebble before the first write to a write-ahead log.
+func (s *Store) recordWALCreated(info pebble.WALCreateInfo) {
 	// This is the last moment at which a copy in the place of the previous log shows.
 	if damage, found := errors.AsType[*Damage](s.checkCurrentWAL()); found && damage.Problem == fileReplaced {
 		s.failForLoss(damage)
@@ -80,7 +80,7 @@ func (s *Store) noteWALCreated(info pebble.WALCreateInfo) {
 		current.onDisk, _ = os.Stat(info.Path) // checkCurrentWAL reports a missing file.
 	}
 	s.currentWAL.Store(current)
-	s.wals.noteCreated(current.number)
+	s.wals.recordCreated(current.number)
 }
 
 // checkCurrentWAL returns a Damage unless new writes reach the data directory. If a copy has been put in its place, all

@@ -24,7 +24,7 @@ func TestStableValuesSurviveARestartAndAreWrittenOnlyOnce(t *testing.T) {
 	must(s.SetUint64([]byte("other"), 3))
 	for range 2 {
 		must(s.SetUint64([]byte(currentTermName), 7))
-		s.NoteCommitted(5)
+		s.RecordCommitted(5)
 		must(s.SyncCommitted())
 	}
 	if len(terms) != 1 || s.Term() != 7 || s.Metrics().Syncs != 3 {

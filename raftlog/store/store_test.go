@@ -291,7 +291,7 @@ func TestClosedStoreRefusesReads(t *testing.T) {
 // TestEntriesShareNoSSTableWithOtherRows keeps the committed index from making the tables of entries overlap.
 func TestEntriesShareNoSSTableWithOtherRows(t *testing.T) {
 	s, _ := openTest(t, vfs.NewMem())
-	s.NoteCommitted(1)
+	s.RecordCommitted(1)
 	fill(t, s, 3)
 	must(database(s).Flush())
 

@@ -90,17 +90,17 @@ func (w *walList) add(numbers []fileNumber) error {
 	return nil
 }
 
-// noteCreated takes a WAL that Pebble has just begun.
-func (w *walList) noteCreated(number fileNumber) {
+// recordCreated takes a WAL that Pebble has just begun.
+func (w *walList) recordCreated(number fileNumber) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.unused = append(w.unused, number)
 }
 
-// noteWrite lists the WAL of the write that has just been synced. Unless a WAL is new, it does not touch the disk.
+// recordWrite lists the WAL of the write that has just been synced. Unless a WAL is new, it does not touch the disk.
 //
 // It looks into the files, because a write that begins a new WAL need not be in it: a large one goes to the old WAL.
-func (w *walList) noteWrite(fs vfs.FS, dir string) error {
+func (w *walList) recordWrite(fs vfs.FS, dir string) error {
 	w.mu.Lock()
 	candidates := slices.Clone(w.unused)
 	w.mu.Unlock()

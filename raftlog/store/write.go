@@ -54,7 +54,7 @@ func writeSynced(s *Store, batch *pebble.Batch, operation string) error {
 		return failure
 	}
 
-	err = s.wals.noteWrite(s.fs, s.dir)
+	err = s.wals.recordWrite(s.fs, s.dir)
 	if damage, found := errors.AsType[*Damage](err); found {
 		s.failForLoss(damage)
 	}

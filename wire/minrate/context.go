@@ -15,7 +15,7 @@ import (
 // Do not use it around a loop that polls, because the responses could keep that loop alive for ever.
 func WithTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	c := &timeoutContext{done: make(chan struct{}), deadline: NewDeadline(timeout)}
-	c.Context = withListener(parent, c.noteProgress)
+	c.Context = withListener(parent, c.recordProgress)
 
 	timer := time.AfterFunc(timeout, func() { c.end(context.DeadlineExceeded) })
 	c.timer = timer
@@ -77,7 +77,7 @@ func (c *timeoutContext) end(err error) {
 	}
 }
 
-func (c *timeoutContext) noteProgress(received, sent int) {
+func (c *timeoutContext) recordProgress(received, sent int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err != nil {

@@ -83,7 +83,7 @@ func TestProgressDoesNotUndoAnInterruption(t *testing.T) {
 
 		w := NewWriter(conn, timeout)
 		w.SetWriteDeadline(time.Now())
-		w.noteSent(maxWriteBytes)
+		w.recordSent(maxWriteBytes)
 		if _, err := w.Write([]byte("more")); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("the write ends with %v", err)
 		}

@@ -34,7 +34,7 @@ func NewWriter(conn Conn, timeout time.Duration) *Writer {
 }
 
 // Write implements io.Writer.
-func (w *Writer) Write(p []byte) (int, error) { return writeAndReport(w.conn, p, w.noteSent) }
+func (w *Writer) Write(p []byte) (int, error) { return writeAndReport(w.conn, p, w.recordSent) }
 
 // SetWriteDeadline replaces the present deadline. Progress moves the new one too, unless it has passed.
 func (w *Writer) SetWriteDeadline(at time.Time) error {
@@ -44,7 +44,7 @@ func (w *Writer) SetWriteDeadline(at time.Time) error {
 	return w.conn.SetWriteDeadline(at)
 }
 
-func (w *Writer) noteSent(bytes int) {
+func (w *Writer) recordSent(bytes int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.deadline.Sent(bytes)

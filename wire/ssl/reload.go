@@ -120,7 +120,7 @@ func (t *TLS) refreshStores() loadedStores {
 
 	changed, loadErr := t.settings.load(t.stores)
 	refusal := t.adoptWhatFits(changed)
-	t.noteRefusal(errors.Join(loadErr, refusal))
+	t.recordRefusal(errors.Join(loadErr, refusal))
 	return t.stores
 }
 
@@ -155,9 +155,9 @@ func (t *TLS) adopt(stores loadedStores) {
 	t.log().Info("changed certificates loaded")
 }
 
-// noteRefusal keeps the outcome of a reload for Refusal. It logs a new refusal at once, and the same one again after
+// recordRefusal keeps the outcome of a reload for Refusal. It logs a new refusal at once, and the same one again after
 // warningInterval. The caller holds t.mu.
-func (t *TLS) noteRefusal(err error) {
+func (t *TLS) recordRefusal(err error) {
 	if err == nil {
 		t.refusal = ""
 		return

@@ -115,8 +115,8 @@ func matches(pattern string) func(value string) bool {
 	return regexp.MustCompile("^(?:" + pattern + ")$").MatchString
 }
 
-// noteGap takes a key without an effect, and adds a warning or a problem if its value asks for more than YAKt does.
-func (s *Settings) noteGap(key string) {
+// recordGap takes a key without an effect, and adds a warning or a problem if its value asks for more than YAKt does.
+func (s *Settings) recordGap(key string) {
 	listeners, generalKey := s.listenersOf(key)
 	for _, g := range gaps {
 		concernsNode := slices.Contains(g.keys, generalKey) && g.mattersOnAny(listeners)

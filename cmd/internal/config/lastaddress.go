@@ -38,7 +38,7 @@ func (s *Settings) describeAddressInputs() string {
 // lastServedAt returns the address at which this node has last served with the same inputs, or "".
 func (s *Settings) lastServedAt() string {
 	var last lastAddress
-	if err := migrate.ReadNote(filepath.Join(s.DataDir, lastAddressFile), &last); err != nil {
+	if err := migrate.ReadStateFile(filepath.Join(s.DataDir, lastAddressFile), &last); err != nil {
 		return ""
 	}
 
@@ -66,5 +66,5 @@ func (s *Settings) RememberAddress() error {
 	}
 
 	last := lastAddress{Address: s.Advertise, DerivedFrom: s.inputs.addressInputs}
-	return migrate.WriteNote(filepath.Join(s.DataDir, lastAddressFile), last)
+	return migrate.WriteStateFile(filepath.Join(s.DataDir, lastAddressFile), last)
 }

@@ -85,7 +85,7 @@ func (s *Settings) classifyKeys() (problems []error) {
 			continue
 		case status != keyApplied:
 			s.Ignored = append(s.Ignored, key)
-			s.noteGap(key)
+			s.recordGap(key)
 		}
 		s.addLenient(s.checkValue(key, status))
 	}

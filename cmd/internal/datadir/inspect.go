@@ -153,7 +153,7 @@ func (d Directory) CheckStart() error {
 
 // apacheDirError refuses a directory of Apache Kafka, with the advice that fits how far a migration has come there.
 func apacheDirError(dir string) error {
-	if Exists(dir, store.SealedFile) && Exists(dir, migrate.TakeOverNote) {
+	if Exists(dir, store.SealedFile) && Exists(dir, migrate.TakeOverFile) {
 		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and --take-over has sealed it so that Kafka cannot start on it; "+
 			"start this node with --take-over again", dir)
 	}

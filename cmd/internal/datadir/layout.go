@@ -25,7 +25,7 @@ func locateData(dir string) string {
 	switch {
 	case migrate.BelongsToYakt(dir):
 		isNested = false
-	case Exists(dir, store.SealedFile) && Exists(dir, migrate.TakeOverNote):
+	case Exists(dir, store.SealedFile) && Exists(dir, migrate.TakeOverFile):
 		// A format leaves no log of Apache's, and the first start creates the folder.
 		isNested = hasData || !Exists(dir, MetadataDir)
 	case Exists(dir, store.SealedFile) && !Exists(dir, MetadataDir):

@@ -32,13 +32,13 @@ type Protection struct {
 
 // ReadProtection returns the note of a data directory, or os.ErrNotExist.
 func ReadProtection(dir string) (p Protection, err error) {
-	err = migrate.ReadNote(filepath.Join(dir, protectionFile), &p)
+	err = migrate.ReadStateFile(filepath.Join(dir, protectionFile), &p)
 	return p, err
 }
 
 // Write stores the note in a data directory.
 func (p Protection) Write(dir string) error {
-	return migrate.WriteNote(filepath.Join(dir, protectionFile), p)
+	return migrate.WriteStateFile(filepath.Join(dir, protectionFile), p)
 }
 
 // ProtectionOf returns what a log shows of the security of a controller, or of all controllers if

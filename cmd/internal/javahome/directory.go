@@ -108,10 +108,10 @@ func completeMarker(dir string) error {
 // writeFormat formats a directory. The identity comes last, so the next format repeats one that was interrupted.
 func writeFormat(dir, cluster string, node int32, first firstStart) error {
 	writeNotes := func() error {
-		if err := migrate.WriteNote(filepath.Join(dir, firstStartFile), first); err != nil {
+		if err := migrate.WriteStateFile(filepath.Join(dir, firstStartFile), first); err != nil {
 			return err
 		}
-		return migrate.WriteNote(filepath.Join(dir, migrate.TakeOverNote), agreement.Note{Phase: agreement.Done})
+		return migrate.WriteStateFile(filepath.Join(dir, migrate.TakeOverFile), agreement.Promise{Phase: agreement.Done})
 	}
 	if err := migrate.CreateSealed(dir, store.NewIdentity(cluster, node), writeNotes); err != nil {
 		return fmt.Errorf("cannot format %s: %w", dir, err)
@@ -127,7 +127,7 @@ func readFirstStart(dir string) (*firstStart, error) {
 	}
 
 	first := new(firstStart)
-	err := migrate.ReadNote(filepath.Join(dir, firstStartFile), first)
+	err := migrate.ReadStateFile(filepath.Join(dir, firstStartFile), first)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}

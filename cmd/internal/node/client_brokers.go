@@ -73,7 +73,7 @@ func dialPlain(ctx context.Context, addr string) (net.Conn, error) {
 func persistWaitingBrokers(cfg *controller.Config, dir string, logger *slog.Logger) {
 	file := filepath.Join(dir, waitingBrokersFile)
 
-	err := migrate.ReadNote(file, &cfg.Waiting)
+	err := migrate.ReadStateFile(file, &cfg.Waiting)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		logger.Warn("cannot read the list of brokers whose metadata log is ahead of the quorum's", "err", err,
 			"advice", "such a broker may go undetected; if `yakt status` listed one before this start, follow "+
@@ -82,7 +82,7 @@ func persistWaitingBrokers(cfg *controller.Config, dir string, logger *slog.Logg
 
 	onTask := cfg.OnTask
 	cfg.StoreWaiting = func(logEnds map[int32]records.SnapshotID) {
-		err := migrate.WriteNote(file, logEnds)
+		err := migrate.WriteStateFile(file, logEnds)
 		onTask("store the list of brokers that are ahead", err)
 		if err != nil {
 			logger.Warn("cannot store the list of brokers whose metadata log is ahead of the quorum's", "err", err,

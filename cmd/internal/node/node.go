@@ -113,8 +113,8 @@ type Node struct {
 	log *raftlog.Log
 	// history stores the events of the cluster. It is nil if the settings turn that off.
 	history *history.History
-	// handBack is this node's part in a hand-back of the quorum to Apache's controllers.
-	handBack *handback.Member
+	// rollback is this node's part in a hand-back of the quorum to Apache's controllers.
+	rollback *handback.Member
 	// takeOverStatus is the status with which this node's take-over has ended. It is zero without --take-over.
 	takeOverStatus takeover.Status
 

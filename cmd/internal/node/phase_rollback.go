@@ -28,28 +28,28 @@ import (
 // return it. The process then continues with ReportHandBack.
 var ErrHandedBack = errors.New("the quorum has rolled back to Apache's controllers")
 
-// awaitHandBack waits until the quorum has handed back, or ctx ends. After a hand-back it stops the node from
+// awaitRollback waits until the quorum has handed back, or ctx ends. After a hand-back it stops the node from
 // serving, and makes Wait return.
-func (n *Node) awaitHandBack(ctx context.Context) {
-	if !n.handBack.Run(ctx, n.log) {
+func (n *Node) awaitRollback(ctx context.Context) {
+	if !n.rollback.Run(ctx, n.log) {
 		return
 	}
 	n.enter(handedBack{Receiver: connectionCloser{}, reason: func() error { return ErrHandedBack }})
 	n.failed <- ErrHandedBack
 }
 
-// clearOrRefuseHandBack returns ErrHandedBack if a hand-back has begun in the data directory. That keeps the node
+// clearOrRefuseRollback returns ErrHandedBack if a hand-back has begun in the data directory. That keeps the node
 // from starting on a log that Apache continues. With --take-over it first clears the directory of a hand-back
 // after which Apache has run, so that the node can take over again.
-func clearOrRefuseHandBack(settings config.Settings) error {
+func clearOrRefuseRollback(settings config.Settings) error {
 	if settings.TakeOver {
 		if err := handback.Retire(settings.DataDir, settings.ApacheDir); err != nil {
 			return err
 		}
 	}
 
-	note, err := handback.Begun(settings)
-	if note != nil {
+	stored, err := handback.Begun(settings)
+	if stored != nil {
 		return ErrHandedBack
 	}
 	return err
@@ -60,15 +60,15 @@ func clearOrRefuseHandBack(settings config.Settings) error {
 // belong to Apache's controller as soon as that starts on its directory.
 func ReportHandBack(ctx context.Context, settings config.Settings, options Options) error {
 	n := newNode(settings, options)
-	note, err := handback.Begun(settings)
-	if note == nil {
+	stored, err := handback.Begun(settings)
+	if stored == nil {
 		if err == nil {
 			err = fmt.Errorf("%s has no record of a rollback", settings.DataDir)
 		}
 		return errors.Join(err, n.ports.close())
 	}
 
-	stopped := handback.NewStopped(note, n.logger)
+	stopped := handback.NewStopped(stored, n.logger)
 	n.enter(handedBack{Receiver: connectionCloser{}, reason: stopped.Reason})
 	if options.Live != nil {
 		options.Live(func() error { return fmt.Errorf("%w: %w", ErrHandedBack, stopped.Reason()) })
@@ -77,21 +77,21 @@ func ReportHandBack(ctx context.Context, settings config.Settings, options Optio
 	if stopped.ApacheHasRun() {
 		err = n.ports.close()
 	} else {
-		err = n.serveHandedBack(ctx, stopped, note)
+		err = n.serveHandedBack(ctx, stopped, stored)
 	}
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
 
 	n.logger.Warn("Apache's controller has started after the rollback; this node no longer opens any port",
-		"dir", note.ApacheDir, "advice", "stop and disable this node")
+		"dir", stored.ApacheDir, "advice", "stop and disable this node")
 	<-ctx.Done()
 	return nil
 }
 
 // serveHandedBack opens the ports, and answers HTTP and the RPCs of peers and commands. It closes the ports again
 // when Apache's controller starts, or ctx ends.
-func (n *Node) serveHandedBack(ctx context.Context, stopped *handback.Stopped, note *migrate.HandBack) error {
+func (n *Node) serveHandedBack(ctx context.Context, stopped *handback.Stopped, stored *migrate.Rollback) error {
 	if err := n.reopenPorts(stopped); err != nil {
 		return errors.Join(err, n.ports.close())
 	}
@@ -105,9 +105,9 @@ func (n *Node) serveHandedBack(ctx context.Context, stopped *handback.Stopped, n
 
 	// Combined nodes get the last entry over Kafka's protocol, from a courier. No other hand-back has one.
 	var courier *combined.Courier
-	if note.Combined {
+	if stored.Combined {
 		var err error
-		courier, err = combined.NewCourier(n.settings, n.security, note, n.logger)
+		courier, err = combined.NewCourier(n.settings, n.security, stored, n.logger)
 		if err != nil {
 			return errors.Join(err, n.ports.close())
 		}
@@ -123,7 +123,7 @@ func (n *Node) serveHandedBack(ctx context.Context, stopped *handback.Stopped, n
 	} else {
 		n.mux.Kafka().Close() // The mux then closes all connections of this protocol.
 	}
-	peerListener := n.answerPeers(stopped, note)
+	peerListener := n.answerPeers(stopped, stored)
 
 	stopped.Run(ctx, courier)
 	return errors.Join(peerListener.Close(), n.closeWithoutLog())
@@ -159,8 +159,8 @@ func (n *Node) loadUsers(stopped *handback.Stopped) {
 }
 
 // answerPeers answers the RPCs about the hand-back, until the returned listener is closed.
-func (n *Node) answerPeers(stopped *handback.Stopped, note *migrate.HandBack) net.Listener {
-	self := peers.Hello(note.Cluster, note.Node, note.Directory)
+func (n *Node) answerPeers(stopped *handback.Stopped, stored *migrate.Rollback) net.Listener {
+	self := peers.Hello(stored.Cluster, stored.Node, stored.Directory)
 	handlers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(handback.Kind): stopped.Answerer()})
 	listener := link.Listen(n.mux.Raft(), nil, self, handlers, n.identifySender, slog.New(slog.DiscardHandler))
 

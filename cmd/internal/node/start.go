@@ -113,7 +113,7 @@ func (n *Node) assemble() (registration *kmsg.ControllerRegistrationRequest, onO
 // prepare loads the security, checks the data directory and opens the ports.
 func (n *Node) prepare() error {
 	settings := &n.settings
-	if err := clearOrRefuseHandBack(*settings); err != nil {
+	if err := clearOrRefuseRollback(*settings); err != nil {
 		return err
 	}
 
@@ -203,7 +203,7 @@ func (n *Node) createController(registration *kmsg.ControllerRegistrationRequest
 	n.security.Users.SetController(n.controller)
 	n.brokerClient.Cluster = n.controller
 	n.createHistory()
-	n.handBack = handback.NewMember(n.settings, n.security, n.controller, n.logger)
+	n.rollback = handback.NewMember(n.settings, n.security, n.controller, n.logger)
 }
 
 // admitOwnKind lets in those who have this node's own settings: the other voters, or the commands of a single node. The

@@ -16,17 +16,17 @@ import (
 	"yakt/raftlog/migrate"
 )
 
-// olderClusterFile is the file in a data directory that holds an olderClusterNote.
+// olderClusterFile is the file in a data directory that holds an olderClusterState.
 const olderClusterFile = "older-cluster.json"
 
-// olderClusterNote is the stored reason why a node has stopped.
-type olderClusterNote struct {
+// olderClusterState is the stored reason why a node has stopped.
+type olderClusterState struct {
 	// Witness describes the broker or controller that belongs to the older cluster.
 	Witness string `json:"witness"`
 }
 
 // explain returns the error that tells the operator what has happened in a data directory, and the ways out.
-func (note olderClusterNote) explain(dir string) error {
+func (stored olderClusterState) explain(dir string) error {
 	return fmt.Errorf(`this node started a new, empty cluster in %s, but %s belongs to an older one; the node refuses to run
 if the real data directory exists, mount it, or pass it with -d
 if other YAKt controllers run, move the files of %[1]s elsewhere, and start this node with -e ID/HOST:PORT of one of them
@@ -34,20 +34,20 @@ if the controllers are Apache's, begin a migration with "yakt migrate check"
 if all controllers are lost, move the files of %[1]s elsewhere, leave the brokers running, and see
   "Rebuild the quorum from a broker" in docs/recover/disasters.md
 if you do want a new cluster, stop that node or give it a new directory, and delete %[3]s`,
-		dir, note.Witness, filepath.Join(dir, olderClusterFile))
+		dir, stored.Witness, filepath.Join(dir, olderClusterFile))
 }
 
 // checkNoOlderCluster refuses a directory on which a node has stopped for an older cluster.
 func checkNoOlderCluster(dir string) error {
-	var note olderClusterNote
-	err := migrate.ReadNote(filepath.Join(dir, olderClusterFile), &note)
+	var stored olderClusterState
+	err := migrate.ReadStateFile(filepath.Join(dir, olderClusterFile), &stored)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return note.explain(dir)
+	return stored.explain(dir)
 }
 
 // olderClusterCallback returns the function with which the controller and the log report a node of an older cluster.
@@ -66,11 +66,11 @@ func (n *Node) stopForOlderCluster(witness string) {
 		"advice", "this node may have started on an empty directory by mistake; its exit message lists the remedies")
 
 	dir := n.settings.DataDir
-	note := olderClusterNote{Witness: witness}
-	writeErr := migrate.WriteNote(filepath.Join(dir, olderClusterFile), note)
+	stored := olderClusterState{Witness: witness}
+	writeErr := migrate.WriteStateFile(filepath.Join(dir, olderClusterFile), stored)
 
 	select {
-	case n.failed <- errors.Join(note.explain(dir), writeErr):
+	case n.failed <- errors.Join(stored.explain(dir), writeErr):
 	default: // The channel is full, so the node is ending already.
 	}
 }

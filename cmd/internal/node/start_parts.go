@@ -94,14 +94,14 @@ func (n *Node) logConfig(
 	// take-over has changed. This node's own take-over is over once it opens its log, so it ignores that signal.
 	ignoreNews := func() {}
 	handlers := map[byte]raftlog.Answerer{
-		byte(handback.Kind):     n.handBack.Answerer(),
-		byte(takeover.Question): takeover.Answer(n.migrationStatus, ignoreNews),
-		peers.KindRescue:        rescue.Answerer(n.ownMetadata),
-		peers.KindRelay:         peers.RelayAnswerer(n.relayTargets),
-		peers.KindStandby:       peers.StandbyAnswerer(n.answersStandbys, n.controller.AnswerController),
-		peers.KindCallBack:      n.security.AnswerCallBack,
-		peers.KindCalledBack:    n.security.AnswerCalledBack,
-		peers.KindIdentify:      peers.IdentifyAnswerer(n.security.Dial),
+		byte(handback.Kind):      n.rollback.Answerer(),
+		byte(takeover.StatusRPC): takeover.Answer(n.migrationStatus, ignoreNews),
+		peers.KindRescue:         rescue.Answerer(n.ownMetadata),
+		peers.KindRelay:          peers.RelayAnswerer(n.relayTargets),
+		peers.KindStandby:        peers.StandbyAnswerer(n.answersStandbys, n.controller.AnswerController),
+		peers.KindCallBack:       n.security.AnswerCallBack,
+		peers.KindCalledBack:     n.security.AnswerCalledBack,
+		peers.KindIdentify:       peers.IdentifyAnswerer(n.security.Dial),
 	}
 
 	// A controller that takes this node for a member of its own quorum belongs to an older cluster. It is
@@ -136,7 +136,7 @@ func (n *Node) logConfig(
 		Sender:           n.identifySender,
 		Opened:           func(log *raftlog.Log) { n.security.Users.SetStoredLog(log) },
 		Questions:        handlers,
-		HandedBack:       n.handBack.Committed,
+		HandedBack:       n.rollback.Committed,
 		Mistaken:         onMistaken,
 		HasBrokers:       n.controller.HasBrokers,
 		InUse:            n.isBrokerID,

@@ -32,7 +32,7 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 		onTask:     n.tasks.Report,
 	}
 	n.background.Go(func() { selfRegistrar.run(ctx) })
-	n.background.Go(func() { n.awaitHandBack(ctx) })
+	n.background.Go(func() { n.awaitRollback(ctx) })
 	n.background.Go(func() { n.oldControllers.Run(ctx, settings.DataDir, n.security.TLS, n.logger) })
 	n.background.Go(func() { n.watchOtherClusters(ctx) })
 	n.background.Go(func() { n.monitorHealth(ctx) })

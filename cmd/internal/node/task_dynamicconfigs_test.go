@@ -18,7 +18,7 @@ import (
 func TestNodeAppliesDynamicLimitsOfConnections(t *testing.T) {
 	t.Parallel()
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	const patience = time.Minute
+	const timeout = time.Minute
 	set := func(resource, key string, value *string) {
 		t.Helper()
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -26,7 +26,7 @@ func TestNodeAppliesDynamicLimitsOfConnections(t *testing.T) {
 			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: resource,
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: value}},
 		}}
-		harness.Eventually(t, patience, "the config is stored", func() error {
+		harness.Eventually(t, timeout, "the config is stored", func() error {
 			resp, err := n.Controller().Handle(t.Context(), access.Caller{}, req)
 			if err != nil {
 				return err
@@ -65,7 +65,7 @@ func TestNodeAppliesDynamicLimitsOfConnections(t *testing.T) {
 		{"1", "max.connections", nil, 4},
 	} {
 		set(step.resource, step.key, step.value)
-		harness.Eventually(t, patience, step.key+" applies", func() error {
+		harness.Eventually(t, timeout, step.key+" applies", func() error {
 			if got := served(); got != step.want {
 				return fmt.Errorf("%d connections work, want %d", got, step.want)
 			}

@@ -88,7 +88,7 @@ func (s *shadow) askVoter(ctx context.Context, reply *survey.Reply) error {
 		err = errReplaced
 	}
 	if err != nil {
-		s.noteSilence(reply, err)
+		s.recordSilence(reply, err)
 		return reply.Err
 	}
 	reply.Member.Reachable = true
@@ -105,8 +105,8 @@ func (s *shadow) runsYAKt(ctx context.Context, addr string) bool {
 	return err == nil && !isApache
 }
 
-// noteSilence notes in a reply why the voter has not answered.
-func (s *shadow) noteSilence(reply *survey.Reply, err error) {
+// recordSilence records in a reply why the voter has not answered.
+func (s *shadow) recordSilence(reply *survey.Reply, err error) {
 	reply.Err = s.explain(err)
 	reply.Member.Reachable = false
 	reply.Member.Silence = reply.Err.Error()

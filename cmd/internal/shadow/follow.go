@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	// patience is how long the follower looks for a leader without a pause. An election takes about that long.
-	patience = 3 * time.Second
-	// The pause before the next attempt doubles from minPause to maxPause, or to maxRefusedPause if only an operator can help.
-	minPause        = 500 * time.Millisecond
-	maxPause        = 5 * time.Second
-	maxRefusedPause = 30 * time.Second
+	// leaderSearchTimeout is how long the follower looks for a leader without a pause. An election takes about that long.
+	leaderSearchTimeout = 3 * time.Second
+	// The pause before the next attempt doubles from minBackoff to maxBackoff, or to maxRefusedBackoff if only an operator can help.
+	minBackoff        = 500 * time.Millisecond
+	maxBackoff        = 5 * time.Second
+	maxRefusedBackoff = 30 * time.Second
 )
 
 // lastingError is a problem that does not end by itself.
@@ -41,10 +41,10 @@ func (s *shadow) follow(ctx context.Context) error {
 
 	log := newMirror(s, func(q wire.Quorum) (leader, error) { return s.askLeader(ctx, q) })
 	began := time.Now()
-	pause := minPause
+	pause := minBackoff
 	for {
 		attempt := time.Now()
-		observer := wire.Observer{Servers: s.servers(), Dial: s.dial, Patience: patience, ClusterID: &s.ClusterID}
+		observer := wire.Observer{Servers: s.servers(), Dial: s.dial, Patience: leaderSearchTimeout, ClusterID: &s.ClusterID}
 		err := s.explain(observer.Follow(ctx, samelog.Verify(log)))
 		if ctx.Err() != nil {
 			return nil
@@ -56,7 +56,7 @@ func (s *shadow) follow(ctx context.Context) error {
 			return err
 		}
 		if s.caughtUp.After(attempt) {
-			pause = minPause
+			pause = minBackoff
 		}
 		s.change(func() { s.problem = err })
 		s.Logger.Warn("cannot follow the metadata log", "err", err, "retry", pause)
@@ -64,9 +64,9 @@ func (s *shadow) follow(ctx context.Context) error {
 			return nil
 		}
 
-		limit := maxPause
+		limit := maxBackoff
 		if lasting {
-			limit = maxRefusedPause
+			limit = maxRefusedBackoff
 		}
 		pause = min(2*pause, limit)
 	}

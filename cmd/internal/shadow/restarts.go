@@ -35,8 +35,8 @@ import (
 const (
 	// pollInterval is how often the shadow asks the active controller when each node has last fetched.
 	pollInterval = time.Second
-	// maxFetchPause is the longest time between two known fetches that is not taken for a restart. Brokers fetch twice a second.
-	maxFetchPause = 2 * time.Second
+	// maxFetchGap is the longest time between two known fetches that is not taken for a restart. Brokers fetch twice a second.
+	maxFetchGap = 2 * time.Second
 	// probeTimeout limits the wait for a broker's listeners, which a firewall may hide from the shadow.
 	probeTimeout = 2 * time.Second
 	// defaultSession is Kafka's default for broker.session.timeout.ms.
@@ -61,7 +61,7 @@ type streaks struct {
 	reachable map[int32]bool
 }
 
-// observe notes the fetches in a response to DescribeQuorum, which the active controller has made between sent and received.
+// observe records the fetches in a response to DescribeQuorum, which the active controller has made between sent and received.
 func (s *streaks) observe(q *client.Quorum, sent, received time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,7 +73,7 @@ func (s *streaks) observe(q *client.Quorum, sent, received time.Time) {
 	}
 	for id, age := range fetchAges(q) {
 		current := s.byNode[id]
-		if received.Add(-age).Sub(current.lastFetch) > maxFetchPause {
+		if received.Add(-age).Sub(current.lastFetch) > maxFetchGap {
 			current = streak{began: received}
 		}
 		if fetched := sent.Add(-age); fetched.After(current.lastFetch) {
@@ -106,8 +106,8 @@ func (s *streaks) mayHaveRestarted(id int32, session time.Duration) bool {
 	return !current.answered && current.lastFetch.Sub(current.began) < fencedWithin
 }
 
-// noteAnswer notes that a broker has answered a request that was sent at some time.
-func (s *streaks) noteAnswer(id int32, sent time.Time) {
+// recordAnswer records that a broker has answered a request that was sent at some time.
+func (s *streaks) recordAnswer(id int32, sent time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -119,9 +119,9 @@ func (s *streaks) noteAnswer(id int32, sent time.Time) {
 	}
 }
 
-// noteNoAnswer ends the streak of a broker that no longer answers, because its fetches may come from a new process. Only the
+// recordNoAnswer ends the streak of a broker that no longer answers, because its fetches may come from a new process. Only the
 // first failure does so. Otherwise a new firewall would keep the broker unknown for ever.
-func (s *streaks) noteNoAnswer(id int32, now time.Time) {
+func (s *streaks) recordNoAnswer(id int32, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -192,11 +192,11 @@ func (s *shadow) probe(ctx context.Context, b *image.Broker) {
 			continue
 		}
 		if _, err := security.ProbeApache(ctx, peers.Addr(endpoint.Host, endpoint.Port), tls); errors.Is(err, security.ErrBroker) {
-			s.streaks.noteAnswer(b.ID, sent)
+			s.streaks.recordAnswer(b.ID, sent)
 			return
 		}
 	}
-	s.streaks.noteNoAnswer(b.ID, time.Now())
+	s.streaks.recordNoAnswer(b.ID, time.Now())
 }
 
 // brokerSession returns the active controller's broker.session.timeout.ms.

@@ -55,9 +55,9 @@ func TestBrokerIsTrustedAfterASessionWithoutAPause(t *testing.T) {
 	beforeCrash := now
 	poll(2, false)
 	poll(1, true)
-	all.noteAnswer(101, beforeCrash)
+	all.recordAnswer(101, beforeCrash)
 	expect("after an answer of the earlier process", true)
-	all.noteAnswer(101, now)
+	all.recordAnswer(101, now)
 	expect("after an answer of the new process", false)
 }
 
@@ -84,7 +84,7 @@ func TestRestartedBrokerWithholdsTheYesUntilItServes(t *testing.T) {
 	})
 	crashed := time.Now()
 	harness.Eventually(t, time.Minute, "the broker is unknown after a pause", func() error {
-		if brokers := get[health.Report](t, url+"/v1/health").Brokers; brokers[0].State != "unknown" || time.Since(crashed) <= maxFetchPause {
+		if brokers := get[health.Report](t, url+"/v1/health").Brokers; brokers[0].State != "unknown" || time.Since(crashed) <= maxFetchGap {
 			return fmt.Errorf("got %+v", brokers)
 		}
 		return nil
@@ -129,15 +129,15 @@ func TestBrokerThatStopsAnsweringIsTrustedAfterASession(t *testing.T) {
 		}
 	}
 	fetchFor(60)
-	all.noteAnswer(101, now)
+	all.recordAnswer(101, now)
 
-	all.noteNoAnswer(101, now)
+	all.recordNoAnswer(101, now)
 	if !all.mayHaveRestarted(101, defaultSession) {
 		t.Error("a broker is trusted although it has just stopped answering")
 	}
 	for range 15 {
 		fetchFor(1)
-		all.noteNoAnswer(101, now)
+		all.recordNoAnswer(101, now)
 	}
 	if all.mayHaveRestarted(101, defaultSession) {
 		t.Error("a broker behind a new firewall stays unknown")

@@ -156,7 +156,7 @@ func newShadow(config Config) *shadow {
 // created once --server has proved to be right. If the file is damaged, open reports that.
 func (s *shadow) recallCluster() {
 	var saved savedState
-	if migrate.ReadNote(filepath.Join(s.DataDir, tallyFile), &saved) == nil && saved.To > 0 {
+	if migrate.ReadStateFile(filepath.Join(s.DataDir, tallyFile), &saved) == nil && saved.To > 0 {
 		s.resumed = true
 		s.voters = saved.Voters
 		s.ClusterID = cmp.Or(s.ClusterID, saved.ClusterID)
@@ -199,7 +199,7 @@ func (s *shadow) run(ctx context.Context) error {
 // open reads the tally of an earlier run, and starts a history of at most maxBytes.
 func (s *shadow) open(maxBytes int64) error {
 	var saved savedState
-	err := migrate.ReadNote(filepath.Join(s.DataDir, tallyFile), &saved)
+	err := migrate.ReadStateFile(filepath.Join(s.DataDir, tallyFile), &saved)
 	fresh := errors.Is(err, os.ErrNotExist)
 	if err != nil && !fresh {
 		return err
@@ -237,7 +237,7 @@ func (s *shadow) save() error {
 	s.mu.Lock()
 	saved := savedState{Tally: s.tally.Report().Tally, Landmark: s.storedLandmark, Voters: s.voters}
 	s.mu.Unlock()
-	return migrate.WriteNote(filepath.Join(s.DataDir, tallyFile), saved)
+	return migrate.WriteStateFile(filepath.Join(s.DataDir, tallyFile), saved)
 }
 
 // historyLog implements history.Log. The tally binds the directory to a cluster, whose id may only become known later.

@@ -36,7 +36,7 @@ func (s *shadow) askForLeaders(ctx context.Context, found survey.Survey) {
 	})
 	for i, err := range errs {
 		if err != nil {
-			s.noteSilence(answering[i], err)
+			s.recordSilence(answering[i], err)
 		}
 	}
 }

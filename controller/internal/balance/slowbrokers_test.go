@@ -50,7 +50,7 @@ func inSlowWorld(t *testing.T, numBrokers int, test func(*slowWorld)) {
 		offset := time.Until(w.now)
 		w.collector.Clock = func() time.Time { return time.Now().Add(offset) }
 		w.collector.Reachability = func(b *image.Broker) (r brokerinfo.Reachability) {
-			r.NoteResponse(min(w.habitsOf(b.ID).delay, brokerinfo.MaxAnswerTimeout), 0)
+			r.RecordResponse(min(w.habitsOf(b.ID).delay, brokerinfo.MaxAnswerTimeout), 0)
 			return r
 		}
 		w.client.AskOffsets = w.lateOffsets
@@ -73,7 +73,7 @@ func (w *slowWorld) set(broker int32, h habits) {
 func (w *slowWorld) lateOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 	w.requests.Add(1)
 	h := w.habitsOf(b.ID)
-	defer time.AfterFunc(h.queued, func() { brokerinfo.NoteSent(ctx) }).Stop()
+	defer time.AfterFunc(h.queued, func() { brokerinfo.RecordSent(ctx) }).Stop()
 	select {
 	case <-time.After(h.queued + h.delay):
 	case <-ctx.Done():

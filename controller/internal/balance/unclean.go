@@ -31,14 +31,14 @@ import (
 // after it is unfenced.
 const uncleanAttempts = 4
 
-// obstacle says why a running replica cannot lead now. Its text follows the name of the broker in a sentence.
-type obstacle string
+// blocker says why a running replica cannot lead now. Its text follows the name of the broker in a sentence.
+type blocker string
 
 const (
-	noObstacle     obstacle = ""
-	brokerStarting obstacle = "is starting"
-	brokerStopping obstacle = "is shutting down"
-	brokerFenced   obstacle = "runs, but is fenced"
+	noBlocker      blocker = ""
+	brokerStarting blocker = "is starting"
+	brokerStopping blocker = "is shutting down"
+	brokerFenced   blocker = "runs, but is fenced"
 )
 
 // candidate is a replica of a partition without a leader, on a broker that runs.
@@ -51,8 +51,8 @@ type candidate struct {
 	// isNew is set if its broker no longer has the directory in which the replica was. That makes an empty log
 	// likely, but proves nothing: the operator may have copied the files.
 	isNew bool
-	// obstacle says why it cannot lead now.
-	obstacle obstacle
+	// blocker says why it cannot lead now.
+	blocker blocker
 }
 
 // known reports whether the broker has told where the log ends.
@@ -68,7 +68,7 @@ func (c candidate) mayBeat(other candidate) bool {
 	return c.broker != other.broker && bestlog.Compare(atBest, other.answer.Log) > 0
 }
 
-func (c candidate) canLead() bool { return c.obstacle == noObstacle }
+func (c candidate) canLead() bool { return c.blocker == noBlocker }
 
 // offlinePartition is a partition without a leader, with what its running replicas have told.
 type offlinePartition struct {
@@ -190,13 +190,13 @@ func newCandidate(
 	account := c.Accounts[broker]
 	switch {
 	case report.IsRecoveringLogs(b, account.Condition), b.Fenced && account.Fetching:
-		one.obstacle = brokerStarting
+		one.blocker = brokerStarting
 	case b.Fenced && (end.Responded || brokerinfo.IsWithheld(end.Err)):
-		one.obstacle = brokerFenced
+		one.blocker = brokerFenced
 	case b.Fenced:
 		return candidate{}, false
 	case b.InControlledShutdown:
-		one.obstacle = brokerStopping
+		one.blocker = brokerStopping
 	}
 	return one, true
 }
@@ -239,7 +239,7 @@ func (p offlinePartition) choose(named *int32) (choice goals.Choice, why string)
 	best, found := p.candidateOn(choice.Leader)
 	if found && !best.canLead() {
 		choice.Objection = fmt.Sprintf("Broker %d has the most complete log, but it %s; "+
-			"try again once it is healthy, or choose another broker with --broker.", best.broker, best.obstacle)
+			"try again once it is healthy, or choose another broker with --broker.", best.broker, best.blocker)
 	}
 	return choice, why
 }
@@ -258,7 +258,7 @@ func (p offlinePartition) overrule(choice goals.Choice, named int32) (_ goals.Ch
 		choice.Objection = fmt.Sprintf("Broker %d has no running replica of the partition.", named)
 		return choice, ""
 	case !chosen.canLead():
-		choice.Objection = fmt.Sprintf("Broker %d cannot lead now, because it %s.", named, chosen.obstacle)
+		choice.Objection = fmt.Sprintf("Broker %d cannot lead now, because it %s.", named, chosen.blocker)
 		return choice, ""
 	}
 
@@ -298,7 +298,7 @@ func (p offlinePartition) describeBetterLog(chosen candidate) string {
 	if best.canLead() {
 		return text + fmt.Sprintf(". With --broker %d instead of --broker %d, the additional records are lost.", chosen.broker, best.broker)
 	}
-	return text + fmt.Sprintf(", but it %s. The additional records are lost, unless you stop it and copy its log directories.", best.obstacle)
+	return text + fmt.Sprintf(", but it %s. The additional records are lost, unless you stop it and copy its log directories.", best.blocker)
 }
 
 // candidateOn returns the running replica on a broker.
@@ -320,7 +320,7 @@ func (p offlinePartition) whyIncomparable() string {
 		case c.known():
 		case !c.canLead():
 			return fmt.Sprintf("Broker %d %s, and its log end offset is unknown; "+
-				"try again once it is healthy, or choose another broker with --broker.", c.broker, c.obstacle)
+				"try again once it is healthy, or choose another broker with --broker.", c.broker, c.blocker)
 		case someAnswer || !c.end.Unreachable:
 			return fmt.Sprintf("The log of broker %d could not be inspected, and may have more records than the others; "+
 				"try again, or choose a leader with --broker.", c.broker)
@@ -439,7 +439,7 @@ func (p offlinePartition) describe() string {
 	var parts []string
 	for _, c := range p.candidates {
 		switch {
-		case !c.known() && c.obstacle == brokerStarting:
+		case !c.known() && c.blocker == brokerStarting:
 			// It does not listen yet, so the error of its connection would blame the wrong cause.
 			parts = append(parts, fmt.Sprintf("the log of broker %d is unknown, and will be truncated to the new leader's "+
 				"unless you stop that broker before it finishes its start", c.broker))

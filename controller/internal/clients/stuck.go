@@ -23,17 +23,17 @@ const stuckFor = time.Minute
 type retryPattern struct {
 	// retries is the number of requests in a row after the first.
 	retries int
-	// minPause is the shortest backoff. A client that asks faster is polling, and has not tried a broker in between.
-	minPause time.Duration
-	// maxPause is the longest backoff. A client that asks more slowly is refreshing its metadata.
-	maxPause time.Duration
+	// minBackoff is the shortest backoff. A client that asks faster is polling, and has not tried a broker in between.
+	minBackoff time.Duration
+	// maxBackoff is the longest backoff. A client that asks more slowly is refreshing its metadata.
+	maxBackoff time.Duration
 }
 
 var (
 	// anyRetry applies to Java's client, which asks its bootstrap server only once if it reaches a broker.
-	anyRetry = retryPattern{retries: 1, maxPause: 45 * time.Second}
+	anyRetry = retryPattern{retries: 1, maxBackoff: 45 * time.Second}
 	// repeatedRetries applies to all others. A healthy one may ask its bootstrap server in turn with the brokers.
-	repeatedRetries = retryPattern{retries: 3, minPause: 300 * time.Millisecond, maxPause: 5 * time.Second}
+	repeatedRetries = retryPattern{retries: 3, minBackoff: 300 * time.Millisecond, maxBackoff: 5 * time.Second}
 )
 
 // retries tracks the consecutive requests on a connection that have asked only for the nodes.
@@ -48,7 +48,7 @@ func (r *retries) add(now time.Time, p retryPattern) {
 	pause := now.Sub(r.lastAt)
 	r.lastAt = now
 	r.count++
-	if pause < p.minPause || pause > p.maxPause {
+	if pause < p.minBackoff || pause > p.maxBackoff {
 		r.count = 0
 	}
 }

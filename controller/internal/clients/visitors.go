@@ -170,8 +170,8 @@ func (v *Visitors) MayBeNewProducer(ctx context.Context, from access.Caller) (ma
 	return may
 }
 
-// NoteOutage records that a connection gets a response while no broker is unfenced.
-func (v *Visitors) NoteOutage(ctx context.Context, from access.Caller) {
+// RecordOutage records that a connection gets a response while no broker is unfenced.
+func (v *Visitors) RecordOutage(ctx context.Context, from access.Caller) {
 	v.with(ctx, from, func(conn *connection, _ *client) { conn.sawOutage = true })
 }
 

@@ -40,8 +40,8 @@ type sightings struct {
 	byBroker map[int32]sighting
 }
 
-// note continues the sighting of a broker, or begins another one.
-func (all *sightings) note(broker report.BrokerAhead, now time.Time) {
+// observe continues the sighting of a broker, or begins another one.
+func (all *sightings) observe(broker report.BrokerAhead, now time.Time) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 
@@ -103,12 +103,12 @@ func (s *Server) noteIfAhead(from access.Caller, req *kmsg.FetchRequest) {
 	// A node that has records of a later epoch, or leads this one, will get no more of the broker's last epoch.
 	ownEpoch := s.node.Image().Epoch()
 	broker.Diverged = broker.End.Epoch < ownEpoch || (broker.End.Epoch == ownEpoch && s.node.Leads(ownEpoch))
-	s.ahead.note(broker, s.clock())
+	s.ahead.observe(broker, s.clock())
 }
 
-// NoteDenied takes a request that lacks permission. The ACLs are lost with the other metadata, so it counts as
+// RecordDenied takes a request that lacks permission. The ACLs are lost with the other metadata, so it counts as
 // evidence while the cluster holds nothing. In any other cluster, a client without rights must not cause an alarm.
-func (s *Server) NoteDenied(from access.Caller, req kmsg.Request) {
+func (s *Server) RecordDenied(from access.Caller, req kmsg.Request) {
 	if fetch, isFetch := req.(*kmsg.FetchRequest); isFetch && s.holdsNothing() {
 		s.noteIfAhead(from, fetch)
 	}

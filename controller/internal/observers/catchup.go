@@ -84,7 +84,7 @@ func (s *Server) AwaitBrokers(ctx context.Context, change Change, forwarder int3
 	// until that reaches the last broker.
 	c.waitForAwaited(ctx, change, maxBrokersWait+2*round)
 	c.waitForForwarder(ctx, change.End, forwarder, maxForwarderWait-time.Since(began))
-	c.pauseForApply(ctx, change, forwarder)
+	c.waitForApply(ctx, change, forwarder)
 }
 
 // hurryForwarder lets the broker that has forwarded a change fetch it at once. It returns the time that
@@ -159,10 +159,10 @@ func (c *catchUp) waitForForwarder(ctx context.Context, end int64, forwarder int
 	})
 }
 
-// pauseForApply gives the brokers time to apply what they have fetched. One pause serves all changes
+// waitForApply gives the brokers time to apply what they have fetched. One pause serves all changes
 // that were fetched before it, so the requests in a connection's pipeline do not add theirs up.
-func (c *catchUp) pauseForApply(ctx context.Context, change Change, forwarder int32) {
-	fetchedEnd, needed := c.needsPause(change, forwarder)
+func (c *catchUp) waitForApply(ctx context.Context, change Change, forwarder int32) {
+	fetchedEnd, needed := c.needsApplyDelay(change, forwarder)
 	if !needed {
 		return
 	}
@@ -176,9 +176,9 @@ func (c *catchUp) pauseForApply(ctx context.Context, change Change, forwarder in
 	}
 }
 
-// needsPause reports whether some brokers have fetched a change, but may not have applied it.
+// needsApplyDelay reports whether some brokers have fetched a change, but may not have applied it.
 // fetchedEnd is how far all awaited brokers in reach have fetched, or 0 if there is none.
-func (c *catchUp) needsPause(change Change, forwarder int32) (fetchedEnd int64, needed bool) {
+func (c *catchUp) needsApplyDelay(change Change, forwarder int32) (fetchedEnd int64, needed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 

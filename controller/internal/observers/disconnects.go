@@ -23,8 +23,8 @@ type leaderless struct {
 	since time.Time
 }
 
-// noteRefusal returns how long ago the first refusal in the epoch was.
-func (l *leaderless) noteRefusal(epoch int32, now time.Time) time.Duration {
+// recordRefusal returns how long ago the first refusal in the epoch was.
+func (l *leaderless) recordRefusal(epoch int32, now time.Time) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.since.IsZero() || l.epoch != epoch {
@@ -49,5 +49,5 @@ func (s *Server) mustDisconnect(from access.Caller, code int16, named int32) boo
 
 	// A former leader that has restarted, and that the others cannot reach, never learns of its successor.
 	leader, epoch := s.log.Leader()
-	return leader < 0 && s.leaderless.noteRefusal(epoch, s.clock()) > maxElectionTime
+	return leader < 0 && s.leaderless.recordRefusal(epoch, s.clock()) > maxElectionTime
 }

@@ -82,9 +82,9 @@ func (p *pace) availableRounds(round time.Duration, now time.Time) float64 {
 	return min(maxSavedRounds, p.savedRounds+earned)
 }
 
-// noteWaitingFetch measures how long the latest round takes to send. It gets each Fetch that has waited, with the end
+// recordWaitingFetch measures how long the latest round takes to send. It gets each Fetch that has waited, with the end
 // of its broker's log.
-func (p *pace) noteWaitingFetch(end int64, now time.Time) {
+func (p *pace) recordWaitingFetch(end int64, now time.Time) {
 	getsRecords := end < p.releasedEnd
 	if getsRecords {
 		p.sendTime = now.Sub(p.began)
@@ -155,7 +155,7 @@ func (c *catchUp) takeFencedTurn(id int32, end, highWatermark int64, waited bool
 
 	t := c.pace.nextTurn(end, highWatermark, c.roundLength(), now)
 	if waited {
-		c.pace.noteWaitingFetch(end, now)
+		c.pace.recordWaitingFetch(end, now)
 	}
 	if t.wait > 0 {
 		t.hurried = c.fencedHurried.next()

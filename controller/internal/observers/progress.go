@@ -112,11 +112,11 @@ func (s *Server) noteProgress(id, epoch int32, end, highWatermark int64, waited 
 	case b.Fenced:
 		return s.catchUp.takeFencedTurn(id, end, highWatermark, waited, s.clock())
 	}
-	return s.catchUp.noteFetch(id, epoch, end, highWatermark, waited, s.clock())
+	return s.catchUp.recordFetch(id, epoch, end, highWatermark, waited, s.clock())
 }
 
-// noteFetch does the work of noteProgress for an unfenced broker.
-func (c *catchUp) noteFetch(id, epoch int32, end, highWatermark int64, waited bool, now time.Time) turn {
+// recordFetch does the work of noteProgress for an unfenced broker.
+func (c *catchUp) recordFetch(id, epoch int32, end, highWatermark int64, waited bool, now time.Time) turn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -133,7 +133,7 @@ func (c *catchUp) noteFetch(id, epoch int32, end, highWatermark int64, waited bo
 	round := c.roundLength()
 	allowed := c.takeTurn(p, end, highWatermark, round, now)
 	if waited {
-		c.pace.noteWaitingFetch(end, now)
+		c.pace.recordWaitingFetch(end, now)
 	}
 
 	reachedOffer := p.settleOffer(end, round, now)

@@ -118,7 +118,7 @@ func (s *Server) noteLaterEpoch(replica int32, from access.Caller, epoch int32) 
 	// This node may have been deposed a moment ago, and would then call a healthy broker one with lost records. But no
 	// majority confirms a deposed leader once a later epoch exists. So a majority must have confirmed this node well
 	// after it first heard of that epoch: in the second half of the time since then.
-	sinceFirstHeard := s.waiting.noteBrokerAhead(epoch, s.clock())
+	sinceFirstHeard := s.waiting.recordBrokerAhead(epoch, s.clock())
 	if sinceFirstHeard <= 0 {
 		return false
 	}

@@ -110,9 +110,9 @@ func (w *waiting) noteServed(id int32, now time.Time) {
 	}
 }
 
-// noteWaiting notes a Fetch that was not served. It returns true if the operator has yet to hear of it.
+// recordWaiting records a Fetch that was not served. It returns true if the operator has yet to hear of it.
 // A zero position keeps the one that is known.
-func (w *waiting) noteWaiting(id int32, registered bool, at position, now time.Time) (isNew bool) {
+func (w *waiting) recordWaiting(id int32, registered bool, at position, now time.Time) (isNew bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
@@ -146,8 +146,8 @@ func (w *waiting) noteWaiting(id int32, registered bool, at position, now time.T
 	return isNew
 }
 
-// noteBrokerAhead notes that a broker is ahead of this node's epoch, and returns the time since the first one was.
-func (w *waiting) noteBrokerAhead(epoch int32, now time.Time) time.Duration {
+// recordBrokerAhead records that a broker is ahead of this node's epoch, and returns the time since the first one was.
+func (w *waiting) recordBrokerAhead(epoch int32, now time.Time) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
@@ -183,7 +183,7 @@ func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequ
 	s.notePosition(id, asked.ReplicaDirectoryID, -1) // Its offset means nothing in this log.
 
 	_, registered := s.node.Image().Broker(id)
-	isNew := s.waiting.noteWaiting(id, registered, at, s.clock())
+	isNew := s.waiting.recordWaiting(id, registered, at, s.clock())
 	if !isNew {
 		return
 	}

@@ -31,8 +31,8 @@ const (
 	maxPartialAttempts = 4
 )
 
-// access is what this term concludes from the reachability of one broker, and when it checks that again.
-type access struct {
+// reachability is what this term concludes from the reachability of one broker, and when it checks that again.
+type reachability struct {
 	// excusedAt is since when elections do not wait for the broker, or zero.
 	excusedAt time.Time
 	// lastErr is the connection or login error that status reports, or nil. It has no effect on elections.
@@ -61,13 +61,13 @@ type access struct {
 	partialAttempts int
 	// checkedAt is the time of the last check, and pause is the time until the next.
 	checkedAt time.Time
-	pause     time.Duration
+	backoff   time.Duration
 }
 
 // observe takes the state of the broker and the results of all requests into account. Each round calls it.
-func (a *access) observe(img *image.Image, b *image.Broker, account report.Account, reach brokerinfo.Reachability, now time.Time) {
+func (a *reachability) observe(img *image.Image, b *image.Broker, status report.Account, reach brokerinfo.Reachability, now time.Time) {
 	if a.epoch != b.Epoch {
-		*a = access{
+		*a = reachability{
 			excusedAt: a.excusedAt, lastErr: a.lastErr, missingPermission: a.missingPermission,
 			wasChecked: a.wasChecked, hasAnsweredCheck: a.hasAnsweredCheck,
 		}
@@ -76,7 +76,7 @@ func (a *access) observe(img *image.Image, b *image.Broker, account report.Accou
 	a.wasReached = reach.Reached
 
 	// After a power failure, a new controller finds dead brokers unfenced. Their silence says nothing about the way.
-	if b.Fenced || !account.SendsHeartbeats() {
+	if b.Fenced || !status.SendsHeartbeats() {
 		a.unheardAt = now
 	}
 	a.failingFor = 0
@@ -91,7 +91,7 @@ func (a *access) observe(img *image.Image, b *image.Broker, account report.Accou
 		a.lastErr = fmt.Errorf("cannot fetch the offsets of broker %d: %w", b.ID, reach.LastErr)
 	}
 
-	isCalm := account.Condition.Serves() && img.NumLeaderlessOfBroker(b.ID) == 0
+	isCalm := status.Condition.Serves() && img.NumLeaderlessOfBroker(b.ID) == 0
 	if !isCalm {
 		a.triedSince = time.Time{}
 	}
@@ -105,32 +105,32 @@ func (a *access) observe(img *image.Image, b *image.Broker, account report.Accou
 }
 
 // isExcused reports whether elections do without the broker's log.
-func (a *access) isExcused() bool { return !a.excusedAt.IsZero() }
+func (a *reachability) isExcused() bool { return !a.excusedAt.IsZero() }
 
-// obstacle returns what an operator has to mend, or nil.
-func (a *access) obstacle() error { return cmp.Or(a.lastErr, a.missingPermission) }
+// reportedErr returns what an operator has to mend, or nil.
+func (a *reachability) reportedErr() error { return cmp.Or(a.lastErr, a.missingPermission) }
 
 // isCheckDue reports whether the pause since the last request has passed.
-func (a *access) isCheckDue(now time.Time) bool { return now.Sub(a.checkedAt).Abs() >= a.pause }
+func (a *reachability) isCheckDue(now time.Time) bool { return now.Sub(a.checkedAt).Abs() >= a.backoff }
 
-// noteCheck notes that the broker is checked now.
-func (a *access) noteCheck(now time.Time) {
+// recordCheck records that the broker is checked now.
+func (a *reachability) recordCheck(now time.Time) {
 	a.wasChecked = true
 	if a.triedSince.IsZero() {
 		a.triedSince = now
 	}
 }
 
-// noteDescription notes that the broker has finished describing a log.
-func (a *access) noteDescription(now uptime) {
+// recordDescription records that the broker has finished describing a log.
+func (a *reachability) recordDescription(now uptime) {
 	a.progressAt = now
 	a.partialAttempts = 0
 }
 
-// notePartialResponse notes a response after which a log needs more requests. A slow broker is not silent, and a timeout
+// recordPartialResponse records a response after which a log needs more requests. A slow broker is not silent, and a timeout
 // in the middle of its answers could cost the only copy. Later attempts do not count, or a broker that always fails the
 // same request would keep its partitions offline for ever.
-func (a *access) notePartialResponse(beginsAttempt bool, now uptime) {
+func (a *reachability) recordPartialResponse(beginsAttempt bool, now uptime) {
 	if beginsAttempt {
 		a.partialAttempts++
 	}
@@ -139,22 +139,22 @@ func (a *access) notePartialResponse(beginsAttempt bool, now uptime) {
 	}
 }
 
-// noteCheckAnswer notes the answer to a check. Only a check sees a missing permission.
-func (a *access) noteCheckAnswer(answer brokerinfo.LogAnswer, now time.Time) {
+// recordCheckAnswer records the answer to a check. Only a check sees a missing permission.
+func (a *reachability) recordCheckAnswer(answer brokerinfo.LogAnswer, now time.Time) {
 	a.hasAnsweredCheck = true
 	a.missingPermission = nil
-	a.checkedAt, a.pause = now, workingCheckInterval
+	a.checkedAt, a.backoff = now, workingCheckInterval
 	if answer.Refused {
 		a.missingPermission = answer.Err
-		a.pause = blockedCheckInterval
+		a.backoff = blockedCheckInterval
 	}
 }
 
-// noteFailure plans the next check after a check or another request has failed.
-func (a *access) noteFailure(reach brokerinfo.Reachability, now time.Time) {
-	a.checkedAt, a.pause = now, checkInterval
+// recordFailure plans the next check after a check or another request has failed.
+func (a *reachability) recordFailure(reach brokerinfo.Reachability, now time.Time) {
+	a.checkedAt, a.backoff = now, checkInterval
 	isSettled := a.isExcused() || (reach.Reached && a.failingFor >= reportAfter)
 	if isSettled && reach.IsFailing() {
-		a.pause = blockedCheckInterval
+		a.backoff = blockedCheckInterval
 	}
 }

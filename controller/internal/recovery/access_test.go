@@ -76,7 +76,7 @@ func (w *watchedBroker) check(seconds int, result func()) {
 		w.replay()
 		if w.access[1].isCheckDue(w.now) {
 			w.checks++
-			w.access[1].noteCheck(w.now)
+			w.access[1].recordCheck(w.now)
 			result()
 		}
 	}
@@ -85,14 +85,14 @@ func (w *watchedBroker) check(seconds int, result func()) {
 func (w *watchedBroker) fail(seconds int, err error) {
 	w.check(seconds, func() {
 		w.request(w.broker(), err)
-		w.noteFailure(w.edit.View(), w.broker(), w.now)
+		w.recordFailure(w.edit.View(), w.broker(), w.now)
 	})
 }
 
 func (w *watchedBroker) answer(seconds int, answer brokerinfo.LogAnswer) {
 	w.check(seconds, func() {
 		w.request(w.broker(), nil)
-		w.access[1].noteCheckAnswer(answer, w.now)
+		w.access[1].recordCheckAnswer(answer, w.now)
 	})
 }
 
@@ -218,14 +218,14 @@ func TestMissingCredentialsAreReportedOnlyForBrokersWithReplicas(t *testing.T) {
 
 // A slow broker with many logs needs several attempts for each. If they added up, a timeout would pass over its last logs.
 func TestOnlyAFewAttemptsForEachLogCountAsProgress(t *testing.T) {
-	var a access
+	var a reachability
 	for _, start := range []uptime{0, time.Hour} {
 		for attempt := range uptime(maxPartialAttempts + 1) {
-			a.notePartialResponse(true, start+attempt+1)
+			a.recordPartialResponse(true, start+attempt+1)
 		}
 		if counted := a.progressAt - start; counted != maxPartialAttempts {
 			t.Errorf("%d attempts count as progress, expected %d", counted, maxPartialAttempts)
 		}
-		a.noteDescription(start + time.Minute)
+		a.recordDescription(start + time.Minute)
 	}
 }

@@ -40,28 +40,28 @@ func (r *Recovery) Status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
 // observeBrokers updates what the term knows about the brokers of an image.
 func (r *Recovery) observeBrokers(img *image.Image, now time.Time) {
 	for b := range img.Brokers() {
-		account := r.cfg.Account(b, now)
+		status := r.cfg.Account(b, now)
 		reach := r.cfg.Collector.ReachabilityIn(img, b.ID)
 
 		r.mu.Lock()
 		if r.access[b.ID] == nil {
-			r.access[b.ID] = new(access)
+			r.access[b.ID] = new(reachability)
 		}
-		r.access[b.ID].observe(img, b, account, reach, now)
+		r.access[b.ID].observe(img, b, status, reach, now)
 		r.mu.Unlock()
 	}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.access, func(id int32, _ *access) bool {
+	maps.DeleteFunc(r.access, func(id int32, _ *reachability) bool {
 		_, registered := img.Broker(id)
 		return !registered
 	})
 }
 
-// obstacles says for each broker that cannot be asked in full why that is. Fenced brokers are included, since their logs matter
+// accessErrors says for each broker that cannot be asked in full why that is. Fenced brokers are included, since their logs matter
 // most in an outage. The caller holds mu.
-func (r *Recovery) obstacles(img *image.Image) (reasons map[int32]string) {
+func (r *Recovery) accessErrors(img *image.Image) (reasons map[int32]string) {
 	if img.NumBrokers() < 2 {
 		return nil // No logs will ever be compared.
 	}
@@ -71,8 +71,8 @@ func (r *Recovery) obstacles(img *image.Image) (reasons map[int32]string) {
 		}
 		if err := r.cfg.CanAsk(b); err != nil {
 			collections.Put(&reasons, b.ID, err.Error())
-		} else if a := r.access[b.ID]; a != nil && a.obstacle() != nil {
-			collections.Put(&reasons, b.ID, a.obstacle().Error())
+		} else if a := r.access[b.ID]; a != nil && a.reportedErr() != nil {
+			collections.Put(&reasons, b.ID, a.reportedErr().Error())
 		}
 	}
 	return reasons

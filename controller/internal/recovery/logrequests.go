@@ -150,8 +150,8 @@ func (r *Recovery) ask(v *plan.View, due dueRequests) {
 		}
 
 		mayRead := r.mayRead(img, b, topic)
-		r.updateAccess(b, func(a *access) {
-			a.noteCheck(v.Now)
+		r.updateAccess(b, func(a *reachability) {
+			a.recordCheck(v.Now)
 			a.checkedTopic, a.expectedPermission = topic.ID, mayRead
 		})
 		timeout := requestTimeout(r.access[b.ID].failingFor) + r.cfg.Collector.ReachabilityIn(img, b.ID).Allowance()
@@ -202,11 +202,11 @@ func (r *Recovery) queryFor(img *image.Image, b *image.Broker, subjects []subjec
 			describesLog := false
 			for _, i := range indexes {
 				subjects[i].read(b, &answers[i], now)
-				subjects[i].wait.noteInPlace(b, &answers[i], restore)
+				subjects[i].wait.recordInPlace(b, &answers[i], restore)
 				describesLog = describesLog || answers[i].Err == nil
 			}
 			if describesLog {
-				r.updateAccess(b, func(a *access) { a.noteDescription(r.uptime) })
+				r.updateAccess(b, func(a *reachability) { a.recordDescription(r.uptime) })
 			}
 		})
 	}
@@ -216,7 +216,7 @@ func (r *Recovery) queryFor(img *image.Image, b *image.Broker, subjects []subjec
 		responses++
 		beginsAttempt := responses == 1
 		r.deliver(func(time.Time) {
-			r.updateAccess(b, func(a *access) { a.notePartialResponse(beginsAttempt, r.uptime) })
+			r.updateAccess(b, func(a *reachability) { a.recordPartialResponse(beginsAttempt, r.uptime) })
 		})
 	}
 	return query
@@ -230,7 +230,7 @@ func requestTimeout(failingFor time.Duration) time.Duration {
 
 // readFailure notes that a broker has not answered about some partitions at all.
 func (r *Recovery) readFailure(img *image.Image, b *image.Broker, subjects []subject, err error, now time.Time) {
-	r.noteFailure(img, b, now)
+	r.recordFailure(img, b, now)
 	failure := brokerinfo.LogAnswer{Err: err, Refused: transport.IsRefusal(err)}
 	for _, s := range subjects {
 		s.read(b, &failure, now)
@@ -242,20 +242,20 @@ func (r *Recovery) checkAccess(img *image.Image, b *image.Broker, at image.Parti
 	answer, err := r.cfg.Collector.CheckAccess(img, b.ID, at, timeout)
 	r.deliver(func(now time.Time) {
 		if err != nil {
-			r.noteFailure(img, b, now)
+			r.recordFailure(img, b, now)
 		} else {
-			r.updateAccess(b, func(a *access) { a.noteCheckAnswer(answer, now) })
+			r.updateAccess(b, func(a *reachability) { a.recordCheckAnswer(answer, now) })
 		}
 	})
 }
 
-func (r *Recovery) noteFailure(img *image.Image, b *image.Broker, now time.Time) {
+func (r *Recovery) recordFailure(img *image.Image, b *image.Broker, now time.Time) {
 	reach := r.cfg.Collector.ReachabilityIn(img, b.ID)
-	r.updateAccess(b, func(a *access) { a.noteFailure(reach, now) })
+	r.updateAccess(b, func(a *reachability) { a.recordFailure(reach, now) })
 }
 
 // updateAccess changes what is known about the way to a broker, unless another process has replaced it.
-func (r *Recovery) updateAccess(b *image.Broker, update func(*access)) {
+func (r *Recovery) updateAccess(b *image.Broker, update func(*reachability)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if a := r.access[b.ID]; a != nil && a.epoch == b.Epoch {
@@ -289,7 +289,7 @@ func (s *subject) read(b *image.Broker, response *brokerinfo.LogAnswer, now time
 	if i < 0 {
 		return // A later process of the broker has been asked meanwhile.
 	}
-	keepsRefusing := w.logRequests[i].noteRefusal(response.Refused, now)
+	keepsRefusing := w.logRequests[i].recordRefusal(response.Refused, now)
 	denied := keepsRefusing && !transport.IsRefusal(response.Err)
 	withheld := brokerinfo.IsWithheld(response.Err)
 	if response.Err == nil {
@@ -327,8 +327,8 @@ func (s *subject) awaitSlowAnswer(b *image.Broker) {
 	s.wait.setAnswer(answer)
 }
 
-// noteRefusal notes whether the latest attempt was refused, and reports whether that has lasted for the refusalPeriod.
-func (req *logRequest) noteRefusal(refused bool, now time.Time) (keepsRefusing bool) {
+// recordRefusal records whether the latest attempt was refused, and reports whether that has lasted for the refusalPeriod.
+func (req *logRequest) recordRefusal(refused bool, now time.Time) (keepsRefusing bool) {
 	switch {
 	case !refused:
 		req.refusedSince = time.Time{}

@@ -11,7 +11,7 @@ import (
 )
 
 // hasBeenRead reports whether the broker has told this term about a log.
-func (a *access) hasBeenRead() bool {
+func (a *reachability) hasBeenRead() bool {
 	return a.progressAt > 0 || (a.hasAnsweredCheck && a.missingPermission == nil)
 }
 

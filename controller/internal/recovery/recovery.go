@@ -74,7 +74,7 @@ type Recovery struct {
 
 	// mu guards the fields below. Only Round changes access, so it may read that without mu.
 	mu     sync.Mutex
-	access map[int32]*access
+	access map[int32]*reachability
 	// replies has those that no round has read yet.
 	replies []reply
 	// held has the ElectLeaders requests that wait for the brokers' answers.
@@ -115,7 +115,7 @@ func New(cfg Config, now time.Time) *Recovery {
 		waits:     map[image.PartitionKey]*wait{},
 		asking:    map[process]bool{},
 		lastRound: now,
-		access:    map[int32]*access{},
+		access:    map[int32]*reachability{},
 	}
 }
 

@@ -48,7 +48,7 @@ func (all *undecidedElections) add(p bestlog.PendingElection, outcome bestlog.Ou
 func (r *Recovery) Report(img *image.Image) *report.Recoveries {
 	r.mu.Lock()
 	undecided := r.undecided
-	unaskable := r.obstacles(img)
+	unaskable := r.accessErrors(img)
 	unconfirmed := r.unconfirmed(img)
 	r.mu.Unlock()
 

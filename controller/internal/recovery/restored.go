@@ -50,9 +50,9 @@ func (r *Recovery) WithRestoredLogs(v *plan.View) *plan.View {
 	return withEvidence(v, r.undecided.restored.evidence.of)
 }
 
-// noteInPlace remembers that a broker still has its replica by the metadata that the controllers have lost. Once it has discarded
+// recordInPlace remembers that a broker still has its replica by the metadata that the controllers have lost. Once it has discarded
 // that metadata, an empty log would look like that of a replica which has moved away. restore may be nil.
-func (w *wait) noteInPlace(b *image.Broker, response *brokerinfo.LogAnswer, restore *image.Restore) {
+func (w *wait) recordInPlace(b *image.Broker, response *brokerinfo.LogAnswer, restore *image.Restore) {
 	ranThroughout := restore != nil && b.Epoch < restore.Offset
 	if ranThroughout && response.OtherMetadata && !slices.Contains(w.evidence.InPlace, b.ID) {
 		w.evidence.InPlace = append(slices.Clip(w.evidence.InPlace), b.ID) // The writer may be reading the old list.

@@ -59,9 +59,9 @@ func (op *Operation) author(numRecords int) author {
 	return a
 }
 
-// noteStep returns the author of one step of the operation. If more steps follow, it also counts the
+// recordStep returns the author of one step of the operation. If more steps follow, it also counts the
 // partitions that this one changes, for the author of the last. before is the image without the step.
-func (op *Operation) noteStep(step plan.Result, before *image.Image) author {
+func (op *Operation) recordStep(step plan.Result, before *image.Image) author {
 	a := op.author(len(step.Records))
 	a.Logs = step.Compared
 	a.Compared = string(step.Marks)

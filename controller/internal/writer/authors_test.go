@@ -46,7 +46,7 @@ func TestAuthorOfARegistrationNamesAnUncleanShutdown(t *testing.T) {
 			Version: c.version, BrokerID: c.broker, IncarnationID: [16]byte{c.process}, PreviousBrokerEpoch: c.previous,
 		}}
 		step := plan.Result{Records: []records.Record{new(records.RegisterBroker)}}
-		got := string(encodeAuthors([]author{op.noteStep(step, edit.Image())}))
+		got := string(encodeAuthors([]author{op.recordStep(step, edit.Image())}))
 		if strings.Contains(got, `"unclean":true`) != c.want {
 			t.Errorf("%s: %s", c.name, got)
 		}

@@ -23,7 +23,7 @@ const (
 // It returns records.ErrBatchFull if they do not fit or have more than maxBytes. After any other error the
 // operation is refused, because strange input must not stop the process and nothing has changed yet.
 func addRecords(batch *records.BatchBuilder, level records.MetadataVersion, recs []records.Record, maxBytes int) error {
-	mark := batch.Mark()
+	mark := batch.Savepoint()
 	sizeBefore := batch.Size()
 	if len(recs) >= manyRecords {
 		batch.Reserve(len(recs) * recordBytes)

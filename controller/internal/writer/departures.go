@@ -32,8 +32,8 @@ func (w *Writer) setDepartures(departures []*Operation) {
 	w.waitingDepartures.Store(int32(max(len(departures)-1, 0)))
 }
 
-// noteLeaving is plan.View.OnLeave. It marks the operation that the round is planning as a departure.
-func (r *round) noteLeaving(broker int32) {
+// recordLeaving is plan.View.OnLeave. It marks the operation that the round is planning as a departure.
+func (r *round) recordLeaving(broker int32) {
 	op := r.planning
 	if !op.isDeparture {
 		op.isDeparture = true
@@ -92,9 +92,9 @@ func (w *Writer) endWaitOfDeparture(op *Operation) {
 	}
 }
 
-// noteDepartureStep takes a planned step of any operation into account. A departure with further steps holds back all
+// recordDepartureStep takes a planned step of any operation into account. A departure with further steps holds back all
 // others, and its last step lets the next one begin.
-func (w *Writer) noteDepartureStep(op *Operation, step plan.Result) {
+func (w *Writer) recordDepartureStep(op *Operation, step plan.Result) {
 	w.endWaitOfDeparture(op)
 
 	continues := op.continuesAfter(step)

@@ -38,8 +38,8 @@ type flight struct {
 	err error
 }
 
-// noteUrgency makes the flight urgent up to the end of an operation, if one of its records is urgent.
-func (f *flight) noteUrgency(op *Operation, result plan.Result) {
+// recordUrgency makes the flight urgent up to the end of an operation, if one of its records is urgent.
+func (f *flight) recordUrgency(op *Operation, result plan.Result) {
 	for _, r := range result.Records {
 		if isUrgent(r, op.Request) {
 			f.urgentEnd = op.end
@@ -79,7 +79,7 @@ func (w *Writer) appendBatch(batch records.Batch, parent *image.Image, authors [
 func (w *Writer) propose(batch records.Batch, parent, result *image.Image, authors []byte, f *flight) {
 	f.hasBatch = true
 	w.flights = append(w.flights, f)
-	w.noteTimestamp(batch.Timestamp())
+	w.recordTimestamp(batch.Timestamp())
 	w.lastProposedAt = w.cfg.Clock()
 	f.proposedAt = w.lastProposedAt
 
@@ -158,7 +158,7 @@ func (w *Writer) finishOldestFlight() {
 
 	now := w.cfg.Clock()
 	if oldest.err == nil && oldest.hasBatch {
-		w.commits.note(now.Sub(oldest.proposedAt), now)
+		w.commits.observe(now.Sub(oldest.proposedAt), now)
 	}
 
 	w.Counters.observeProcessingTimes(oldest, now)

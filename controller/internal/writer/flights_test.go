@@ -535,10 +535,10 @@ func TestOnlyTheLastStepOfAnOperationCountsTheEarlierOnes(t *testing.T) {
 	op, img := new(Operation), f.writer.Image()
 	step := plan.Result{Records: []records.Record{records.NewPartitionChange(records.UUID{1}, 0)}, Marks: []byte("y")}
 	step.Compared, step.Rest = map[int]string{0: "logs"}, inSteps(nil)
-	op.noteStep(step, img)
-	second := op.noteStep(step, img)
+	op.recordStep(step, img)
+	second := op.recordStep(step, img)
 	step.Rest = nil
-	last := op.noteStep(step, img)
+	last := op.recordStep(step, img)
 	if !second.More || second.Earlier != (partitionCounts{}) || last.More || last.Earlier != (partitionCounts{countAll: 2}) {
 		t.Errorf("the authors are %+v and %+v", second, last)
 	}

@@ -45,9 +45,9 @@ const (
 // searchName names the operation of a search in logs, and as the author of its records.
 const searchName = "ElectLeaderless"
 
-// noteStep takes a planned step of an operation into account. leaderlessBefore is the number of
+// recordStep takes a planned step of an operation into account. leaderlessBefore is the number of
 // partitions that had no leader before the step, and after is the image that includes it.
-func (s *leaderSearch) noteStep(op *Operation, step plan.Result, leaderlessBefore int, after *image.Image) {
+func (s *leaderSearch) recordStep(op *Operation, step plan.Result, leaderlessBefore int, after *image.Image) {
 	if op.Name == searchName {
 		s.elected = s.elected || len(step.Records) > 0
 		return // A search is no reason for another one.

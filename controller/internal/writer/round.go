@@ -88,7 +88,7 @@ func (w *Writer) runRound() bool {
 // resetView gives a round a view with empty caches.
 func (w *Writer) resetView(r *round) {
 	r.view = w.View(r.now)
-	r.view.OnLeave = r.noteLeaving
+	r.view.OnLeave = r.recordLeaving
 	r.view.Departing = func(broker int32) bool { return r.isDeparting(w, broker) }
 }
 
@@ -176,7 +176,7 @@ func (w *Writer) planOperation(r *round, op *Operation) (takesMore bool) {
 		// A transaction has flights of its own, so the round stays empty.
 		err = w.prepareTransaction(op, result, r.now)
 		if err == nil {
-			w.search.noteStep(op, result, leaderlessBefore, w.head)
+			w.search.recordStep(op, result, leaderlessBefore, w.head)
 			w.queueNextStep(op, result)
 			return false
 		}
@@ -190,12 +190,12 @@ func (w *Writer) planOperation(r *round, op *Operation) (takesMore bool) {
 		op.refusal = w.refuseUnwritable(op, len(result.Records), err)
 	}
 
-	w.search.noteStep(op, result, leaderlessBefore, r.edit.View())
+	w.search.recordStep(op, result, leaderlessBefore, r.edit.View())
 	w.queueNextStep(op, result)
 
 	// A refused operation joins the flight too. Its refusal may rest on records that are not committed yet.
 	op.end = r.edit.View().EndOffset()
-	r.flight.noteUrgency(op, result)
+	r.flight.recordUrgency(op, result)
 	r.flight.operations = append(r.flight.operations, op)
 
 	if result.Rest != nil {
@@ -263,13 +263,13 @@ func (w *Writer) addRecordsToRound(r *round, op *Operation, result plan.Result) 
 	if r.batch == nil {
 		r.batch = w.newBatch(r.now)
 	}
-	mark := r.batch.Mark()
+	mark := r.batch.Savepoint()
 	if err := addRecords(r.batch, before.MetadataVersion(), result.Records, w.cfg.MaxBatch); err != nil {
 		return err
 	}
 
 	// These read the image without the records, which the replay overwrites. Their effects wait for its success.
-	by := op.noteStep(result, before)
+	by := op.recordStep(result, before)
 	risks := op.risksOf(result, before)
 	accepted := w.cfg.Planned(op.Request, result.Records, before)
 
@@ -299,7 +299,7 @@ func (w *Writer) applySoftState(result plan.Result, end int64) {
 // queueNextStep queues the next step of an operation, if it has one. It does not wait for the commit
 // of this step. If this one is lost, the next one finds its work undone and does it.
 func (w *Writer) queueNextStep(op *Operation, step plan.Result) {
-	w.noteDepartureStep(op, step)
+	w.recordDepartureStep(op, step)
 	if !op.continuesAfter(step) {
 		return
 	}

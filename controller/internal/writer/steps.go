@@ -32,8 +32,8 @@ type commitTimes struct {
 	windowBegan time.Time
 }
 
-// note takes the time of a commit that has just ended.
-func (c *commitTimes) note(took time.Duration, now time.Time) {
+// observe takes the time of a commit that has just ended.
+func (c *commitTimes) observe(took time.Duration, now time.Time) {
 	switch {
 	case c.windowBegan.IsZero():
 		*c = commitTimes{current: took, previous: took, windowBegan: now}

@@ -75,8 +75,8 @@ func (w *Writer) newBatch(now time.Time) *records.BatchBuilder {
 	return records.NewBatchBuilder(w.head.EndOffset(), w.term, timestamp)
 }
 
-// noteTimestamp notes the timestamp of a proposed batch, and warns if it goes back.
-func (w *Writer) noteTimestamp(timestamp int64) {
+// recordTimestamp records the timestamp of a proposed batch, and warns if it goes back.
+func (w *Writer) recordTimestamp(timestamp int64) {
 	backByMillis := w.timestamps.latest - timestamp
 	if backByMillis > 0 {
 		w.timestamps.highestClock = timestamp

@@ -17,7 +17,7 @@ func TestManyBatchesAreNotAWrongClock(t *testing.T) {
 		if b.Timestamp() != now.UnixMilli()+i {
 			t.Fatalf("batch %d has timestamp %d", i, b.Timestamp())
 		}
-		w.noteTimestamp(b.Timestamp())
+		w.recordTimestamp(b.Timestamp())
 		w.head = replay(w.head, b)
 	}
 }

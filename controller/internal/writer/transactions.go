@@ -65,7 +65,7 @@ func (w *Writer) prepareTransaction(op *Operation, result plan.Result, now time.
 	w.warnOfLosses(op, op.risksOf(result, w.head))
 	accepted := w.cfg.Planned(op.Request, result.Records, w.head)
 	accepted()
-	by := op.noteStep(result, w.head)
+	by := op.recordStep(result, w.head)
 	by.Begin = w.head.EndOffset()
 	w.head = w.queueTransaction(batches, recs, by)
 	op.end = w.head.EndOffset()
@@ -75,7 +75,7 @@ func (w *Writer) prepareTransaction(op *Operation, result plan.Result, now time.
 	last.operations = []*Operation{op}
 	last.plannedAt = now
 	w.Counters.observeQueueTimes(last)
-	last.noteUrgency(op, result)
+	last.recordUrgency(op, result)
 
 	w.applySoftState(result, op.end)
 	w.cfg.Logger.Info("metadata transaction",
@@ -104,7 +104,7 @@ func (w *Writer) splitIntoBatches(
 	for _, r := range recs {
 		level = levelFor(r, level)
 		version := records.VersionOf(r, level)
-		mark := builder.Mark()
+		mark := builder.Savepoint()
 		err := builder.Add(r, version)
 
 		if belongsInNextBatch(builder, err, maxBytes) {

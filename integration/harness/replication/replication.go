@@ -168,9 +168,9 @@ func behind(broker int32) replica {
 // expect waits for a state that lasts for two seconds, so that none counts on the way to another.
 func (s stage) expect(leader int32, replicas ...replica) {
 	s.t.Helper()
-	const step, lasting, patience = 250 * time.Millisecond, 8, 600
+	const step, lasting, timeout = 250 * time.Millisecond, 8, 600
 	var err error
-	for i, held := 0, 0; i < patience; i++ {
+	for i, held := 0, 0; i < timeout; i++ {
 		s.Pass(step)
 		if err = s.differs(leader, replicas); err != nil {
 			held = 0

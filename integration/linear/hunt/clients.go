@@ -19,10 +19,10 @@ import (
 
 const (
 	// answerTimeout limits the wait for a response. A change on two crawling disks needs less.
-	answerTimeout = 15 * time.Second
-	writePause    = 50 * time.Millisecond // the resolution of the table
-	forwardPause  = 250 * time.Millisecond
-	readPause     = 400 * time.Millisecond
+	answerTimeout   = 15 * time.Second
+	writeInterval   = 50 * time.Millisecond // the resolution of the table
+	forwardInterval = 250 * time.Millisecond
+	readInterval    = 400 * time.Millisecond
 
 	// linesConfig is a list that both controllers can append to. Its lines name no real replica.
 	linesConfig = "follower.replication.throttled.replicas"
@@ -189,9 +189,9 @@ func (c *cluster) registerStandIn() error {
 // after a failover waits for no client's timeout, and a deposed leader gets its chance to do harm.
 func (c *cluster) write(m *machine) {
 	to := &client{ctx: c.ctx, server: m}
-	pause := writePause
+	pause := writeInterval
 	if m.isBroker() {
-		pause = forwardPause
+		pause = forwardInterval
 	}
 	var page string
 	var pageCount, lineCount, room int
@@ -236,7 +236,7 @@ func (c *cluster) write(m *machine) {
 func (c *cluster) useCopy(ctx context.Context, m *machine, later change) {
 	to := &client{ctx: ctx, server: m}
 	n := 0
-	every(ctx, writePause, func() {
+	every(ctx, writeInterval, func() {
 		if to.append(copyPage, lineOf(m, n%pageLength)) == nil {
 			n++
 			if n == 1 {
@@ -252,7 +252,7 @@ func (c *cluster) useCopy(ctx context.Context, m *machine, later change) {
 // read checks all the time what one server shows of the ledger.
 func (c *cluster) read(m *machine) {
 	from := &client{ctx: c.ctx, server: m}
-	every(c.ctx, readPause, func() {
+	every(c.ctx, readInterval, func() {
 		if m.absent.Load() {
 			return
 		}

@@ -15,8 +15,8 @@ import (
 
 const (
 	// recordsTopic has a replica on each broker, and a partition for each to lead.
-	recordsTopic = "records"
-	producePause = 200 * time.Millisecond
+	recordsTopic    = "records"
+	produceInterval = 200 * time.Millisecond
 )
 
 // records has what the brokers have acknowledged with acks=all. Any goroutine may use it.
@@ -50,7 +50,7 @@ func (c *cluster) startProducer() {
 	for partition := range c.records.sent {
 		n := 0
 		c.background.Go(func() {
-			every(c.ctx, producePause, func() {
+			every(c.ctx, produceInterval, func() {
 				n++
 				sent := c.now()
 				record := &kgo.Record{Topic: recordsTopic, Partition: int32(partition), Value: []byte(strconv.Itoa(n))}

@@ -47,8 +47,8 @@ func (r *round) makeWhole() error {
 	return recovers.broken("after %d remedies, `yakt status` still says %s", maxRemedies, r.lastCodes)
 }
 
-// noteRemedy records that the operator acts.
-func (r *round) noteRemedy(format string, args ...any) {
+// recordRemedy records that the operator acts.
+func (r *round) recordRemedy(format string, args ...any) {
 	r.remedies++
 	r.note("the remedy is to "+format, args...)
 }
@@ -116,7 +116,7 @@ func (r *round) followStep(step remedyStep) error {
 func (r *round) startStopped(servers []*machine) {
 	for _, m := range servers {
 		if !m.runs() {
-			r.noteRemedy("start %v", m)
+			r.recordRemedy("start %v", m)
 			r.start(m)
 		}
 	}
@@ -126,7 +126,7 @@ func (r *round) startStopped(servers []*machine) {
 func (r *round) replaceDirectories(controllers []*machine) error {
 	for _, m := range controllers {
 		if m.mayBeSetAside {
-			r.noteRemedy("start %v with an empty directory", m)
+			r.recordRemedy("start %v with an empty directory", m)
 			m.stop()
 			r.startEmpty(m)
 		} else if !r.some(rivals) { // There, the status may still describe the previous directory.
@@ -143,7 +143,7 @@ func (r *round) resetMetadata(brokers []*machine) {
 	brokers = slices.DeleteFunc(brokers, func(m *machine) bool { return m.startedAt > r.rebuiltAt })
 	killTogether(brokers)
 	for _, m := range brokers {
-		r.noteRemedy("delete the metadata of %v", m)
+		r.recordRemedy("delete the metadata of %v", m)
 		r.must(os.RemoveAll(filepath.Join(m.data(), "__cluster_metadata-0")))
 		r.start(m)
 	}
@@ -156,7 +156,7 @@ var addCommand = regexp.MustCompile("`yakt (quorum add [0-9]+/[a-z0-9.]+:[0-9]+)
 func (r *round) confirmMove(remedy string) {
 	match := addCommand.FindStringSubmatch(remedy)
 	if match != nil && r.some(moves) {
-		r.noteRemedy("confirm the move")
+		r.recordRemedy("confirm the move")
 		r.yaktRemotely(strings.Fields(match[1])...) // After a failure, the status prints it again.
 	}
 }

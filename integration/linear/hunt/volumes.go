@@ -77,7 +77,7 @@ func (r *round) recoverAsAdvised() error {
 		return nothingIsLost.broken("`yakt status` advises a recovery, although a majority has its directories")
 	}
 
-	r.noteRemedy("recover the quorum from %v", r.survivor)
+	r.recordRemedy("recover the quorum from %v", r.survivor)
 	if err := r.recoverDirectory(r.survivor); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (r *round) recoverAsAdvised() error {
 func (r *round) replaceOtherDirectories(controllers []*machine) {
 	for _, m := range controllers {
 		if r.now()-m.startedAt > rejoinTime {
-			r.noteRemedy("start %v with an empty directory", m)
+			r.recordRemedy("start %v with an empty directory", m)
 			m.stop()
 			r.startEmpty(m)
 		}

@@ -28,7 +28,7 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-const patience = 2 * time.Minute
+const waitTimeout = 2 * time.Minute
 
 // cluster has the brokers 101 to 103 and the topic orders, with six partitions of two replicas. The
 // brokers have no process, so a move ends only when the test lets it.
@@ -43,7 +43,7 @@ func newCluster(t *testing.T, nodes ...*node.Node) *cluster {
 // serves waits until the response of a route has some fragments.
 func (c *cluster) serves(path string, fragments ...string) {
 	c.T.Helper()
-	harness.Eventually(c.T, patience, path, func() error { return lacks(c.Send("GET", path, ""), fragments) })
+	harness.Eventually(c.T, waitTimeout, path, func() error { return lacks(c.Send("GET", path, ""), fragments) })
 }
 
 func lacks(text string, fragments []string) error {
@@ -113,7 +113,7 @@ func (c *cluster) start(command cli.Command) *running {
 
 func (r *running) shows(fragments ...string) *running {
 	r.c.T.Helper()
-	harness.Eventually(r.c.T, patience, "the output", func() error { return lacks(r.text(), fragments) })
+	harness.Eventually(r.c.T, waitTimeout, "the output", func() error { return lacks(r.text(), fragments) })
 	return r
 }
 
@@ -129,7 +129,7 @@ func (r *running) ends(succeeds bool, fragments ...string) {
 // endsByCopying is ends for a command that waits for moves.
 func (r *running) endsByCopying(fragments ...string) {
 	r.c.T.Helper()
-	harness.Eventually(r.c.T, patience, "the command ends", func() error {
+	harness.Eventually(r.c.T, waitTimeout, "the command ends", func() error {
 		if r.c.copy(); len(r.ended) == 0 {
 			return fmt.Errorf("it has printed:\n%s", r.text())
 		}
@@ -155,7 +155,7 @@ func (c *cluster) drain(edit func(*Options), ids ...int32) *running {
 // history waits until these are the sentences of all events of some types.
 func (c *cluster) history(types string, want ...string) {
 	c.T.Helper()
-	harness.Eventually(c.T, patience, "the history", func() error {
+	harness.Eventually(c.T, waitTimeout, "the history", func() error {
 		var page struct{ Events []events.Event }
 		err := json.Unmarshal([]byte(c.Send("GET", "/v1/events?type="+types, "")), &page)
 		var got []string
@@ -287,7 +287,7 @@ func TestWaitEndsWhenTheGoalsStayBlocked(t *testing.T) {
 	c.Send("PUT", "/broker_registration_change", `{"brokerId":103,"fenced":true}`)
 	c.start(&Rebalance{Options: c.options(yes)}).ends(true, "yakt goals --wait")
 	c.serves("/v1/health", "GOALS_BLOCKED", "waits for broker 103")
-	harness.Eventually(t, patience, "--wait gives up", func() error { // a stall may use up so short a timeout
+	harness.Eventually(t, waitTimeout, "--wait gives up", func() error { // a stall may use up so short a timeout
 		r := c.start(&Goals{Flags: client.Flags{Server: c.Flags.Server, Timeout: time.Second}, Wait: true})
 		err := <-r.ended
 		return lacks(fmt.Sprint(r.text(), err), []string{"waits for broker 103", "have been blocked for 1s"})
@@ -312,7 +312,7 @@ func TestWaitSurvivesTheLossOfItsServer(t *testing.T) {
 	tier.Gate(t)
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	c := newCluster(t, nodes...)
-	harness.Eventually(t, patience, "store the goal", func() error { return <-c.drain(yes, 103).ended }) // an election may come first
+	harness.Eventually(t, waitTimeout, "store the goal", func() error { return <-c.drain(yes, 103).ended }) // an election may come first
 	waiting := c.start(&Goals{Flags: c.Flags, Wait: true}).shows("moving")
 	c.Nodes = nodes[1:]
 	cmdtest.StopNode(t, nodes[0])

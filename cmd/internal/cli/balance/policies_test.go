@@ -18,7 +18,7 @@ func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	c := newCluster(t, nodes...)
 	flags := PolicyFlags{Flags: c.Flags}
-	harness.Eventually(t, patience, "all voters have registered", func() error {
+	harness.Eventually(t, waitTimeout, "all voters have registered", func() error {
 		return <-c.start(&SetPolicies{flags, []string{"repair.after=90m", "relieve.above=85", "move.rate=1.5GB"}}).ended
 	})
 	c.start(&SetPolicies{flags, []string{"repair.after", "30m"}}).ends(false, "NAME=VALUE")
@@ -41,7 +41,7 @@ func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
 	c.start(&SetPolicies{flags, []string{"relieve.above=75%"}}).ends(true, "75% (default)")
 	c.start(&HoldPolicies{flags, "2h"}).ends(true, "no automatic move or demotion starts before 2")
 	c.start(&Goals{Flags: c.Flags}).ends(true, "no automatic move or demotion starts before 2")
-	harness.Eventually(t, patience, "the status", func() error {
+	harness.Eventually(t, waitTimeout, "the status", func() error {
 		r := c.start(&status.Status{Flags: c.Flags})
 		<-r.ended
 		return lacks(r.text(), []string{"POLICIES_PAUSED", "`yakt policy hold off`"})

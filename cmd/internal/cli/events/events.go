@@ -174,16 +174,16 @@ func (r *reader) run(ctx context.Context) error {
 		return flushErr
 	}
 
-	r.noteMissingEvents(page)
+	r.recordMissingEvents(page)
 	if !r.flags.Follow {
 		return nil
 	}
 	return r.follow(ctx)
 }
 
-// noteMissingEvents says why the output may lack events, so that the operator does not take it for all that has
+// recordMissingEvents says why the output may lack events, so that the operator does not take it for all that has
 // happened. page is the one that was fetched last.
-func (r *reader) noteMissingEvents(page events.Page) {
+func (r *reader) recordMissingEvents(page events.Page) {
 	// Without --since this is the zero time, which is before any history.
 	since, _ := time.Parse(time.RFC3339, r.filters.Get("since"))
 	hasEarlierPages := page.Previous != ""

@@ -193,7 +193,7 @@ func TestCopyContinuesOnlyWithAcceptedLoss(t *testing.T) {
 			q := followQuorum(t, ids...)
 			harness.Eventually(t, time.Minute, "a kill would leave the committed offset", func() error {
 				var known struct{ Committed int64 }
-				err := migrate.ReadNote(filepath.Join(migrate.CopyBeside(q.cmd.DataDir), "followed.json"), &known)
+				err := migrate.ReadStateFile(filepath.Join(migrate.CopyBeside(q.cmd.DataDir), "followed.json"), &known)
 				if known.Committed < q.nodes[0].Log().EndOffset() {
 					return fmt.Errorf("%+v, %v", known, err)
 				}

@@ -52,7 +52,7 @@ func (c *Out) askQuorum(ctx context.Context, cluster *client.Client, screen io.W
 	committed := answer.Entry != nil
 	if committed {
 		fmt.Fprintln(screen, "The rollback is committed. YAKt's quorum accepts no more changes.")
-		return awaitHandBack(ctx, cluster, answer)
+		return awaitRollback(ctx, cluster, answer)
 	}
 
 	result := rehearsedOut{Ready: answer.Plan.Ready(), Plan: answer.Plan}
@@ -68,9 +68,9 @@ func (c *Out) hasFlagsForStoppedNode() bool {
 	return namesTarget || c.Undo || c.AcceptLoss
 }
 
-// awaitHandBack waits until the nodes have done their part. answer has the quorum's last entry, and may lack a plan.
-func awaitHandBack(ctx context.Context, cluster *client.Client, answer handback.Answer) (cli.Result, error) {
-	lastEntry := records.ParseHandBack(answer.Entry)
+// awaitRollback waits until the nodes have done their part. answer has the quorum's last entry, and may lack a plan.
+func awaitRollback(ctx context.Context, cluster *client.Client, answer handback.Answer) (cli.Result, error) {
+	lastEntry := records.ParseRollback(answer.Entry)
 	result := handedBackLive{Epoch: lastEntry.Epoch, End: lastEntry.Last.EndOffset()}
 	if answer.Plan != nil {
 		result.Kafka = answer.Plan.Kafka

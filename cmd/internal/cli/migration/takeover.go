@@ -48,8 +48,8 @@ func (c *TakeOver) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 }
 
 // askToTakeOver asks a node to check, or to take over too, and waits for the outcome.
-func askToTakeOver(ctx context.Context, cluster *client.Client, question combined.Question) (cli.Result, error) {
-	addr, plan, err := combined.Ask(ctx, cluster, question)
+func askToTakeOver(ctx context.Context, cluster *client.Client, request combined.Operation) (cli.Result, error) {
+	addr, plan, err := combined.Ask(ctx, cluster, request)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func askToTakeOver(ctx context.Context, cluster *client.Client, question combine
 			return checkedTakeOver{plan}, errors.New("YAKt cannot take over yet; nothing has changed\n" +
 				"`yakt migrate status` has the next step")
 		}
-		if question == combined.Check {
+		if request == combined.Check {
 			return checkedTakeOver{plan}, nil
 		}
 	}

@@ -70,7 +70,7 @@ func (c *Transfer) transfer(ctx context.Context, cluster *client.Client) (int32,
 		if refused {
 			return 0, refusedError(answer.Why)
 		}
-		if !sleep.For(ctx, client.RetryPause) {
+		if !sleep.For(ctx, client.RetryBackoff) {
 			return 0, ctx.Err()
 		}
 		if err := askAt(ctx, answer.Address); err != nil {

@@ -48,8 +48,8 @@ var (
 	serviceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
 	// firstAPIBackoff is the pause after the first failed request. Each further pause is twice as long.
 	firstAPIBackoff = 250 * time.Millisecond
-	// afterAPIPause begins such a pause.
-	afterAPIPause = time.After
+	// afterAPIBackoff begins such a pause.
+	afterAPIBackoff = time.After
 )
 
 // secretPath matches SECRET or NAMESPACE/SECRET, so a reference cannot name another resource of the API.
@@ -164,7 +164,7 @@ func (a *apiServer) readSecret(name string) (map[string][]byte, error) {
 		if !mayPass || attempt == apiAttempts {
 			return data, err
 		}
-		<-afterAPIPause(max(backoff, transient.retryAfter))
+		<-afterAPIBackoff(max(backoff, transient.retryAfter))
 		backoff *= 2
 	}
 }

@@ -157,8 +157,8 @@ func TestProviderPausesAsLongAsTheAPIServerAsks(t *testing.T) {
 	})
 
 	var pauses []time.Duration
-	t.Cleanup(func() { afterAPIPause = time.After })
-	afterAPIPause = func(pause time.Duration) <-chan time.Time {
+	t.Cleanup(func() { afterAPIBackoff = time.After })
+	afterAPIBackoff = func(pause time.Duration) <-chan time.Time {
 		pauses = append(pauses, pause)
 		return time.After(0)
 	}

@@ -81,7 +81,7 @@ func (bc *Client) identifyOlderBroker(ctx context.Context, c *connection, broker
 	// The permissions are a set with one bit for each operation. A broker that refuses to list them sends none.
 	permitted := cluster.ClusterAuthorizedOperations
 	if req.IncludeClusterAuthorizedOperations && permitted == 0 {
-		bc.denials.note(broker)
+		bc.denials.observe(broker)
 	}
 	mayDescribeConfigs := permitted&(1<<kmsg.ACLOperationDescribeConfigs) != 0
 	if !mayDescribeConfigs || !c.offers(kmsg.DescribeConfigs, anyVersion) {
@@ -144,8 +144,8 @@ type denials struct {
 	latest map[int32]time.Time
 }
 
-// note records that a broker has refused just now.
-func (d *denials) note(broker int32) {
+// observe records that a broker has refused just now.
+func (d *denials) observe(broker int32) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 

@@ -17,8 +17,8 @@ import (
 	"yakt/wire/minrate"
 )
 
-// RetryPause is the back-off between two attempts.
-const RetryPause = 100 * time.Millisecond
+// RetryBackoff is the back-off between two attempts.
+const RetryBackoff = 100 * time.Millisecond
 
 // Retry repeats an attempt until it succeeds, or says that it must not be repeated. If ctx ends first, Retry returns
 // the error of the last attempt that ran to its end, or that of the first attempt if none did.
@@ -35,7 +35,7 @@ func Retry(ctx context.Context, attempt func() (again bool, err error)) error {
 			lastErr = err
 		}
 
-		if !sleep.For(ctx, RetryPause) {
+		if !sleep.For(ctx, RetryBackoff) {
 			return lastErr
 		}
 	}

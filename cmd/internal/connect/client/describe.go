@@ -62,14 +62,14 @@ func (c *Client) Describe(ctx context.Context, tags ...uint32) (*Quorum, error) 
 	}
 
 	// The leader may need seconds for its answer, such as to ask a voter that hangs. The notice must not deny that it exists.
-	noteLeader := func(id int32) {
+	recordLeader := func(id int32) {
 		reason := fmt.Errorf("node %d, the leader, has not answered yet", id)
 		lastNoLeaderErr.CompareAndSwap(nil, &reason)
 	}
 
 	var q *Quorum
 	err := Retry(ctx, func() (again bool, err error) {
-		q, err = c.describeViaAny(ctx, tags, noteLeader)
+		q, err = c.describeViaAny(ctx, tags, recordLeader)
 		if mayPass(err) {
 			lastNoLeaderErr.Store(&err)
 			return true, err
@@ -125,17 +125,17 @@ func (c *Client) DescribeOnce(ctx context.Context, tags ...uint32) (*Quorum, err
 }
 
 // describeViaAny tries describeVia with one server after the other.
-func (c *Client) describeViaAny(ctx context.Context, tags []uint32, noteLeader func(id int32)) (q *Quorum, err error) {
+func (c *Client) describeViaAny(ctx context.Context, tags []uint32, recordLeader func(id int32)) (q *Quorum, err error) {
 	err = c.Ask(ctx, func(ctx context.Context, addr string) error {
-		q, err = c.describeVia(ctx, addr, tags, noteLeader)
+		q, err = c.describeVia(ctx, addr, tags, recordLeader)
 		return err
 	})
 	return q, err
 }
 
 // describeVia finds the leader with the help of one server, and asks that leader for the state of the quorum. It calls
-// noteLeader in between.
-func (c *Client) describeVia(ctx context.Context, server string, tags []uint32, noteLeader func(id int32)) (*Quorum, error) {
+// recordLeader in between.
+func (c *Client) describeVia(ctx context.Context, server string, tags []uint32, recordLeader func(id int32)) (*Quorum, error) {
 	q, controllers, err := c.describeCluster(ctx, server)
 	if wire.HungUp(err) {
 		// A node closes the connections that have waited too long for its start.
@@ -153,7 +153,7 @@ func (c *Client) describeVia(ctx context.Context, server string, tags []uint32, 
 		}
 	}
 
-	noteLeader(q.Leader)
+	recordLeader(q.Leader)
 	resp, err := c.Request(ctx, q.LeaderAddr, NewDescribeQuorum(tags...))
 	if wire.HungUp(err) {
 		// A leader of Kafka 3.8 closes the connection, because it lacks this version of the request.

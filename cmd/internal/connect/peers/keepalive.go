@@ -36,7 +36,7 @@ type keepAlives struct {
 	stopped bool
 }
 
-func (k *keepAlives) noteProgress(progress int) {
+func (k *keepAlives) recordProgress(progress int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 

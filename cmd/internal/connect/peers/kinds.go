@@ -25,8 +25,8 @@ const (
 	KindCallBack = 134
 	// KindCalledBack returns the token of KindCallBack.
 	KindCalledBack = 135
-	// KindHandBack asks a node for its state in a hand-back to Apache's controllers, or to check, rehearse or commit one.
-	KindHandBack = 160
+	// KindRollback asks a node for its state in a hand-back to Apache's controllers, or to check, rehearse or commit one.
+	KindRollback = 160
 	// KindCombined asks a node that waits beside combined nodes to rehearse, check or begin a take-over.
 	//
 	// rpckind.Contact has the same number, and both are released. A node answers only one of them: this one while it

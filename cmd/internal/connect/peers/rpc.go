@@ -135,7 +135,7 @@ func (RPC[Req, Resp]) Handler(respond func(context.Context, Req, raftlog.Sender)
 		}
 
 		alive := &keepAlives{conn: conn}
-		resp := respond(minrate.OnProgress(ctx, alive.noteProgress), req, from)
+		resp := respond(minrate.OnProgress(ctx, alive.recordProgress), req, from)
 		alive.stop()
 		if resp == nil {
 			return

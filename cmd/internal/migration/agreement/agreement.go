@@ -11,7 +11,7 @@
 // directory. The node seals that directory, so that Apache cannot start on it again. YAKt's nodes cannot vote in
 // Apache's quorum (KIP-595), so they have to agree among themselves whose log continues.
 //
-// Each node stores its Note, shows its State to the others, and calls NextNote with what it has seen of theirs.
+// Each node stores its Note, shows its State to the others, and calls NextPromise with what it has seen of theirs.
 // That may be old or incomplete. It is an election as in Raft, in an epoch that Apache never reaches:
 //
 //   - A sealed node votes for one candidate, whose log is at least as new as its own.
@@ -80,9 +80,9 @@ const (
 	Done Phase = "done"
 )
 
-// Note is what a node has promised. It must be on disk before another node sees it. Otherwise the node could forget
+// Promise is what a node has promised. It must be on disk before another node sees it. Otherwise the node could forget
 // its vote in a crash, and help a second log to win.
-type Note struct {
+type Promise struct {
 	Phase Phase `json:"phase"`
 	// Attempt rises whenever the node gives up as a candidate, and with each seal. Votes for an earlier attempt then
 	// no longer count.
@@ -101,7 +101,7 @@ type Vote struct {
 // State is what a node shows to the others. Log and Note are embedded because their fields are part of its JSON.
 type State struct {
 	Log
-	Note
+	Promise
 	// Fit means that the node has checked its log and its settings. A node that is not fit takes no part.
 	Fit bool `json:"fit"`
 	// Committed is the highest high watermark that the node has seen.
@@ -115,7 +115,7 @@ func (s State) candidacy() Vote { return Vote{Node: s.Node, Attempt: s.Attempt, 
 func (s State) isCandidate() bool { return s.Vote == s.candidacy() }
 
 // hasVoted reports whether the node votes for any candidate, which may be itself.
-func (n Note) hasVoted() bool { return n.Vote != Vote{} }
+func (n Promise) hasVoted() bool { return n.Vote != Vote{} }
 
 // View is what a node has seen of the other controllers, and what its settings say.
 type View struct {
@@ -136,15 +136,15 @@ type View struct {
 // waitingNodes returns a node together with its peers.
 func waitingNodes(own State, v View) []State { return append([]State{own}, v.Peers...) }
 
-// NextNote returns the note after one step of a node. It is the same note if there is nothing to do.
-func NextNote(own State, v View) Note {
+// NextPromise returns the note after one step of a node. It is the same note if there is nothing to do.
+func NextPromise(own State, v View) Promise {
 	switch {
 	case own.Phase == Open:
 		return nextWhileOpen(own, v)
 	case own.Phase != Sealed:
-		return own.Note
+		return own.Promise
 	case voteBinds(own, v):
-		return own.Note
+		return own.Promise
 	case own.isCandidate():
 		return nextAsCandidate(own, v)
 	}
@@ -153,8 +153,8 @@ func NextNote(own State, v View) Note {
 
 // nextWhileOpen decides whether a node seals its directory. A seal takes a voter from Apache, so it needs a reason:
 // a good rehearsal, or enough nodes to agree. A node that reaches nobody changes nothing.
-func nextWhileOpen(own State, v View) Note {
-	next := own.Note
+func nextWhileOpen(own State, v View) Promise {
+	next := own.Promise
 	if own.Fit && (v.Rehearsed || canAgree(own, v)) {
 		next.Phase = Sealed
 	}
@@ -162,8 +162,8 @@ func nextWhileOpen(own State, v View) Note {
 }
 
 // nextAsCandidate decides whether a candidate has won, gives up, or goes on waiting for votes.
-func nextAsCandidate(own State, v View) Note {
-	next := own.Note
+func nextAsCandidate(own State, v View) Promise {
+	next := own.Promise
 	mayWin := own.Fit && !vetoEvidence(own, v).Vetoes(own.LastEpoch, own.End)
 
 	votesForOwn := func(s State) bool { return s.Vote == own.Vote }
@@ -184,8 +184,8 @@ func nextAsCandidate(own State, v View) Note {
 
 // nextAsVoter casts the vote of a sealed node that no earlier vote binds. The best candidate votes for itself first,
 // and the others follow. Nobody votes for a log that is older than its own, since that may lack a committed record.
-func nextAsVoter(own State, v View) Note {
-	next := own.Note
+func nextAsVoter(own State, v View) Promise {
+	next := own.Promise
 	next.Vote = Vote{}
 
 	best, found := bestCandidate(own, v, isSealed)

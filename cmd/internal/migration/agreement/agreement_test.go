@@ -5,7 +5,7 @@ import "testing"
 // The model needs many seeds for these situations.
 
 func sealed(node int32, end int64, voters int32) State {
-	s := State{Log: Log{Node: node, LastEpoch: 1, Epoch: 1, End: end}, Note: Note{Phase: Sealed, Attempt: 1}, Fit: true}
+	s := State{Log: Log{Node: node, LastEpoch: 1, Epoch: 1, End: end}, Promise: Promise{Phase: Sealed, Attempt: 1}, Fit: true}
 	for id := range voters {
 		s.Voters = append(s.Voters, Voter{ID: id})
 	}
@@ -16,8 +16,8 @@ func TestNobodyWaitsForTheVoterOfALostCandidate(t *testing.T) {
 	bound := sealed(0, 20, 5)
 	bound.Vote = Vote{Node: 1, Attempt: 1, End: 21}
 	own := sealed(2, 20, 5)
-	if own.Note = NextNote(own, View{Peers: []State{bound, sealed(3, 20, 5), sealed(4, 20, 5)}}); !own.isCandidate() {
-		t.Errorf("three free nodes of five have no candidate: %+v", own.Note)
+	if own.Promise = NextPromise(own, View{Peers: []State{bound, sealed(3, 20, 5), sealed(4, 20, 5)}}); !own.isCandidate() {
+		t.Errorf("three free nodes of five have no candidate: %+v", own.Promise)
 	}
 }
 
@@ -27,7 +27,7 @@ func TestWinnerThatReturnsAfterAHandBackFreesNoVote(t *testing.T) {
 	candidate.Attempt++
 	for epoch, keeps := range map[int32]bool{2: false, 20_000_000: true} {
 		candidate.Epoch = epoch
-		if next := NextNote(own, View{Peers: []State{candidate}}); (next.KeepsSeal(0) == Bound) != keeps {
+		if next := NextPromise(own, View{Peers: []State{candidate}}); (next.KeepsSeal(0) == Bound) != keeps {
 			t.Errorf("beside its candidate in epoch %d, the node notes %+v", epoch, next)
 		}
 	}
@@ -45,27 +45,27 @@ func TestNoLossIsAdvisedWhileAWaitingNodeHasTheRecords(t *testing.T) {
 }
 
 func TestOnlyAHostThatHasHandedBackCanShowThat(t *testing.T) {
-	const inYAKt, afterHandBack = 20_000_000, 40_000_000
+	const inYAKt, afterRollback = 20_000_000, 40_000_000
 	action, i := NextStep([]Controller{
-		{Node: 1, Runs: Waiting, Epoch: afterHandBack, LastEpoch: 1}, // it has only heard of an election
-		{Node: 2, Runs: Waiting, Epoch: afterHandBack, LastEpoch: inYAKt},
+		{Node: 1, Runs: Waiting, Epoch: afterRollback, LastEpoch: 1}, // it has only heard of an election
+		{Node: 2, Runs: Waiting, Epoch: afterRollback, LastEpoch: inYAKt},
 		{Node: 3, Runs: RoleYAKt, Epoch: inYAKt},
 	}, "")
-	if action != ShowHandBack || i != 1 {
+	if action != ShowRollback || i != 1 {
 		t.Errorf("the status names action %d for controller %d", action, i+1)
 	}
 }
 
 func TestHostWithTheNewestLogShowsTheHandBack(t *testing.T) {
-	const inYAKt, afterHandBack = 20_000_000, 40_000_000
+	const inYAKt, afterRollback = 20_000_000, 40_000_000
 	action, i := NextStep([]Controller{
-		{Node: 1, Runs: Waiting, Epoch: afterHandBack, LastEpoch: inYAKt, End: 30},
-		{Node: 2, Runs: Waiting, Epoch: afterHandBack, LastEpoch: inYAKt + 1, End: 20},
-		{Node: 3, Runs: Waiting, Epoch: afterHandBack, LastEpoch: inYAKt + 1, End: 21},
-		{Node: 4, Runs: Waiting, Epoch: afterHandBack, LastEpoch: inYAKt + 1, End: 22, Reason: Bound}, // it must keep its seal
+		{Node: 1, Runs: Waiting, Epoch: afterRollback, LastEpoch: inYAKt, End: 30},
+		{Node: 2, Runs: Waiting, Epoch: afterRollback, LastEpoch: inYAKt + 1, End: 20},
+		{Node: 3, Runs: Waiting, Epoch: afterRollback, LastEpoch: inYAKt + 1, End: 21},
+		{Node: 4, Runs: Waiting, Epoch: afterRollback, LastEpoch: inYAKt + 1, End: 22, Reason: Bound}, // it must keep its seal
 		{Node: 5, Runs: RoleYAKt, Epoch: inYAKt},
 	}, "")
-	if action != ShowHandBack || i != 2 {
+	if action != ShowRollback || i != 2 {
 		t.Errorf("the status names action %d for controller %d", action, i+1)
 	}
 }

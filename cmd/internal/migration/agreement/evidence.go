@@ -131,7 +131,7 @@ func AsParticipant(own State, v View) State {
 	}
 	// A node without records can only join. Its volume may be wiped or not mounted, and it would vote for any log.
 	if own.End == 0 {
-		own.Note = Note{Phase: Done}
+		own.Promise = Promise{Phase: Done}
 	}
 	return own
 }

@@ -20,7 +20,7 @@ type ApachePeer struct {
 // hands back if it is among them.
 type Proof int
 
-// The results of ProveHandBack. The first two are no proof.
+// The results of ProveRollback. The first two are no proof.
 const (
 	// OldController means that the peer is from before the migration to YAKt, so it proves nothing.
 	OldController Proof = iota
@@ -35,9 +35,9 @@ const (
 	OwnVoters
 )
 
-// ProveHandBack returns what a peer proves to a node in this epoch. entryEpoch is that of Apache's
+// ProveRollback returns what a peer proves to a node in this epoch. entryEpoch is that of Apache's
 // controllers in a last entry that the node has stored, or 0.
-func ProveHandBack(epoch, entryEpoch int32, peer ApachePeer) Proof {
+func ProveRollback(epoch, entryEpoch int32, peer ApachePeer) Proof {
 	switch {
 	case peer.Epoch <= epoch:
 		return OldController

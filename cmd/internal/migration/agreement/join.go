@@ -140,7 +140,7 @@ func WaitReason(own State, v View) (why Reason, quorum string) {
 
 // KeepsSeal returns why a stopped node must not give its directory back to Apache's controller, or nothing. If a log has
 // won or may win with this node's help, the directory could give Apache a majority beside YAKt's.
-func (n Note) KeepsSeal(node int32) Reason {
+func (n Promise) KeepsSeal(node int32) Reason {
 	votedForAnother := n.hasVoted() && n.Vote.Node != node
 	switch {
 	case n.Phase == Won || n.Phase == Done:

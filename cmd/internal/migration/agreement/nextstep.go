@@ -63,8 +63,8 @@ type Action int
 const (
 	// StartApache is to start Apache's controller instead of a node that has handed back.
 	StartApache Action = iota
-	// AwaitHandBack is to wait for a node that cannot finish its hand-back yet.
-	AwaitHandBack
+	// AwaitRollback is to wait for a node that cannot finish its hand-back yet.
+	AwaitRollback
 	// StartVoter is to start a voter of Apache's quorum, with either program.
 	StartVoter
 	// Unblock is to do what a waiting node says, before going on.
@@ -83,8 +83,8 @@ const (
 	MountOrReplace
 	// StartNode is to start a node with --take-over.
 	StartNode
-	// ShowHandBack is to run Apache's controller again, so that a node learns of the hand-back that it has missed.
-	ShowHandBack
+	// ShowRollback is to run Apache's controller again, so that a node learns of the hand-back that it has missed.
+	ShowRollback
 	// FollowAdvice is to do what a waiting node says.
 	FollowAdvice
 	// Recover is to find out why the nodes have no leader, although all of them run.
@@ -130,7 +130,7 @@ func rules(all []Controller, active Role) []rule {
 	return []rule{
 		// A hand-back cannot be undone, so it is finished first.
 		{StartApache, runs(HandedBack)},
-		{AwaitHandBack, runs(HandingBack)},
+		{AwaitRollback, runs(HandingBack)},
 
 		// Apache's quorum is made whole before it loses another voter.
 		{StartVoter, func(c Controller) bool { return apacheLeads && c.Runs == Silent && c.Listed }},
@@ -146,7 +146,7 @@ func rules(all []Controller, active Role) []rule {
 		// None of Apache's controllers is left.
 		{StartNode, runs(Silent)},
 		{FollowAdvice, Controller.needsOperator},
-		{ShowHandBack, func(c Controller) bool { return active == "" && c.shouldShowHandBack(all) }},
+		{ShowRollback, func(c Controller) bool { return active == "" && c.shouldShowRollback(all) }},
 		{FollowAdvice, runs(Waiting)},
 	}
 }
@@ -175,10 +175,10 @@ func replaceAction(all []Controller, active Role) Action {
 	return Replace
 }
 
-// shouldShowHandBack reports whether this node is the best one to show a hand-back that others have missed.
-func (c Controller) shouldShowHandBack(all []Controller) bool {
-	isBetter := func(other Controller) bool { return other.isLikelierVoter(c) && other.hasHandBackThatOthersMissed(all) }
-	return c.hasHandBackThatOthersMissed(all) && !slices.ContainsFunc(all, isBetter)
+// shouldShowRollback reports whether this node is the best one to show a hand-back that others have missed.
+func (c Controller) shouldShowRollback(all []Controller) bool {
+	isBetter := func(other Controller) bool { return other.isLikelierVoter(c) && other.hasRollbackThatOthersMissed(all) }
+	return c.hasRollbackThatOthersMissed(all) && !slices.ContainsFunc(all, isBetter)
 }
 
 // isLikelierVoter compares two waiting nodes, because only a voter's directory proves a hand-back. An observer's log may be as
@@ -193,9 +193,9 @@ func (c Controller) isLikelierVoter(other Controller) bool {
 // log returns what the status knows of a waiting node's log.
 func (c Controller) log() Log { return Log{Node: c.Node, LastEpoch: c.LastEpoch, End: c.End} }
 
-// hasHandBackThatOthersMissed reports whether this node has handed back and waits to take over again, while another
+// hasRollbackThatOthersMissed reports whether this node has handed back and waits to take over again, while another
 // one still runs in the quorum from before. That one learns of the hand-back only from Apache's controller.
-func (c Controller) hasHandBackThatOthersMissed(all []Controller) bool {
+func (c Controller) hasRollbackThatOthersMissed(all []Controller) bool {
 	if c.Runs != Waiting || c.Reason != "" {
 		return false
 	}

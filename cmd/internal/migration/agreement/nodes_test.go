@@ -46,7 +46,7 @@ func (w *world) startYAKt(h *host) {
 		return
 	}
 	if !h.sealed {
-		h.note = takeOverNote{Note: Note{Phase: Open, Attempt: w.now.UnixMilli()}}
+		h.note = takeOverNote{Promise: Promise{Phase: Open, Attempt: w.now.UnixMilli()}}
 	}
 	if h.apache.log != nil {
 		h.note.voters = h.apache.log.voters
@@ -89,7 +89,7 @@ func (h *host) facts() (State, View) {
 			v.ApacheNearby = true
 		}
 	}
-	return AsParticipant(State{Log: h.describe(), Note: h.note.Note, Fit: !h.unfit, Committed: h.committed}, v), v
+	return AsParticipant(State{Log: h.describe(), Promise: h.note.Promise, Fit: !h.unfit, Committed: h.committed}, v), v
 }
 
 // status returns the answer of a host to its peers.
@@ -166,16 +166,16 @@ func (w *world) decide(h *host) {
 		w.news++
 		return
 	}
-	next := NextNote(own, v)
+	next := NextPromise(own, v)
 	if own.Phase != Done {
 		h.note.evidence = h.evidence
 	}
-	if next == own.Note {
+	if next == own.Promise {
 		return
 	}
 	w.trace("node %d, whose log ends at %d of epoch %d, notes %+v", h.id, own.End, own.LastEpoch, next)
 	w.news++
-	h.note.Note, h.sealed = next, true
+	h.note.Promise, h.sealed = next, true
 	for _, p := range append(v.Peers, own) {
 		if p.Node == next.Vote.Node {
 			h.note.candidate = p.Directory
@@ -201,7 +201,7 @@ func (w *world) win(h *host, highestEpoch int32) {
 	h.data = replica{dir: w.newDir(), log: r, epoch: r.epoch}
 	h.note.Phase, h.note.place = Done, Place{LastEpoch: old.epoch, End: old.end, Epoch: r.epoch}
 	r.places, r.origin = append(slices.Clone(old.places), h.note.place), r
-	r.members, r.learners, r.last, r.handBack = []Voter{{ID: h.id, Directory: h.data.dir}}, nil, nil, nil
+	r.members, r.learners, r.last, r.rollback = []Voter{{ID: h.id, Directory: h.data.dir}}, nil, nil, nil
 	h.runs, h.listed = RoleYAKt, old.voters
 }
 
@@ -276,8 +276,8 @@ func (h *host) origin() records.Origin {
 	return records.Origin{Offset: p.End, LastEpoch: p.LastEpoch, Epoch: p.Epoch}
 }
 
-// proposeHandBack is `yakt migrate out --yes`. It only appends the last entry.
-func (w *world) proposeHandBack(l *host, reach []*host) {
+// proposeRollback is `yakt migrate out --yes`. It only appends the last entry.
+func (w *world) proposeRollback(l *host, reach []*host) {
 	if l.runs != RoleYAKt || !l.serves() || l.data.log.foreign || len(l.data.log.learners) > 0 {
 		return
 	}
@@ -288,11 +288,11 @@ func (w *world) proposeHandBack(l *host, reach []*host) {
 	w.now = w.now.Add(time.Second)
 	r := w.append(l)
 	r.last, r.voters = r, handedBack(r.members)
-	r.handBack = w.newHandBack(r.prev.end, r.epoch)
+	r.rollback = w.newRollback(r.prev.end, r.epoch)
 }
 
-func (w *world) newHandBack(offset int64, epoch int32) *records.HandBack {
-	h, err := records.NewHandBack(offset, epoch, records.Restoration{Time: w.now}, nil)
+func (w *world) newRollback(offset int64, epoch int32) *records.Rollback {
+	h, err := records.NewRollback(offset, epoch, records.Restoration{Time: w.now}, nil)
 	if err != nil {
 		panic(err)
 	}
@@ -306,7 +306,7 @@ func handedBack(members []Voter) (voters []Voter) {
 	return voters
 }
 
-func (w *world) beginHandBack(h *host, entry *records.HandBack, voters []Voter) {
+func (w *world) beginRollback(h *host, entry *records.Rollback, voters []Voter) {
 	w.trace("node %d begins to hand back", h.id)
 	h.entry, h.entryVoters, h.leads = entry, voters, false
 	w.news++
@@ -314,7 +314,7 @@ func (w *world) beginHandBack(h *host, entry *records.HandBack, voters []Voter) 
 
 // askPeer lets a node without a leader look for a hand-back that it has missed.
 func (w *world) askPeer(h, peer *host) {
-	var entry *records.HandBack
+	var entry *records.Rollback
 	var voters []Voter
 	own, last := h.data.log, h.data.log.last
 	switch {
@@ -323,14 +323,14 @@ func (w *world) askPeer(h, peer *host) {
 	case peer.runs == Apache:
 		var stored int32
 		if last != nil {
-			stored = last.handBack.Epoch
+			stored = last.rollback.Epoch
 		}
-		switch ProveHandBack(h.data.epoch, stored, ApachePeer{
+		switch ProveRollback(h.data.epoch, stored, ApachePeer{
 			Epoch: peer.apache.epoch, Leads: peer.leads && peer.commit != nil,
 			RunsOnHandedBack: func() bool { return peer.among(handedBack(own.members)) },
 		}) {
 		case OwnEntry:
-			entry, voters = last.handBack, last.voters
+			entry, voters = last.rollback, last.voters
 		case LeadersVoters:
 			voters = peer.voters()
 		case OwnVoters:
@@ -341,18 +341,18 @@ func (w *world) askPeer(h, peer *host) {
 		return
 	}
 	if entry == nil {
-		entry = w.newHandBack(0, 0)
+		entry = w.newRollback(0, 0)
 		entry.Epoch = peer.apache.epoch
 	}
-	w.beginHandBack(h, entry, voters)
+	w.beginRollback(h, entry, voters)
 }
 
-// finishHandBack writes Apache's directory. One batch stands for the node's own log.
-func (w *world) finishHandBack(h *host) {
+// finishRollback writes Apache's directory. One batch stands for the node's own log.
+func (w *world) finishRollback(h *host) {
 	own, last := h.data.log, h.data.log.last
-	var stored *records.HandBack
+	var stored *records.Rollback
 	if last != nil {
-		own, stored = last.prev, last.handBack
+		own, stored = last.prev, last.rollback
 	}
 	batches, _ := h.entry.Log(func(yield func(records.Batch, error) bool) { yield(nil, nil) }, stored)
 	var log *record
@@ -392,7 +392,7 @@ func (w *world) run(h *host, reach []*host) {
 		w.decide(h)
 	case h.runs == RoleYAKt && h.entry != nil:
 		if !h.handedBack {
-			w.finishHandBack(h)
+			w.finishRollback(h)
 		}
 	case h.runs == RoleYAKt && h.data.log == nil:
 		w.join(h, reach)

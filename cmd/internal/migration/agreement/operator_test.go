@@ -60,7 +60,7 @@ func (w *world) mount(h *host) bool {
 	w.trace("node %d has its volume again", h.id)
 	h.volume, h.unmounted = *h.unmounted, nil
 	for _, other := range w.hosts {
-		other.showedHandBack = false
+		other.showedRollback = false
 	}
 	w.startYAKt(h)
 	return true
@@ -93,7 +93,7 @@ const (
 	startYAKt
 	startApache
 	giveBack
-	handBack
+	rollback
 	changeVoters
 	takeCopy
 	harm
@@ -105,7 +105,7 @@ const (
 
 var usualMix = [kindsOfSteps]int{
 	oneHostRuns: 60, timePasses: 10, brokerFetches: 10, election: 3, unreplicated: 3, kill: 3, startYAKt: 5,
-	startApache: 4, giveBack: 2, handBack: 3, changeVoters: 3, takeCopy: 2, harm: 1, problem: 1, advice: 6,
+	startApache: 4, giveBack: 2, rollback: 3, changeVoters: 3, takeCopy: 2, harm: 1, problem: 1, advice: 6,
 	partition: 1,
 }
 
@@ -158,8 +158,8 @@ func (w *world) step(kind int) {
 			w.giveBack(h)
 			w.startApache(h)
 		}
-	case handBack:
-		w.proposeHandBack(l, reach)
+	case rollback:
+		w.proposeRollback(l, reach)
 	case changeVoters:
 		if l.serves() && l != h && len(l.voters()) > 2 && l.voters()[0].Directory != "" && w.IntN(3) == 0 {
 			w.trace("node %d removes node %d", l.id, h.id)
@@ -265,8 +265,8 @@ func (w *world) followStatus() {
 			w.startYAKt(h)
 		case StartApache:
 			w.startApache(h)
-		case AwaitHandBack:
-			w.withoutHandBack(h)
+		case AwaitRollback:
+			w.withoutRollback(h)
 		case StartVoter, StartNode:
 			h.gone = false // another machine, with an empty volume
 			if action == StartVoter && w.IntN(2) == 0 {
@@ -285,11 +285,11 @@ func (w *world) followStatus() {
 			}
 		case Replace:
 			w.startYAKt(h)
-		case ShowHandBack:
-			if h.showedHandBack && !slices.ContainsFunc(w.hosts, w.mount) {
+		case ShowRollback:
+			if h.showedRollback && !slices.ContainsFunc(w.hosts, w.mount) {
 				w.rescueByHand()
 			}
-			h.showedHandBack = true
+			h.showedRollback = true
 			w.giveBack(h)
 			w.startApache(h)
 		case Unblock:
@@ -369,8 +369,8 @@ func (w *world) emptyFormatted(h, leader *host) {
 	w.empty(h)
 }
 
-// withoutHandBack follows the advice of a node that cannot hand back.
-func (w *world) withoutHandBack(h *host) {
+// withoutRollback follows the advice of a node that cannot hand back.
+func (w *world) withoutRollback(h *host) {
 	if slices.ContainsFunc(w.hosts, func(l *host) bool { return l.runs == Apache && l.leads && !l.apache.log.foreign }) {
 		w.empty(h)
 		h.apache.dir = w.newDir()

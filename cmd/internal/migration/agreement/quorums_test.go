@@ -83,7 +83,7 @@ func (w *world) append(l *host) *record {
 	own := l.replica()
 	r := own.log.next(own.epoch)
 	if l.runs == Apache {
-		r.last, r.handBack = nil, nil
+		r.last, r.rollback = nil, nil
 	} else if l.serves() && r.last == nil {
 		r.voters = r.members
 	}
@@ -129,7 +129,7 @@ func (w *world) flush(l *host, reach []*host) bool {
 	promised := own.log
 	if l.runs == RoleYAKt && own.log.last != nil {
 		promised = own.log.last
-		defer w.beginHandBack(l, promised.handBack, promised.voters)
+		defer w.beginRollback(l, promised.rollback, promised.voters)
 	}
 	if !l.serves() || promised.foreign || w.committed.has(promised) {
 		return true

@@ -32,7 +32,7 @@ type record struct {
 	members, learners []Voter
 	origin            *record // the continuation with which this raft log was built
 	last              *record // the last entry, if the log has one
-	handBack          *records.HandBack
+	rollback          *records.Rollback
 }
 
 func (r *record) next(epoch int32) *record {
@@ -71,14 +71,14 @@ type volume struct {
 
 	data        replica
 	listed      []Voter           // the winner serves once most of them have joined
-	entry       *records.HandBack // the hand-back has begun
+	entry       *records.Rollback // the hand-back has begun
 	entryVoters []Voter
 	handedBack  bool
 	apacheRan   bool // since then
 }
 
 type takeOverNote struct {
-	Note
+	Promise
 	evidence
 	candidate string // the directory that Vote is for
 	voters    []Voter
@@ -113,7 +113,7 @@ type host struct {
 	unmounted      *volume
 	gone           bool // until the operator provides another machine
 	cutOff         bool // it reaches nobody, although the others reach it
-	showedHandBack bool // the operator has tried that
+	showedRollback bool // the operator has tried that
 	alone          bool // its settings name no other controller
 }
 

@@ -82,7 +82,7 @@ func (f *follower) follow(ctx context.Context) error {
 	voters := newProber(f.cmd.Cluster)
 	defer voters.close()
 
-	err := migrate.ReadNote(filepath.Join(f.Dir, followedFile), &f.observed)
+	err := migrate.ReadStateFile(filepath.Join(f.Dir, followedFile), &f.observed)
 	isRepeated := err == nil
 	if !isRepeated && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -138,7 +138,7 @@ func (f *follower) fetchAndWatch(ctx context.Context, voters *prober) error {
 func (f *follower) save() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return migrate.WriteNote(filepath.Join(f.Dir, followedFile), f.observed)
+	return migrate.WriteStateFile(filepath.Join(f.Dir, followedFile), f.observed)
 }
 
 // close closes the draft and the copy, if they were opened.
@@ -268,7 +268,7 @@ func (f *follower) Replace(offset int64, epoch int32, size int64, file io.Reader
 // Committed implements wire.MetadataLog. Without --yes it is done once the copy has caught up. With --yes it then begins
 // the draft and keeps that up to date, and only watch ends the fetching.
 func (f *follower) Committed(highWatermark int64) (done bool, err error) {
-	if err := f.noteHighWatermark(highWatermark); err != nil {
+	if err := f.recordHighWatermark(highWatermark); err != nil {
 		return false, err
 	}
 	if f.draft != nil {
@@ -282,9 +282,9 @@ func (f *follower) Committed(highWatermark int64) (done bool, err error) {
 	return false, f.beginDraft()
 }
 
-// noteHighWatermark stores a high watermark that has risen. A directory whose log ends before it is then known to lack
+// recordHighWatermark stores a high watermark that has risen. A directory whose log ends before it is then known to lack
 // committed records, even if the command is killed and repeated.
-func (f *follower) noteHighWatermark(highWatermark int64) error {
+func (f *follower) recordHighWatermark(highWatermark int64) error {
 	f.mu.Lock()
 	hasRisen := highWatermark > f.observed.Committed
 	if hasRisen {

@@ -263,7 +263,7 @@ func (c *In) write(chosen choice, img *image.Image) error {
 		return err
 	}
 
-	if err := oldcontrollers.Note(migrate.Unfinished(c.DataDir), img, *c.NodeID); err != nil {
+	if err := oldcontrollers.Remember(migrate.Unfinished(c.DataDir), img, *c.NodeID); err != nil {
 		return err
 	}
 	return old.Finish(c.DataDir)

@@ -158,8 +158,8 @@ const maxBackoff = 2 * time.Minute
 // stay far below records.RestoredGap: nodes take so large a jump as a sign that other controllers have continued the
 // log. The zero value is due at once.
 type backoff struct {
-	// pause is the least time between the last election and the next one.
-	pause time.Duration
+	// delay is the least time between the last election and the next one.
+	delay time.Duration
 	// next is when the next election is due.
 	next time.Time
 }
@@ -169,6 +169,6 @@ func (b *backoff) due() bool { return time.Now().After(b.next) }
 // postpone doubles the pause, or sets it to minPause if that is more, and starts it. A random part is added, so that
 // several nodes do not keep deposing each other.
 func (b *backoff) postpone(minPause time.Duration) {
-	b.pause = min(max(2*b.pause, minPause), maxBackoff)
-	b.next = time.Now().Add(b.pause + rand.N(b.pause))
+	b.delay = min(max(2*b.delay, minPause), maxBackoff)
+	b.next = time.Now().Add(b.delay + rand.N(b.delay))
 }

@@ -20,18 +20,18 @@ import (
 )
 
 // Kind identifies the questions to a waiting node, on a connection between controllers.
-const Kind peers.RPC[Question, Plan] = peers.KindCombined
+const Kind peers.RPC[Operation, Plan] = peers.KindCombined
 
-// A Question is what the caller wants.
-type Question string
+// A Operation is what the caller wants.
+type Operation string
 
 const (
 	// rehearse comes from another node of YAKt, which asks whether this one is ready.
-	rehearse Question = "rehearse"
+	rehearse Operation = "rehearse"
 	// Check comes from an operator, who asks whether this node could take over.
-	Check Question = "check"
+	Check Operation = "check"
 	// Commit is like Check, and if all is ready, the node begins to take over.
-	Commit Question = "commit"
+	Commit Operation = "commit"
 )
 
 // attemptsPerCommand is how often a node is a candidate for one command. It loses an election if the voters get a
@@ -86,7 +86,7 @@ func countReady(rows []Row) (n int) {
 func allReady(rows []Row) bool { return countReady(rows) == len(rows) }
 
 // answer answers the questions of Kind. It returns nil for one that it does not know.
-func (n *Node) answer(ctx context.Context, q Question, from raftlog.Sender) *Plan {
+func (n *Node) answer(ctx context.Context, q Operation, from raftlog.Sender) *Plan {
 	if q == rehearse {
 		return n.answerPeer(ctx, from)
 	}

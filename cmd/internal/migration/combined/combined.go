@@ -111,8 +111,8 @@ func (n *Node) Run(ctx context.Context, port net.Listener) (takeover.Result, err
 
 	identify := func(c net.Conn) raftlog.Sender { return n.security.QuorumSender(c, n.localLog.image.Load()) }
 	answers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{
-		byte(takeover.Question): takeover.Answer(n.Status, func() {}),
-		byte(Kind):              Kind.Handler(n.answer),
+		byte(takeover.StatusRPC): takeover.Answer(n.Status, func() {}),
+		byte(Kind):               Kind.Handler(n.answer),
 	})
 	server := link.Listen(port, nil, n.security.Newcomer().Hello, answers, identify, n.logger)
 	defer server.Close()

@@ -29,7 +29,7 @@ const (
 
 // Ask lets the first server that waits beside combined nodes answer a question, and returns its address.
 // The plan is nil if YAKt has taken over already.
-func Ask(ctx context.Context, cluster *client.Client, q Question) (addr string, p *Plan, err error) {
+func Ask(ctx context.Context, cluster *client.Client, q Operation) (addr string, p *Plan, err error) {
 	ctx, cancel := minrate.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
 
@@ -114,7 +114,7 @@ func Await(ctx context.Context, cluster *client.Client, addr string) (*client.Qu
 		default:
 			return nil, fmt.Errorf("node %d has not taken over: %s\n%s", status.NodeID, status.Combined.Failure, advice)
 		}
-		sleep.For(ctx, client.RetryPause)
+		sleep.For(ctx, client.RetryBackoff)
 	}
 }
 

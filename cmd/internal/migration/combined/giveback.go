@@ -129,7 +129,7 @@ type Courier struct {
 	// wasLeader says that this node has led YAKt's quorum at its end. It tries first, and the others wait for their turn.
 	wasLeader bool
 	// lastEntry is the entry with which YAKt's quorum has ended.
-	lastEntry *records.HandBack
+	lastEntry *records.Rollback
 	// tail is the end of the log that the combined nodes are to get. It is nil if this node has missed a part of
 	// it. Such a node is never a candidate, and only waits for another one to succeed.
 	tail *tail
@@ -138,7 +138,7 @@ type Courier struct {
 }
 
 // NewCourier reads the log of a stopped node. The settings must have the advertised address.
-func NewCourier(s config.Settings, secure *security.Node, h *migrate.HandBack, logger *slog.Logger) (_ *Courier, err error) {
+func NewCourier(s config.Settings, secure *security.Node, h *migrate.Rollback, logger *slog.Logger) (_ *Courier, err error) {
 	data, err := datadir.OpenStopped(s.DataDir)
 	if err != nil {
 		return nil, err
@@ -157,10 +157,10 @@ func NewCourier(s config.Settings, secure *security.Node, h *migrate.HandBack, l
 		caller:         Caller{Cluster: h.Cluster, Self: voterOf(s, directory), Security: secure},
 		logger:         logger,
 		wasLeader:      h.Led,
-		lastEntry:      records.ParseHandBack(h.Entry),
+		lastEntry:      records.ParseRollback(h.Entry),
 	}
 
-	batches, complete := c.lastEntry.Log(data.Batches(), data.HandBack())
+	batches, complete := c.lastEntry.Log(data.Batches(), data.Rollback())
 	if !complete {
 		return c, nil
 	}

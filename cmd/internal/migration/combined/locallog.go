@@ -30,9 +30,9 @@ const (
 	// from this node.
 	tailBytes = 16 << 20
 
-	// votersNote is the file with the voters that the last leader has reported. No log has those of a static quorum,
+	// votersFile is the file with the voters that the last leader has reported. No log has those of a static quorum,
 	// and the configuration of this node may be wrong about them.
-	votersNote = "voters.json"
+	votersFile = "voters.json"
 )
 
 // A localLog is a waiting node's copy of Apache's log. It replays each batch as it arrives, so a record
@@ -83,7 +83,7 @@ func (l *localLog) Begin(cluster string) error {
 	l.cluster = cluster
 	l.broken = false
 
-	if err := migrate.ReadNote(filepath.Join(l.dir, votersNote), &l.reportedVoters); err != nil {
+	if err := migrate.ReadStateFile(filepath.Join(l.dir, votersFile), &l.reportedVoters); err != nil {
 		l.reportedVoters = nil // Among no voters no election can be won, which is safer than to guess them.
 	}
 	return l.load()
@@ -114,8 +114,8 @@ func (l *localLog) reopenIfBroken() error {
 	return l.Begin(l.cluster)
 }
 
-// noteFailure marks the local log as broken if there is an error, and returns that error.
-func (l *localLog) noteFailure(err error) error {
+// recordFailure marks the local log as broken if there is an error, and returns that error.
+func (l *localLog) recordFailure(err error) error {
 	if err != nil {
 		l.broken = true
 	}
@@ -133,11 +133,11 @@ func (l *localLog) load() error {
 
 	log, err := l.Read()
 	if err != nil {
-		return l.noteFailure(err)
+		return l.recordFailure(err)
 	}
 	img, err := datadir.CheckpointOf(log)
 	if err != nil {
-		return l.noteFailure(err)
+		return l.recordFailure(err)
 	}
 
 	if log.Checkpoint != nil {
@@ -146,7 +146,7 @@ func (l *localLog) load() error {
 	if voters := img.Voters(); voters != nil {
 		l.electorate.Apply(voters)
 	}
-	return l.noteFailure(l.replay(img, log.Batches()))
+	return l.recordFailure(l.replay(img, log.Batches()))
 }
 
 // staticVoters returns the voters that count as long as the log names none: those that the last leader has reported.
@@ -187,7 +187,7 @@ func (l *localLog) Leader(q wire.Quorum) error {
 	if maps.Equal(q.Voters, l.reportedVoters) {
 		return nil
 	}
-	if err := migrate.WriteNote(filepath.Join(l.dir, votersNote), q.Voters); err != nil {
+	if err := migrate.WriteStateFile(filepath.Join(l.dir, votersFile), q.Voters); err != nil {
 		return err
 	}
 	l.reportedVoters = q.Voters
@@ -203,7 +203,7 @@ func (l *localLog) empty() error { return l.Truncate(0, 0) }
 // Replace implements wire.MetadataLog. It replaces the whole copy with a checkpoint.
 func (l *localLog) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
 	if err := l.Copy.Replace(offset, epoch, size, file); err != nil {
-		return l.noteFailure(err)
+		return l.recordFailure(err)
 	}
 	return l.load()
 }
@@ -212,16 +212,16 @@ func (l *localLog) Replace(offset int64, epoch int32, size int64, file io.Reader
 func (l *localLog) Truncate(offset int64, epoch int32) error {
 	truncateErr := l.Copy.Truncate(offset, epoch)
 	loadErr := l.load()
-	return l.noteFailure(errors.Join(truncateErr, loadErr))
+	return l.recordFailure(errors.Join(truncateErr, loadErr))
 }
 
 // Append implements wire.MetadataLog. It appends batches to the copy on disk, and replays them.
 func (l *localLog) Append(data []byte) error {
 	if err := l.Copy.Append(data); err != nil {
-		return l.noteFailure(err)
+		return l.recordFailure(err)
 	}
 	l.appendedBytes += len(data)
-	return l.noteFailure(l.replay(l.image.Load(), wholeBatchesIn(data)))
+	return l.recordFailure(l.replay(l.image.Load(), wholeBatchesIn(data)))
 }
 
 // wholeBatchesIn yields the batches in some bytes, up to the first one that is incomplete or invalid.
@@ -265,7 +265,7 @@ func (l *localLog) write(batches ...records.Batch) error {
 			return err
 		}
 	}
-	return l.noteFailure(l.Sync())
+	return l.recordFailure(l.Sync())
 }
 
 // checkUsable returns an error unless YAKt can import the local log.

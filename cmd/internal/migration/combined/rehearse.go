@@ -25,8 +25,8 @@ import (
 const (
 	// rehearsalPollInterval is how often a node looks whether it can begin a rehearsal.
 	rehearsalPollInterval = 100 * time.Millisecond
-	// rehearsalPause follows a rehearsal that has failed.
-	rehearsalPause = 5 * time.Second
+	// rehearsalBackoff follows a rehearsal that has failed.
+	rehearsalBackoff = 5 * time.Second
 )
 
 // rehearseUntilReady rehearses until that succeeds or ctx ends. So the node finds its problems long before the
@@ -50,7 +50,7 @@ func (n *Node) rehearseUntilReady(ctx context.Context) {
 			n.logger.Warn("not ready to take over", "why", err)
 			loggedReason = err.Error()
 		}
-		sleep.For(ctx, rehearsalPause)
+		sleep.For(ctx, rehearsalBackoff)
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 
 // Await asks the nodes until each one has handed back, has failed, or is down. The plan is that of the rehearsal, or nil
 // if an earlier command has committed the last entry.
-func Await(ctx context.Context, cluster *client.Client, last *records.HandBack, plan *Plan) ([]Node, error) {
+func Await(ctx context.Context, cluster *client.Client, last *records.Rollback, plan *Plan) ([]Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
 
@@ -80,7 +80,7 @@ func awaitNode(ctx context.Context, cluster *client.Client, voter records.Voter,
 		if hasFinished || staysDown || len(node.Problems) > 0 {
 			return node
 		}
-		if !sleep.For(ctx, client.RetryPause) {
+		if !sleep.For(ctx, client.RetryBackoff) {
 			return node
 		}
 	}
@@ -136,7 +136,7 @@ func AwaitCombined(ctx context.Context, cluster *client.Client) (notes []string,
 			}
 		}
 
-		if !sleep.For(ctx, client.RetryPause) {
+		if !sleep.For(ctx, client.RetryBackoff) {
 			return nil, fmt.Errorf("the combined nodes have no leader yet: %s\n`yakt migrate status` has the next step", why)
 		}
 	}

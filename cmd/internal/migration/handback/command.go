@@ -82,7 +82,7 @@ func checkNoLaterQuorum(ctx context.Context, cluster *client.Client, answer Answ
 	ctx, cancel := context.WithTimeout(ctx, downTimeout)
 	defer cancel()
 
-	last := records.ParseHandBack(answer.Entry)
+	last := records.ParseRollback(answer.Entry)
 	areCombined := !last.Lists(answer.Self.ID)
 	refusals := peers.All(last.Last.KRaftVoters().Voters, func(voter records.Voter) error {
 		addr := peers.AddrOf(voter)
@@ -112,7 +112,7 @@ func leaderKnownAt(ctx context.Context, cluster *client.Client, addr string) str
 }
 
 // AskNode is Ask for a command. Its error says what else runs at the address.
-func AskNode(ctx context.Context, cluster *client.Client, addr string, q Question) (Answer, error) {
+func AskNode(ctx context.Context, cluster *client.Client, addr string, q Operation) (Answer, error) {
 	answer, err := ask(ctx, cluster.Caller(), addr, q)
 	if err == nil || errors.Is(err, errOlder) {
 		return answer, err
@@ -130,7 +130,7 @@ func AskNode(ctx context.Context, cluster *client.Client, addr string, q Questio
 
 // askLeader tries each server until one answer has a plan or the last entry. It retries while there is no leader, and
 // after a lost answer to Commit.
-func askLeader(ctx context.Context, cluster *client.Client, q Question) (Answer, error) {
+func askLeader(ctx context.Context, cluster *client.Client, q Operation) (Answer, error) {
 	ctx, cancel := minrate.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
 
@@ -163,7 +163,7 @@ func askLeader(ctx context.Context, cluster *client.Client, q Question) (Answer,
 }
 
 // askOne asks a node, and then the leader that it names. retriable tells whether an error may be temporary.
-func askOne(ctx context.Context, cluster *client.Client, addr string, q Question) (a Answer, retriable bool, err error) {
+func askOne(ctx context.Context, cluster *client.Client, addr string, q Operation) (a Answer, retriable bool, err error) {
 	ctx, cancel := minrate.WithTimeout(ctx, rehearsalTimeout)
 	defer cancel()
 
@@ -186,7 +186,7 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Question
 
 	switch {
 	case errors.Is(err, errOlder) && q == Rehearse:
-		return a, false, explainUnknownQuestion(ctx, cluster, addr, err)
+		return a, false, explainUnknownRPC(ctx, cluster, addr, err)
 	case err != nil && !redirected && q != Commit && client.DialFailed(err): // The error names the address.
 		return a, false, err
 	case err != nil:
@@ -201,8 +201,8 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Question
 	return a, false, nil
 }
 
-// explainUnknownQuestion tells a node that still waits to take over from one of an older release. Both cause errOlder.
-func explainUnknownQuestion(ctx context.Context, cluster *client.Client, addr string, err error) error {
+// explainUnknownRPC tells a node that still waits to take over from one of an older release. Both cause errOlder.
+func explainUnknownRPC(ctx context.Context, cluster *client.Client, addr string, err error) error {
 	status, _ := takeover.Ask(ctx, cluster.Caller(), addr, false) // After a failure, the role is not Waiting.
 	if status.Role == takeover.Waiting {
 		return fmt.Errorf("%s has not taken over, so there is nothing to roll back; `yakt migrate status` has the next step", addr)

@@ -33,8 +33,8 @@ import (
 const Feature = "yakt.hand.back"
 
 // Begun returns the hand-back that has begun on a node, or nil.
-func Begun(s config.Settings) (*migrate.HandBack, error) {
-	steps, err := migrate.ReadHandBack(s.DataDir, apacheDir(s))
+func Begun(s config.Settings) (*migrate.Rollback, error) {
+	steps, err := migrate.ReadRollback(s.DataDir, apacheDir(s))
 	if steps != nil && steps.Node != s.NodeID {
 		return nil, fmt.Errorf("%s belongs to node %d, which has rolled back, but this is node %d; correct the node id or the directory",
 			s.DataDir, steps.Node, s.NodeID)
@@ -45,7 +45,7 @@ func Begun(s config.Settings) (*migrate.HandBack, error) {
 // Retire clears the sealed data directory of a hand-back after which Apache has run, so that the node may take over
 // again. It leaves any other directory as it is.
 func Retire(dataDir, apacheDir string) error {
-	steps, err := migrate.ReadHandBack(dataDir, apacheDir)
+	steps, err := migrate.ReadRollback(dataDir, apacheDir)
 	if steps == nil || !steps.ApacheHasRun() {
 		return err
 	}

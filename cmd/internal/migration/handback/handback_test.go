@@ -71,11 +71,11 @@ func newMember(t *testing.T, change func(*config.Settings)) (m *Member, stop fun
 func unchanged(*config.Settings) {}
 
 // commit ends the log of a member.
-func commit(t *testing.T, m *Member) *records.HandBack {
+func commit(t *testing.T, m *Member) *records.Rollback {
 	t.Helper()
 	log := m.log.Load()
-	must(t, log.HandBack(apacheVoters(log.Voters(), m.controller.Image())))
-	return log.PendingHandBack()
+	must(t, log.RollBack(apacheVoters(log.Voters(), m.controller.Image())))
+	return log.PendingRollback()
 }
 
 // apache answers like one of Apache's controllers.
@@ -134,7 +134,7 @@ func (a apache) serve(t *testing.T) string {
 }
 
 // tells reports what a member learns from this controller.
-func (a apache) tells(t *testing.T, m *Member) *records.HandBack {
+func (a apache) tells(t *testing.T, m *Member) *records.Rollback {
 	t.Helper()
 	asking := NewMember(m.settings, m.security, m.controller, m.logger)
 	asking.log.Store(m.log.Load())
@@ -195,7 +195,7 @@ func TestNodeTakesOverAgainOnlyAfterApacheHasRun(t *testing.T) {
 		retire := func(when, dataDir string, want bool) {
 			t.Helper()
 			must(t, Retire(dataDir, s.ApacheDir))
-			if begun, err := migrate.ReadHandBack(dataDir, s.ApacheDir); (begun == nil) != want || err != nil {
+			if begun, err := migrate.ReadRollback(dataDir, s.ApacheDir); (begun == nil) != want || err != nil {
 				t.Fatalf("%s, in place %t: %+v, %v", when, inPlace, begun, err)
 			}
 		}
@@ -242,7 +242,7 @@ func TestRehearsalNamesTheOldestKafka(t *testing.T) {
 func TestOnlyOperatorsHandBackAndOnlyControllersCheck(t *testing.T) {
 	m, _ := newMember(t, unchanged)
 	stranger := raftlog.Sender{Stranger: io.EOF}
-	for q, from := range map[Question]raftlog.Sender{
+	for q, from := range map[Operation]raftlog.Sender{
 		Commit: stranger, Rehearse: stranger, checkNode: {Stranger: io.EOF, Operator: true}, "later": {Operator: true},
 	} {
 		if a := m.answer(t.Context(), q, from); a.Refusal == "" || a.Plan != nil || a.Self.Dir != "" {
@@ -262,9 +262,9 @@ func TestPropertiesMustDescribeTheSameController(t *testing.T) {
 			key, value, _ := strings.Cut(line, "=")
 			s.Properties[key] = value
 		})
-		q := map[bool]Question{false: Rehearse, true: Commit}[differs]
+		q := map[bool]Operation{false: Rehearse, true: Commit}[differs]
 		a := m.answer(t.Context(), q, raftlog.Sender{Operator: true})
-		if a.Plan.Ready() == differs || m.log.Load().PendingHandBack() != nil ||
+		if a.Plan.Ready() == differs || m.log.Load().PendingRollback() != nil ||
 			differs && !strings.Contains(a.Plan.Nodes[0].Problems[0], line) {
 			t.Errorf("%s: %+v", line, a.Plan)
 		}
@@ -278,7 +278,7 @@ func TestCommandDoesNotBlameANodeWhoseLeaderIsGone(t *testing.T) {
 	ctx, giveUp := context.WithCancel(t.Context())
 	var asked atomic.Int32
 	follower := raftlog.ServeQuestions(map[byte]raftlog.Answerer{
-		byte(Kind): Kind.Handler(func(context.Context, Question, raftlog.Sender) *Answer {
+		byte(Kind): Kind.Handler(func(context.Context, Operation, raftlog.Sender) *Answer {
 			if asked.Add(1) == 2 {
 				giveUp()
 			}

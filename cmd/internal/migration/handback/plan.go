@@ -114,8 +114,8 @@ func notReadyNode(problem string) Node { return Node{State: NotReady, Problems: 
 // knows the last entry. An older one would exit at that entry.
 func downNode(id int32, img *image.Image) Node {
 	registration, isRegistered := img.Controller(id)
-	isHandBack := func(f records.FeatureRange) bool { return f.Name == Feature }
-	if !isRegistered || !slices.ContainsFunc(registration.Features, isHandBack) {
+	isRollback := func(f records.FeatureRange) bool { return f.Name == Feature }
+	if !isRegistered || !slices.ContainsFunc(registration.Features, isRollback) {
 		problem := fmt.Sprintf("it does not answer, and may have a release that cannot roll back; start it with this release, or run "+
 			"`yakt quorum remove %d`", id)
 		return Node{State: Down, Problems: []string{problem}}

@@ -16,23 +16,23 @@ import (
 )
 
 // Kind is the RPC that carries all questions about a hand-back.
-const Kind peers.RPC[Question, Answer] = peers.KindHandBack
+const Kind peers.RPC[Operation, Answer] = peers.KindRollback
 
-// A Question is what the caller wants.
-type Question string
+// A Operation is what the caller wants.
+type Operation string
 
 // The questions. A node that knows of the last entry answers each one like State.
 const (
 	// State asks how far a node is. Any authenticated caller may ask that.
-	State Question = "state"
+	State Operation = "state"
 	// checkNode is the leader's question whether a voter could hand back.
-	checkNode Question = "check"
+	checkNode Operation = "check"
 	// checkNodeBeside is checkNode for a hand-back to combined nodes, in which the voter writes no directory.
-	checkNodeBeside Question = "beside"
+	checkNodeBeside Operation = "beside"
 	// Rehearse is an operator's question to the leader whether all nodes could hand back.
-	Rehearse Question = "rehearse"
+	Rehearse Operation = "rehearse"
 	// Commit is Rehearse, with the order to commit the last entry if all nodes are ready.
-	Commit Question = "commit"
+	Commit Operation = "commit"
 )
 
 // Answer answers a Question.
@@ -125,14 +125,14 @@ var errOlder = errors.New("the node does not accept rollback requests, because i
 	"is shutting down, or has not finished its take-over; check its release and its log")
 
 // ask asks the node at an address. If there is no error, an Entry in the answer can be parsed.
-func ask(ctx context.Context, from peers.Caller, addr string, q Question) (Answer, error) {
+func ask(ctx context.Context, from peers.Caller, addr string, q Operation) (Answer, error) {
 	answer, err := Kind.Call(ctx, from, addr, q)
 	switch {
 	case errors.Is(err, peers.ErrUnknownRPC):
 		return answer, errOlder
 	case err != nil:
 		return answer, err
-	case answer.Entry != nil && records.ParseHandBack(answer.Entry) == nil:
+	case answer.Entry != nil && records.ParseRollback(answer.Entry) == nil:
 		return answer, errors.New("the node's response has a damaged rollback entry")
 	}
 	return answer, nil

@@ -43,7 +43,7 @@ type Member struct {
 	// log is the node's log. It is nil until Run, but questions can arrive earlier.
 	log atomic.Pointer[raftlog.Log]
 	// lastEntry is the quorum's last entry. It is nil until that is known to be committed.
-	lastEntry atomic.Pointer[records.HandBack]
+	lastEntry atomic.Pointer[records.Rollback]
 	// committed is closed when lastEntry is set.
 	committed chan struct{}
 	// proposed says that this node has proposed a last entry as the leader.
@@ -59,7 +59,7 @@ func NewMember(s config.Settings, secure *security.Node, c *controller.Controlle
 }
 
 // Committed takes the last entry of the quorum. It is raftlog.Config.HandedBack. Only the first call counts.
-func (m *Member) Committed(last *records.HandBack) {
+func (m *Member) Committed(last *records.Rollback) {
 	if m.lastEntry.CompareAndSwap(nil, last) {
 		close(m.committed)
 	}
@@ -75,7 +75,7 @@ func (m *Member) Run(ctx context.Context, log *raftlog.Log) bool {
 
 	m.logger.Info("the quorum is rolling back to Apache's controllers")
 	for {
-		err := m.noteHandBack()
+		err := m.recordRollback()
 		if err == nil {
 			return true
 		}
@@ -86,8 +86,8 @@ func (m *Member) Run(ctx context.Context, log *raftlog.Log) bool {
 	}
 }
 
-// noteHandBack stores the last entry in the data directory. From then on, no node starts a log there.
-func (m *Member) noteHandBack() error {
+// recordRollback stores the last entry in the data directory. From then on, no node starts a log there.
+func (m *Member) recordRollback() error {
 	steps := m.diskSteps()
 	last := m.lastEntry.Load()
 	steps.Combined = !last.Lists(steps.Node) // An entry for combined nodes lists them instead of YAKt's nodes.
@@ -96,10 +96,10 @@ func (m *Member) noteHandBack() error {
 }
 
 // diskSteps returns the steps on disk by which this node hands back. It changes nothing.
-func (m *Member) diskSteps() *migrate.HandBack {
+func (m *Member) diskSteps() *migrate.Rollback {
 	log := m.log.Load()
 	id := store.Identity{Cluster: log.ClusterID(), Node: m.settings.NodeID, Directory: log.DirectoryID()}
-	steps := migrate.NewHandBack(m.settings.DataDir, apacheDir(m.settings), id)
+	steps := migrate.NewRollback(m.settings.DataDir, apacheDir(m.settings), id)
 	steps.EpochInLog = m.settings.ByKafkaScripts
 	return steps
 }
@@ -108,7 +108,7 @@ func (m *Member) diskSteps() *migrate.HandBack {
 func (m *Member) Answerer() raftlog.Answerer { return Kind.Handler(m.answer) }
 
 // answer checks the caller's permission, and does what a question asks.
-func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) *Answer {
+func (m *Member) answer(ctx context.Context, q Operation, from raftlog.Sender) *Answer {
 	a := &Answer{Self: Node{ID: m.settings.NodeID, State: Running}}
 	if last := m.lastEntry.Load(); last != nil {
 		a.Self.State = Unfinished
@@ -142,7 +142,7 @@ func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) *A
 }
 
 // lead rehearses on all nodes, and for Commit ends the log if they are ready. It writes the outcome into a.
-func (m *Member) lead(ctx context.Context, q Question, a *Answer) {
+func (m *Member) lead(ctx context.Context, q Operation, a *Answer) {
 	img := m.controller.Image()
 	if !m.controller.Active() || img.Voters() == nil {
 		a.Refusal = "no leader is known; " + majorityAdvice
@@ -190,7 +190,7 @@ func (m *Member) commitLastEntry(successors []records.Voter, a *Answer) {
 	m.logger.Info("rolling back to Apache's controllers; no further change is accepted")
 	m.proposed.Store(true)
 
-	if err := m.log.Load().HandBack(successors); err != nil {
+	if err := m.log.Load().RollBack(successors); err != nil {
 		// The next leader may still commit the entry. The caller finds out by asking again.
 		m.logger.Warn("cannot confirm that the rollback is committed", "err", err,
 			"advice", "the quorum may or may not have rolled back; if `yakt migrate out` has failed, repeat it")
@@ -219,7 +219,7 @@ func apacheVoters(voters []records.Voter, img *image.Image) (all []records.Voter
 }
 
 // ask asks a peer as a member of this quorum. The dial has a shorter timeout than the whole question.
-func (m *Member) ask(ctx context.Context, addr string, q Question) (Answer, error) {
+func (m *Member) ask(ctx context.Context, addr string, q Operation) (Answer, error) {
 	ctx, cancel := minrate.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 

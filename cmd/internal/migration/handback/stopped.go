@@ -34,9 +34,9 @@ const (
 // Stopped is a node without a log whose quorum has handed back.
 type Stopped struct {
 	// steps are the node's steps on disk, and say how far it is.
-	steps *migrate.HandBack
+	steps *migrate.Rollback
 	// lastEntry is the entry with which the quorum has ended its log.
-	lastEntry *records.HandBack
+	lastEntry *records.Rollback
 	logger    *slog.Logger
 	// state is what the node reports to others. It is never nil after NewStopped.
 	state atomic.Pointer[Node]
@@ -45,8 +45,8 @@ type Stopped struct {
 }
 
 // NewStopped makes a first attempt to finish a hand-back.
-func NewStopped(steps *migrate.HandBack, logger *slog.Logger) *Stopped {
-	s := &Stopped{steps: steps, lastEntry: records.ParseHandBack(steps.Entry), logger: logger}
+func NewStopped(steps *migrate.Rollback, logger *slog.Logger) *Stopped {
+	s := &Stopped{steps: steps, lastEntry: records.ParseRollback(steps.Entry), logger: logger}
 
 	// Combined nodes get the end of the log over the network, so that hand-back finishes in Run, once they lead.
 	if steps.Combined && !steps.Done {
@@ -112,7 +112,7 @@ func (s *Stopped) ApacheHasRun() bool { return s.steps.ApacheHasRun() }
 func (s *Stopped) Run(ctx context.Context, courier *combined.Courier) {
 	toCombinedNodes := courier != nil
 	if toCombinedNodes {
-		theyLead := courier.Run(ctx, s.noteNoLeader)
+		theyLead := courier.Run(ctx, s.recordNoLeader)
 		if theyLead {
 			s.leftToDo = courier.Unregister(ctx)
 			for _, step := range s.leftToDo {
@@ -136,8 +136,8 @@ func (s *Stopped) Run(ctx context.Context, courier *combined.Courier) {
 	}
 }
 
-// noteNoLeader reports a failed attempt to give the combined nodes a leader.
-func (s *Stopped) noteNoLeader(err error) {
+// recordNoLeader reports a failed attempt to give the combined nodes a leader.
+func (s *Stopped) recordNoLeader(err error) {
 	s.logger.Warn("the combined nodes have no leader yet; retrying", "err", err)
 	s.state.Store(&Node{ID: s.steps.Node, State: Unfinished, Problems: []string{err.Error()}})
 }
@@ -149,7 +149,7 @@ func (s *Stopped) Voters() []records.Voter { return s.lastEntry.Last.KRaftVoters
 // before Run, which changes the steps that it reads.
 func (s *Stopped) Answerer() raftlog.Answerer {
 	entry := s.steps.Entry
-	return Kind.Handler(func(context.Context, Question, raftlog.Sender) *Answer {
+	return Kind.Handler(func(context.Context, Operation, raftlog.Sender) *Answer {
 		return &Answer{Self: *s.state.Load(), Entry: entry}
 	})
 }

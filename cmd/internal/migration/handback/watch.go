@@ -5,7 +5,7 @@ package handback
 // either, because a majority has the entry. So each node asks its peers at its start, and whenever it hears no leader.
 //
 // A peer that still runs YAKt shows the entry. If Apache's controller runs there by now, this file collects what
-// agreement.ProveHandBack needs, with the requests of Kafka's Raft protocol (KIP-595).
+// agreement.ProveRollback needs, with the requests of Kafka's Raft protocol (KIP-595).
 
 import (
 	"context"
@@ -105,7 +105,7 @@ func (m *Member) askPeer(ctx context.Context, addr string) {
 }
 
 // lastEntryOfPeer returns the committed last entry that the controller at an address shows or proves, or nil.
-func (m *Member) lastEntryOfPeer(ctx context.Context, addr string) *records.HandBack {
+func (m *Member) lastEntryOfPeer(ctx context.Context, addr string) *records.Rollback {
 	if security.IsApache(ctx, addr, m.security.TLS) {
 		return m.askApache(ctx, addr)
 	}
@@ -114,19 +114,19 @@ func (m *Member) lastEntryOfPeer(ctx context.Context, addr string) *records.Hand
 	if err != nil {
 		return nil
 	}
-	return records.ParseHandBack(answer.Entry)
+	return records.ParseRollback(answer.Entry)
 }
 
 // isVoterIn reports whether an entry names the directory that this node would write for Apache. Its id follows from that
 // of the data directory, so only this node's own quorum can have named it.
-func (m *Member) isVoterIn(last *records.HandBack) bool {
+func (m *Member) isVoterIn(last *records.Rollback) bool {
 	ownDirectory := migrate.ApacheDirectoryID(m.log.Load().DirectoryID())
 	isOwn := func(v records.Voter) bool { return v.ID == m.settings.NodeID && v.DirectoryID == ownDirectory }
 	return slices.ContainsFunc(last.Last.KRaftVoters().Voters, isOwn)
 }
 
 // isForCombined reports whether an entry hands this quorum's log to combined nodes. It then lists none of YAKt's nodes.
-func (m *Member) isForCombined(last *records.HandBack) bool {
+func (m *Member) isForCombined(last *records.Rollback) bool {
 	if m.settings.Beside == nil {
 		return false
 	}
@@ -142,7 +142,7 @@ func (m *Member) isForCombined(last *records.HandBack) bool {
 
 // askApache returns what stands for the last entry if Apache's controller at a peer's address shows
 // that it was committed, or else nil. Its voters tell whether that quorum continues this one.
-func (m *Member) askApache(ctx context.Context, addr string) *records.HandBack {
+func (m *Member) askApache(ctx context.Context, addr string) *records.Rollback {
 	log := m.log.Load()
 	apacheEpoch, quorum, err := m.describeApache(ctx, addr, log.ClusterID())
 	if err != nil {
@@ -156,11 +156,11 @@ func (m *Member) askApache(ctx context.Context, addr string) *records.HandBack {
 	}
 
 	_, ownEpoch := log.Leader()
-	stored := log.PendingHandBack()
+	stored := log.PendingRollback()
 	if stored == nil {
-		stored = new(records.HandBack) // Its epoch 0 tells ProveHandBack that the node has no entry.
+		stored = new(records.Rollback) // Its epoch 0 tells ProveRollback that the node has no entry.
 	}
-	proof := agreement.ProveHandBack(ownEpoch, stored.Epoch, agreement.ApachePeer{
+	proof := agreement.ProveRollback(ownEpoch, stored.Epoch, agreement.ApachePeer{
 		Epoch:            apacheEpoch,
 		Leads:            quorum != nil && quorum.End >= 0, // A leader has a high watermark after its first commit.
 		RunsOnHandedBack: func() bool { return m.runsOnHandedBackDirectory(ctx, addr, apacheEpoch) },
@@ -192,8 +192,8 @@ func (m *Member) askApache(ctx context.Context, addr string) *records.HandBack {
 // substituteEntry returns a stand-in for a last entry that this node has never seen, or nil if none can be encoded.
 // Its offset 0 matches no entry of this node. So the node hands back only the log that it has, with which Apache's
 // controller cannot stand for election.
-func substituteEntry(voters []records.Voter, apacheEpoch int32) *records.HandBack {
-	last, err := records.NewHandBack(0, 0, records.Restoration{Time: time.Now()}, voters)
+func substituteEntry(voters []records.Voter, apacheEpoch int32) *records.Rollback {
+	last, err := records.NewRollback(0, 0, records.Restoration{Time: time.Now()}, voters)
 	if err != nil {
 		return nil
 	}

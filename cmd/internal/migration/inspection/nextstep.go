@@ -20,7 +20,7 @@ const lastResort = `If that does not help, see "When a take-over cannot finish" 
 // stepTexts has the words for each action. {node} and {address} stand for the controller that it concerns.
 var stepTexts = map[agreement.Action]string{
 	agreement.StartApache:   "On node {node}, stop and disable YAKt, and start Apache's controller.",
-	agreement.AwaitHandBack: "Wait until node {node} has rolled back; see its line above.",
+	agreement.AwaitRollback: "Wait until node {node} has rolled back; see its line above.",
 	agreement.StartVoter: "Start node {node} with `yakt server --take-over` to continue the migration, " +
 		"or else with Apache's controller. If its directory is sealed, Apache's controller needs `yakt migrate seal DIR --undo` first.",
 	agreement.Unblock: "Do not go on until node {node} shows \"waiting: go on\" above; until then, its line gives the reason.",
@@ -35,7 +35,7 @@ var stepTexts = map[agreement.Action]string{
 	agreement.MountOrReplace: "Mount the missing volume of the waiting node; its line above names the directory. " +
 		"Only if it is permanently lost: " + replace,
 	agreement.StartNode: "Start the controller at {address} with `yakt server --config FILE --take-over`.",
-	agreement.ShowHandBack: "Another YAKt node has missed the rollback, and learns of it only from Apache's controller. " +
+	agreement.ShowRollback: "Another YAKt node has missed the rollback, and learns of it only from Apache's controller. " +
 		"On node {node}, stop YAKt, run `yakt migrate seal DIR --undo` if its directory is sealed, " +
 		"and start Apache's controller. " + lastResort,
 	agreement.FollowAdvice: "Node {node} waits; its line above gives the reason. " + lastResort,

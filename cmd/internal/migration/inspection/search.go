@@ -228,7 +228,7 @@ func (s *search) askHandedBack(ctx context.Context, c *Controller) {
 	s.add(answer.Self.ID, c.Address)
 
 	// The quorum's last entry names Apache's voters. They are combined nodes if the node itself is not among them.
-	last := records.ParseHandBack(answer.Entry)
+	last := records.ParseRollback(answer.Entry)
 	areCombined := !last.Lists(answer.Self.ID)
 	for _, voter := range last.Last.KRaftVoters().Voters {
 		s.add(voter.ID, peers.AddrOf(voter))

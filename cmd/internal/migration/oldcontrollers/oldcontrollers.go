@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// noteFile is the name of the note in a data directory. The operator deletes it to end the probes early.
-	noteFile = "old-controllers.json"
+	// stateFile is the name of the note in a data directory. The operator deletes it to end the probes early.
+	stateFile = "old-controllers.json"
 	// watchPeriod is how long after a migration the node probes the old addresses.
 	watchPeriod = 30 * 24 * time.Hour
 
@@ -37,21 +37,21 @@ const (
 	probeTimeout = 4 * time.Second
 )
 
-// note tells a node where Apache's controllers ran, and until when to look for them. It is stored as noteFile.
-type note struct {
+// storedState tells a node where Apache's controllers ran, and until when to look for them. It is stored as stateFile.
+type storedState struct {
 	Addrs []string  `json:"addresses"`
 	Until time.Time `json:"until"`
 }
 
-// Note writes what a node must know of Apache's controllers to its new data directory: their
+// Remember writes what a node must know of Apache's controllers to its new data directory: their
 // addresses, and their security. img is the state at the end of their log.
-func Note(dir string, img *image.Image, node int32) error {
+func Remember(dir string, img *image.Image, node int32) error {
 	// Without a note of their security, the first start would have to replay the log once more.
 	if err := datadir.ProtectionOf(img, node).Write(dir); err != nil {
 		return err
 	}
 
-	old := note{Until: time.Now().Add(watchPeriod).UTC().Truncate(time.Second)}
+	old := storedState{Until: time.Now().Add(watchPeriod).UTC().Truncate(time.Second)}
 	for controller := range img.Controllers() {
 		if IsRetiredCombinedNode(img, controller.ControllerID) {
 			continue
@@ -60,7 +60,7 @@ func Note(dir string, img *image.Image, node int32) error {
 			old.Addrs = append(old.Addrs, peers.Addr(endpoint.Host, endpoint.Port))
 		}
 	}
-	return migrate.WriteNote(filepath.Join(dir, noteFile), old)
+	return migrate.WriteStateFile(filepath.Join(dir, stateFile), old)
 }
 
 // IsRetiredCombinedNode reports whether a controller is a broker too, and the voters in the log leave it out. Such a node
@@ -123,13 +123,13 @@ func (w *Watcher) Found() []string {
 // Run probes and warns until ctx ends, or the note in a data directory has expired or is missing.
 func (w *Watcher) Run(ctx context.Context, dir string, secure *ssl.TLS, logger *slog.Logger) {
 	defer w.found.Store(nil)
-	file := filepath.Join(dir, noteFile)
+	file := filepath.Join(dir, stateFile)
 
 	var interval time.Duration // The first probe is at once.
 	for sleep.For(ctx, interval) {
 		// The note is read each time, so that deleting it needs no restart.
-		var old note
-		if err := migrate.ReadNote(file, &old); err != nil {
+		var old storedState
+		if err := migrate.ReadStateFile(file, &old); err != nil {
 			if !errors.Is(err, os.ErrNotExist) {
 				logger.Warn("cannot look for old controllers", "err", err,
 					"advice", "this node will not warn if one of Apache's old controllers starts again; make sure that they are disabled")

@@ -29,13 +29,13 @@ func (r *Report) MarshalJSON() ([]byte, error) {
 	}{
 		Cluster:  r.quorum.Cluster,
 		Ready:    r.Ready(),
-		Problems: append([]string{}, r.obstacles()...),
+		Problems: append([]string{}, r.blockers()...),
 		Notes:    append([]string{}, r.Notes...),
 	})
 }
 
-// obstacles returns all that prevents the migration.
-func (r *Report) obstacles() []string { return slices.Concat(r.Problems, r.Unreachable) }
+// blockers returns all that prevents the migration.
+func (r *Report) blockers() []string { return slices.Concat(r.Problems, r.Unreachable) }
 
 // Text implements cli.Result.
 func (r *Report) Text(w io.Writer) {
@@ -80,7 +80,7 @@ func (r *Report) printReadiness(w io.Writer) {
 	switch {
 	case !r.Ready():
 		fmt.Fprintf(w, "\nNOT READY. Solve these problems first:\n")
-		printList(w, r.obstacles())
+		printList(w, r.blockers())
 	case r.migrated:
 		fmt.Fprintf(w, "\nREADY. YAKt leads this cluster already; `yakt migrate status` says whether a step is left.\n")
 	default:

@@ -64,7 +64,7 @@ func Serve(ctx context.Context, s config.Settings, to *client.Client, logger *sl
 	}
 
 	r := &redirector{controllers: to, listener: s.ListenerName, logger: logger, brokers: map[int32]bool{}}
-	r.signpost = controller.NewSignpost(r.noteRedirected)
+	r.signpost = controller.NewSignpost(r.recordRedirected)
 	handler := signpostHandler{Handler: node.Handler(r.signpost)}
 	if secure.SASL != nil {
 		handler.login = newLoginRelay(*to)
@@ -117,8 +117,8 @@ func (r *redirector) followLeader(quorum *client.Quorum) {
 	r.reportFollowers(quorum)
 }
 
-// noteRedirected remembers and logs a broker that was redirected for the first time.
-func (r *redirector) noteRedirected(broker int32, from access.Caller) {
+// recordRedirected remembers and logs a broker that was redirected for the first time.
+func (r *redirector) recordRedirected(broker int32, from access.Caller) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 

@@ -45,7 +45,7 @@ func (t *Takeover) watchApache(ctx context.Context) {
 		f := t.snapshot()
 		quorum, err := t.findApacheLeader(ctx, f)
 		if err != nil {
-			t.noteNoLeader(err)
+			t.recordNoLeader(err)
 			continue
 		}
 
@@ -64,8 +64,8 @@ func (t *Takeover) watchApache(ctx context.Context) {
 	}
 }
 
-// noteNoLeader notes why the node has no leader to rehearse with. A rehearsal that has passed stays valid.
-func (t *Takeover) noteNoLeader(err error) {
+// recordNoLeader records why the node has no leader to rehearse with. A rehearsal that has passed stays valid.
+func (t *Takeover) recordNoLeader(err error) {
 	t.update(func(f *facts) {
 		f.apacheHasLeader = false
 		if !f.rehearsed {
@@ -94,7 +94,7 @@ func (t *Takeover) findApacheLeader(ctx context.Context, f facts) (*client.Quoru
 			quorum.LeaderAddr, quorum.Cluster, t.settings.ApacheDir, f.cluster)
 	}
 
-	whyNot := t.noteLeader(f.log, quorum)
+	whyNot := t.recordLeader(f.log, quorum)
 	switch whyNot {
 	case agreement.Superseded:
 		return nil, fmt.Errorf("the leader's epoch has jumped to %d, so another migration has replaced the log in %s; "+

@@ -18,7 +18,7 @@ import (
 
 // win continues this node's log. It writes the data directory before it counts as the winner. So a full disk does not
 // block the migration: the node has not won yet, and releases the votes.
-func (t *Takeover) win(ctx context.Context, won note, f facts) error {
+func (t *Takeover) win(ctx context.Context, won storedState, f facts) error {
 	// YAKt's first epoch must be above all that the old controllers have heard of.
 	won.Epoch = f.log.Epoch
 	for _, other := range f.view().Peers {
@@ -29,7 +29,7 @@ func (t *Takeover) win(ctx context.Context, won note, f facts) error {
 		t.withdraw(err)
 		return nil
 	}
-	if err := t.storeNote(won); err != nil {
+	if err := t.storeState(won); err != nil {
 		return err
 	}
 	return t.publishDataDir(ctx)
@@ -45,7 +45,7 @@ func (t *Takeover) withdraw(writeErr error) {
 }
 
 // writeDataDir writes the data directory under its temporary name. It sets NewEpoch and Continued in won.
-func (t *Takeover) writeDataDir(won *note) error {
+func (t *Takeover) writeDataDir(won *storedState) error {
 	s := t.settings
 	old := t.apacheLog
 	old.Epoch = won.Epoch
@@ -67,7 +67,7 @@ func (t *Takeover) writeDataDir(won *note) error {
 
 	won.NewEpoch = firstRecords.Epoch(won.Epoch)
 	won.Continued = agreement.Place{LastEpoch: old.LastEpoch, End: old.End, Epoch: won.NewEpoch}
-	return oldcontrollers.Note(migrate.Unfinished(s.DataDir), t.image, s.NodeID)
+	return oldcontrollers.Remember(migrate.Unfinished(s.DataDir), t.image, s.NodeID)
 }
 
 // publishDataDir gives the data directory its real name, and ends this node's part in the agreement.
@@ -81,9 +81,9 @@ func (t *Takeover) publishDataDir(ctx context.Context) error {
 
 	t.depose(context.WithoutCancel(ctx)) // Its requests outlast Run, which is about to end ctx.
 
-	done := t.snapshot().note
+	done := t.snapshot().stored
 	done.Phase = agreement.Done
-	return t.storeNote(done)
+	return t.storeState(done)
 }
 
 // checkWritable finds out whether the data directory could be written. It runs before the seal, so that a wrong path

@@ -48,7 +48,7 @@ func (t *Takeover) runsApache(ctx context.Context, addr string, known peer) bool
 func electionRequest(f facts) *kmsg.VoteRequest {
 	// The winner's note has the highest epoch that any sealed directory has heard of. A leader's epoch is not above it,
 	// because the majority that elected the leader overlaps the sealed one.
-	nextApacheEpoch := f.note.Epoch + 1
+	nextApacheEpoch := f.stored.Epoch + 1
 	candidate := kmsg.VoteRequestTopicPartition{CandidateEpoch: nextApacheEpoch, CandidateID: f.log.Node}
 
 	req := kmsg.NewPtrVoteRequest()

@@ -35,7 +35,7 @@ func TestWinnerDeposesApachesControllersEvenIfTheyHaveNotAnsweredYet(t *testing.
 			t.Fatal(err)
 		}
 		winner := New(config.Default(), secure, slog.New(slog.DiscardHandler))
-		winner.facts.note.Epoch = sealedEpoch
+		winner.facts.stored.Epoch = sealedEpoch
 		other := fakeapache.Start(t, "127.0.0.1:0", test.offered)
 		winner.facts.peers[other.Addr] = test.known
 

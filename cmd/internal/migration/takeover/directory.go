@@ -22,10 +22,10 @@ import (
 	"yakt/records"
 )
 
-// note is the file migrate.TakeOverNote in Apache's directory. It is written before the seal, and
+// storedState is the file migrate.TakeOverFile in Apache's directory. It is written before the seal, and
 // counts only while the directory is sealed. Other releases read it, so its JSON names must stay.
-type note struct {
-	agreement.Note
+type storedState struct {
+	agreement.Promise
 	// Voters are the voters of Apache's quorum, with their addresses.
 	Voters []agreement.Voter `json:"voters"`
 	// Committed is the highest high watermark that the node has seen.
@@ -40,10 +40,10 @@ type note struct {
 	Continued agreement.Place `json:"continued,omitzero"`
 }
 
-func notePath(dir string) string { return filepath.Join(dir, migrate.TakeOverNote) }
+func statePath(dir string) string { return filepath.Join(dir, migrate.TakeOverFile) }
 
-// readNote returns the note of Apache's directory, and its identity. That is nil if the directory is not formatted.
-func readNote(dir string) (n note, id *store.Identity, err error) {
+// readState returns the note of Apache's directory, and its identity. That is nil if the directory is not formatted.
+func readState(dir string) (n storedState, id *store.Identity, err error) {
 	wasUsed := datadir.Exists(dir, store.MetaFile) || datadir.Exists(dir, store.SealedFile) || hasLog(dir)
 	if !wasUsed {
 		n.Phase = agreement.Open
@@ -56,11 +56,11 @@ func readNote(dir string) (n note, id *store.Identity, err error) {
 		return n, nil, err
 	case !isSealed:
 		n.Phase = agreement.Open
-	case !datadir.Exists(dir, migrate.TakeOverNote):
+	case !datadir.Exists(dir, migrate.TakeOverFile):
 		// Another command has sealed the directory, so it has left the agreement.
 		n.Phase = agreement.Done
 	default:
-		err = migrate.ReadNote(notePath(dir), &n)
+		err = migrate.ReadStateFile(statePath(dir), &n)
 	}
 	return n, &identity, err
 }
@@ -157,23 +157,23 @@ func Unrelated(a, b *migrate.Apache) bool {
 // GiveBack lets Apache's controller start on a sealed directory again. It refuses if a take-over has
 // come too far for that.
 func GiveBack(dir string) error {
-	return migrate.UnsealIf(dir, func() error { return checkMayUnseal(dir) }, migrate.TakeOverNote)
+	return migrate.UnsealIf(dir, func() error { return checkMayUnseal(dir) }, migrate.TakeOverFile)
 }
 
 // checkMayUnseal fails if a log has won or may win with the vote of a directory. Its seal is then part of what keeps
 // Apache's controllers from a majority, and so the cluster from two active controllers.
 func checkMayUnseal(dir string) error {
-	n, id, err := readNote(dir)
+	n, id, err := readState(dir)
 	if err != nil {
 		return err
 	}
-	tookPart := id != nil && datadir.Exists(dir, migrate.TakeOverNote)
+	tookPart := id != nil && datadir.Exists(dir, migrate.TakeOverFile)
 	if !tookPart {
 		return nil
 	}
 
 	override := "Unsealing the directory could cause a split brain. Only if no YAKt node has ever run this cluster, " +
-		"and none will start again, delete " + notePath(dir) + " and repeat this " +
+		"and none will start again, delete " + statePath(dir) + " and repeat this " +
 		"command"
 	switch n.KeepsSeal(id.Node) {
 	case agreement.Left:

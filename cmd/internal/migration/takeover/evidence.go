@@ -30,8 +30,8 @@ func checkpointEvidence(old *migrate.Apache) agreement.Evidence {
 	return agreement.Evidence{Offset: old.Checkpoint.EndOffset, Epoch: old.Checkpoint.Epoch, Source: source}
 }
 
-// noteLeader notes the high watermark of a leader. It returns why this node cannot rehearse with it, or nothing.
-func (t *Takeover) noteLeader(own agreement.Log, quorum *client.Quorum) agreement.Reason {
+// recordLeader records the high watermark of a leader. It returns why this node cannot rehearse with it, or nothing.
+func (t *Takeover) recordLeader(own agreement.Log, quorum *client.Quorum) agreement.Reason {
 	var voters []agreement.Voter
 	for _, member := range quorum.Voters() {
 		voter := agreement.Voter{ID: member.ID}
@@ -60,13 +60,13 @@ func fetchPermission(a *access.Authorizer, img *image.Image) func(access.Caller)
 // evidence in their Fetch requests.
 func (t *Takeover) Begin(ctx context.Context, from access.Caller, req kmsg.Request) (func() (kmsg.Response, error), bool) {
 	if fetch, ok := req.(*kmsg.FetchRequest); ok {
-		t.noteFetch(from, fetch)
+		t.recordFetch(from, fetch)
 	}
 	return t.signpost.Begin(ctx, from, req)
 }
 
-// noteFetch notes the high watermark of a broker.
-func (t *Takeover) noteFetch(from access.Caller, req *kmsg.FetchRequest) {
+// recordFetch records the high watermark of a broker.
+func (t *Takeover) recordFetch(from access.Caller, req *kmsg.FetchRequest) {
 	f := t.snapshot()
 	if f.mayFetch == nil || req.Version < fetchVersionWithHighWatermark {
 		return

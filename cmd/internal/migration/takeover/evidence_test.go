@@ -36,17 +36,17 @@ func TestOnlyAnAuthorizedBrokerOfThisClusterVetoes(t *testing.T) {
 		node.update(func(f *facts) {
 			f.cluster, f.checked, f.mayFetch = "c", true, fetchPermission(authorizer, new(image.Image))
 			f.log = agreement.Log{Node: 1, LastEpoch: 2, Epoch: 2, End: 10, Voters: []agreement.Voter{{ID: 1}}}
-			f.note.Phase = agreement.Open
+			f.stored.Phase = agreement.Open
 		})
 		at := kmsg.FetchRequestTopicPartition{
 			FetchOffset: test.offset, LastFetchedEpoch: test.epoch, HighWatermark: test.committed,
 		}
-		node.noteFetch(access.Caller{Principal: test.principal}, &kmsg.FetchRequest{
+		node.recordFetch(access.Caller{Principal: test.principal}, &kmsg.FetchRequest{
 			Version: 18, ClusterID: &test.cluster,
 			Topics: []kmsg.FetchRequestTopic{{Partitions: []kmsg.FetchRequestTopicPartition{at}}},
 		})
 		f := node.snapshot()
-		if seals := agreement.NextNote(f.state(), f.view()).Phase == agreement.Sealed; seals == test.vetoes {
+		if seals := agreement.NextPromise(f.state(), f.view()).Phase == agreement.Sealed; seals == test.vetoes {
 			t.Errorf("beside a broker that %s, the node seals: %t", name, seals)
 		}
 	}

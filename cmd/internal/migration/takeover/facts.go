@@ -18,8 +18,8 @@ type facts struct {
 	cluster string
 	// log describes the log in Apache's directory. Until that is read, it has only the node id.
 	log agreement.Log
-	// note is what this node has promised to the others.
-	note note
+	// stored is what this node has promised to the others.
+	stored storedState
 	// finished is set once Run returns.
 	finished bool
 
@@ -98,7 +98,7 @@ func (f facts) hasProblems() bool { return len(f.problems) > 0 || len(f.rehearsa
 func (f facts) state() agreement.State {
 	own := agreement.State{
 		Log:       f.log,
-		Note:      f.note.Note,
+		Promise:   f.stored.Promise,
 		Fit:       f.checked && !f.hasProblems() && f.writeErr == nil,
 		Committed: f.committed,
 	}

@@ -38,7 +38,7 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 			return false, err
 		}
 	}
-	phase, err := t.loadNote()
+	phase, err := t.loadState()
 	if err != nil {
 		return false, err
 	}
@@ -90,16 +90,16 @@ func (t *Takeover) lockApacheLog(ctx context.Context) error {
 			t.logger.Warn("waiting until Apache's controller has stopped", "dir", t.settings.ApacheDir)
 			warned = true
 		}
-		if !sleep.For(ctx, client.RetryPause) {
+		if !sleep.For(ctx, client.RetryBackoff) {
 			return ctx.Err()
 		}
 	}
 }
 
-// loadNote takes the cluster id and the promises of earlier processes from Apache's directory into the facts.
+// loadState takes the cluster id and the promises of earlier processes from Apache's directory into the facts.
 // It returns how far this node has come.
-func (t *Takeover) loadNote() (agreement.Phase, error) {
-	stored, identity, err := readNote(t.settings.ApacheDir)
+func (t *Takeover) loadState() (agreement.Phase, error) {
+	stored, identity, err := readState(t.settings.ApacheDir)
 	if err != nil {
 		return "", err
 	}
@@ -110,7 +110,7 @@ func (t *Takeover) loadNote() (agreement.Phase, error) {
 	}
 
 	t.update(func(f *facts) {
-		f.note = stored
+		f.stored = stored
 		f.committed = stored.Committed
 		if identity != nil {
 			f.cluster = identity.Cluster
@@ -198,11 +198,11 @@ func (t *Takeover) checkApacheLog(ctx context.Context) error {
 	log := logWithAddresses(t.apacheLog, t.image, s)
 	markChecked := func(f *facts) {
 		f.log = log
-		f.note.Voters = log.Voters
+		f.stored.Voters = log.Voters
 		f.checked = true
 	}
 
-	phase := t.snapshot().note.Phase
+	phase := t.snapshot().stored.Phase
 	if phase == agreement.Won || phase == agreement.Done {
 		t.update(markChecked)
 		return nil // It is too late to refuse the log.
@@ -218,8 +218,8 @@ func (t *Takeover) checkApacheLog(ctx context.Context) error {
 		f.committed = f.committed.Merge(checkpoint)
 
 		// The attempt must rise with each seal, but a directory that was given back has no note. The clock replaces it.
-		if f.note.Phase == agreement.Open {
-			f.note.Attempt = time.Now().UnixMilli()
+		if f.stored.Phase == agreement.Open {
+			f.stored.Attempt = time.Now().UnixMilli()
 		}
 	})
 

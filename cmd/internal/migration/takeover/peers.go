@@ -31,7 +31,7 @@ func (t *Takeover) Addresses() []string {
 	f := t.snapshot()
 	addresses := slices.AppendSeq(t.settings.ControllerAddrs(), maps.Keys(f.peers))
 
-	voters := slices.Clone(f.note.Voters)
+	voters := slices.Clone(f.stored.Voters)
 	for _, p := range f.peers {
 		if f.mayBelongTo(p.status.Cluster) {
 			voters = append(voters, p.status.Voters...)
@@ -79,12 +79,12 @@ func (t *Takeover) pollNow() {
 func (t *Takeover) poll(ctx context.Context, addr string, wakeup <-chan struct{}) {
 	// announced is this node's note at the last question that was answered. If the note has changed since, the next
 	// question says so, and the peer asks back at once.
-	var announced agreement.Note
+	var announced agreement.Promise
 	interval := minPollInterval
 
 	for {
 		before := t.snapshot()
-		hasNews := before.note.Note != announced
+		hasNews := before.stored.Promise != announced
 		status, err := t.askPeer(ctx, addr, hasNews)
 		if ctx.Err() != nil {
 			return
@@ -96,7 +96,7 @@ func (t *Takeover) poll(ctx context.Context, addr string, wakeup <-chan struct{}
 			answer.isSelf = errors.Is(err, link.ErrItself)
 		} else {
 			answer.status = status
-			announced = before.note.Note
+			announced = before.stored.Promise
 		}
 
 		if statusChanged(before.peers[addr].status, answer.status) {

@@ -14,8 +14,8 @@ import (
 	"yakt/raftlog"
 )
 
-// Question asks a node for its Status. The request is true if the caller's own status has changed.
-const Question peers.RPC[bool, Status] = peers.KindTakeOver
+// StatusRPC asks a node for its Status. The request is true if the caller's own status has changed.
+const StatusRPC peers.RPC[bool, Status] = peers.KindTakeOver
 
 // A Role says what runs at the address of a controller.
 type Role = agreement.Role
@@ -90,7 +90,7 @@ func (c *Combined) Addresses() []string {
 // Answer returns the handler of Question. It calls changed if the caller has news. An unauthenticated caller gets
 // no answer.
 func Answer(status func() Status, changed func()) raftlog.Answerer {
-	return Question.Handler(func(_ context.Context, hasNews bool, from raftlog.Sender) *Status {
+	return StatusRPC.Handler(func(_ context.Context, hasNews bool, from raftlog.Sender) *Status {
 		if from.Unknown {
 			return nil
 		}
@@ -110,7 +110,7 @@ func Ask(ctx context.Context, from peers.Caller, addr string, hasNews bool) (Sta
 		return Status{Role: Apache, NodeID: -1}, err
 	}
 
-	status, err := Question.Call(ctx, from, addr, hasNews)
+	status, err := StatusRPC.Call(ctx, from, addr, hasNews)
 	if errors.Is(err, peers.ErrUnknownRPC) {
 		err = errors.New("it runs a YAKt release that is too old for --take-over, has rolled back, or is stopping")
 	}

@@ -27,11 +27,11 @@ func (t *Takeover) Status() Status {
 		Role:    RoleYAKt,
 		NodeID:  f.log.Node,
 		Cluster: f.cluster,
-		Epoch:   f.note.NewEpoch,
-		Voters:  f.note.Voters,
+		Epoch:   f.stored.NewEpoch,
+		Voters:  f.stored.Voters,
 	}
-	if f.note.Continued.End > 0 {
-		status.Places = []agreement.Place{f.note.Continued}
+	if f.stored.Continued.End > 0 {
+		status.Places = []agreement.Place{f.stored.Continued}
 	}
 	if f.finished {
 		return status

@@ -120,7 +120,7 @@ func (t *Takeover) Run(ctx context.Context, port net.Listener) (_ Result, err er
 	server := t.answerPeers(port)
 	defer server.Close()
 
-	if t.apacheLog != nil && t.snapshot().note.Phase != agreement.Done {
+	if t.apacheLog != nil && t.snapshot().stored.Phase != agreement.Done {
 		t.background.Go(func() { t.watchApache(ctx) })
 	}
 	return t.winOrJoin(ctx)
@@ -140,7 +140,7 @@ func (t *Takeover) markFinished() {
 // answerPeers serves the Status of this node to other controllers and to commands, until the result is closed.
 func (t *Takeover) answerPeers(port net.Listener) io.Closer {
 	identify := func(c net.Conn) raftlog.Sender { return t.security.QuorumSender(c, new(image.Image)) }
-	handlers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(Question): Answer(t.Status, t.pollNow)})
+	handlers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(StatusRPC): Answer(t.Status, t.pollNow)})
 	return link.Listen(port, nil, t.security.Newcomer().Hello, handlers, identify, t.logger)
 }
 
@@ -163,7 +163,7 @@ func (t *Takeover) winOrJoin(ctx context.Context) (Result, error) {
 			return t.result(nil), err
 		}
 		if changed {
-			hasContinuedLog := t.snapshot().note.Phase == agreement.Done
+			hasContinuedLog := t.snapshot().stored.Phase == agreement.Done
 			if hasContinuedLog {
 				return t.result(nil), nil
 			}
@@ -186,8 +186,8 @@ func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) 
 	//
 	// The new directory may get a later first epoch than the note has, because that depends on the clock. The note keeps
 	// its own, in which no quorum has run. A peer that sees it only checks that it is far above Apache's epochs.
-	if f.note.Phase == agreement.Won {
-		if err := t.writeDataDir(&f.note); err != nil {
+	if f.stored.Phase == agreement.Won {
+		if err := t.writeDataDir(&f.stored); err != nil {
 			return false, err
 		}
 		return true, t.publishDataDir(ctx)
@@ -195,21 +195,21 @@ func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) 
 
 	own := f.state()
 	view := f.view()
-	next := f.note
+	next := f.stored
 	next.Committed = agreement.KnownEvidence(own, view)
-	next.Note = agreement.NextNote(own, view)
+	next.Promise = agreement.NextPromise(own, view)
 
-	if next.Note == own.Note {
+	if next.Promise == own.Promise {
 		// A restart must not forget the evidence, or an old copy could win afterwards.
-		hasNewEvidence := next.Committed != f.note.Committed
+		hasNewEvidence := next.Committed != f.stored.Committed
 		if own.Phase == agreement.Sealed && hasNewEvidence {
-			return false, t.storeNote(next)
+			return false, t.storeState(next)
 		}
 		return false, nil
 	}
 
 	switch {
-	case f.note.Phase == agreement.Open:
+	case f.stored.Phase == agreement.Open:
 		if err := t.enterAgreement(next, f.log); err != nil {
 			return false, err
 		}
@@ -217,15 +217,15 @@ func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) 
 	case next.Phase == agreement.Won:
 		return true, t.win(ctx, next, f)
 	}
-	return true, t.storeNote(next)
+	return true, t.storeState(next)
 }
 
 // enterAgreement seals Apache's directory, so that the node may vote.
 //
 // The note is written first, because after a crash a sealed directory without one would count as having left the
 // agreement. Others see the note last, because they rely on Apache being unable to start here.
-func (t *Takeover) enterAgreement(sealed note, log agreement.Log) error {
-	if err := migrate.WriteNote(notePath(t.settings.ApacheDir), sealed); err != nil {
+func (t *Takeover) enterAgreement(sealed storedState, log agreement.Log) error {
+	if err := migrate.WriteStateFile(statePath(t.settings.ApacheDir), sealed); err != nil {
 		return err
 	}
 	if err := t.seal(); err != nil {
@@ -233,16 +233,16 @@ func (t *Takeover) enterAgreement(sealed note, log agreement.Log) error {
 	}
 
 	t.logger.Info("sealed Apache's directory", "dir", t.settings.ApacheDir, "epoch", log.LastEpoch, "end", log.End)
-	t.update(func(f *facts) { f.note = sealed })
+	t.update(func(f *facts) { f.stored = sealed })
 	return nil
 }
 
-// storeNote makes a note durable, and only then lets others see it. So no crash takes back a vote that was counted.
-func (t *Takeover) storeNote(n note) error {
-	if err := migrate.WriteNote(notePath(t.settings.ApacheDir), n); err != nil {
+// storeState makes a note durable, and only then lets others see it. So no crash takes back a vote that was counted.
+func (t *Takeover) storeState(n storedState) error {
+	if err := migrate.WriteStateFile(statePath(t.settings.ApacheDir), n); err != nil {
 		return err
 	}
-	t.update(func(f *facts) { f.note = n })
+	t.update(func(f *facts) { f.stored = n })
 	return nil
 }
 
@@ -250,17 +250,17 @@ func (t *Takeover) storeNote(n note) error {
 func (t *Takeover) leave() error {
 	f := t.snapshot()
 	isFormatted := f.cluster != ""
-	if !isFormatted || f.note.Phase == agreement.Done {
+	if !isFormatted || f.stored.Phase == agreement.Done {
 		return nil
 	}
 
-	done := f.note
+	done := f.stored
 	done.Phase = agreement.Done
-	if err := t.storeNote(done); err != nil {
+	if err := t.storeState(done); err != nil {
 		return err
 	}
 
-	if f.note.Phase == agreement.Open {
+	if f.stored.Phase == agreement.Open {
 		return t.seal()
 	}
 	return nil

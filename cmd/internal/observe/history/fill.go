@@ -25,8 +25,8 @@ import (
 	"yakt/wire/minrate"
 )
 
-// Question identifies the request for the events of a gap, on a connection between controllers.
-const Question byte = peers.KindHistory
+// RPCKind identifies the request for the events of a gap, on a connection between controllers.
+const RPCKind byte = peers.KindHistory
 
 // gapRequest is the body of Question. Its fields are sent in this order.
 type gapRequest struct {
@@ -109,13 +109,13 @@ func (h *History) mayBeFilledSoon(v *view, gap span) bool {
 
 // backoff spaces out the attempts to fill the same gaps.
 type backoff struct {
-	// pause is the time between the last attempt and the next one.
-	pause time.Duration
+	// delay is the time between the last attempt and the next one.
+	delay time.Duration
 	// began is when the first of these attempts was made.
 	began time.Time
 }
 
-func newBackoff() backoff { return backoff{pause: initialBackoff, began: time.Now()} }
+func newBackoff() backoff { return backoff{delay: initialBackoff, began: time.Now()} }
 
 // double doubles the pause, up to a limit that is lower if a peer has failed to answer.
 func (b *backoff) double(peerFailed bool) {
@@ -123,7 +123,7 @@ func (b *backoff) double(peerFailed bool) {
 	if peerFailed {
 		limit = maxBackoffAfterFailure
 	}
-	b.pause = min(2*b.pause, limit)
+	b.delay = min(2*b.delay, limit)
 }
 
 // fillGaps asks the peers at once for each new gap, and ever more rarely for those that remain.
@@ -144,14 +144,14 @@ func (h *History) fillGaps(ctx context.Context, others Peers) {
 
 		retry.double(failed)
 		if failed && time.Since(retry.began) < giveUpTimeout {
-			sleep.For(ctx, retry.pause)
+			sleep.For(ctx, retry.delay)
 			continue
 		}
 
 		// From now on queries show these gaps instead of waiting for them. The peers are still asked again.
 		h.givenUpGaps.Store(&gaps)
 		h.store.change(func() {}) // The new view wakes the queries that wait at these gaps.
-		if h.awaitNewGap(ctx, retry.pause) {
+		if h.awaitNewGap(ctx, retry.delay) {
 			retry = newBackoff()
 		}
 	}
@@ -250,7 +250,7 @@ func (f *filler) fetch(ctx context.Context, addr string, gap span) (*segment, er
 	caller := peers.Caller{Connect: peers.Dialing(f.others.Dial)}
 	request := gapRequest{From: gap.from, To: gap.to, Since: cutoff(f.history.config.MaxAge)}
 	var data []byte
-	err := peers.Exchange(ctx, caller, addr, Question, request, func(answer io.Reader) (err error) {
+	err := peers.Exchange(ctx, caller, addr, RPCKind, request, func(answer io.Reader) (err error) {
 		data, err = readAnswer(answer)
 		return err
 	})

@@ -204,9 +204,9 @@ func TestOnlyControllersGetEvents(t *testing.T) {
 	for from, want := range map[raftlog.Sender]bool{{}: true, {Stranger: os.ErrPermission, Operator: true}: false} {
 		here, there := net.Pipe()
 		go l.Answer(context.Background(), there, from)
-		question, answer := make([]byte, 24), make([]byte, 1000)
-		question[15] = 1
-		_, err := here.Write(question)
+		request, answer := make([]byte, 24), make([]byte, 1000)
+		request[15] = 1
+		_, err := here.Write(request)
 		if n, _ := here.Read(answer); err != nil || (n > 4) != want {
 			t.Errorf("%+v gets %d bytes, %v", from, n, err)
 		}

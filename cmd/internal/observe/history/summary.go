@@ -176,7 +176,7 @@ func (op *operation) topicEvents(broker *int32, cause events.Cause) (numUnclean 
 		}
 		hadChoice := p.Before.Leader != p.After.Leader && p.After.Leader != records.NoLeader && len(p.After.Replicas) > 1
 		if all, known := op.by.comparedAllLogs(c.record); known && c.risk != "" && hadChoice {
-			r.NoteLogsCompared(all)
+			r.RecordLogsCompared(all)
 		}
 	}
 	return numUnclean
@@ -353,6 +353,6 @@ func include(sum, e *events.Event) {
 	sum.Grew += e.Grew
 	sum.Brokers = union(sum.Brokers, e.Brokers...)
 	if all, known := e.LogsCompared(); known {
-		sum.NoteLogsCompared(all)
+		sum.RecordLogsCompared(all)
 	}
 }

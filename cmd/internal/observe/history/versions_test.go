@@ -115,11 +115,11 @@ func TestGapIsFilledFromTheRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, sum := releasedFrames(t), checksumOf(new(fakeLog).ClusterID())
 		openWith(t, t.TempDir(), releasedImage(t), 1<<30, func(c net.Conn) {
-			var question [3]int64
+			var request [3]int64
 			var data []byte
-			_ = binary.Read(c, binary.BigEndian, &question)
+			_ = binary.Read(c, binary.BigEndian, &request)
 			for _, frames := range files {
-				if frames[len(frames)-1].to == question[1] {
+				if frames[len(frames)-1].to == request[1] {
 					for _, f := range frames {
 						data = sum.appendFrame(data, f)
 					}

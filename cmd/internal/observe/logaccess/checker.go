@@ -161,7 +161,7 @@ func (c *Checker) pollBroker(ctx context.Context, img *image.Image, b *image.Bro
 		return
 	}
 	if b.Fenced {
-		state.noteFenced()
+		state.recordFenced()
 		return
 	}
 	if state.isRunning || c.running == maxRunning || !c.isDue(state, c.inputsOf(img, c.settled, b, state), now) {
@@ -178,8 +178,8 @@ func (c *Checker) pollBroker(ctx context.Context, img *image.Image, b *image.Bro
 		defer c.mu.Unlock()
 		c.running--
 		state.isRunning = false
-		state.noteResult(result, now)
-		state.noteInputs(c.inputsOf(img, check.settled, b, state))
+		state.recordResult(result, now)
+		state.recordInputs(c.inputsOf(img, check.settled, b, state))
 	})
 }
 
@@ -215,16 +215,16 @@ func (c *Checker) isDue(state *brokerState, current inputs, now time.Time) bool 
 	}
 }
 
-// noteInputs notes what a check was based on. After a change, what it has left open is soon tried again.
-func (s *brokerState) noteInputs(checkedFor inputs) {
+// recordInputs records what a check was based on. After a change, what it has left open is soon tried again.
+func (s *brokerState) recordInputs(checkedFor inputs) {
 	if checkedFor != s.checkedFor {
 		s.backoff = min(s.backoff, firstBackoff)
 	}
 	s.checkedFor = checkedFor
 }
 
-// noteResult takes the result of a check that has begun at some time into account.
-func (s *brokerState) noteResult(r result, began time.Time) {
+// recordResult takes the result of a check that has begun at some time into account.
+func (s *brokerState) recordResult(r result, began time.Time) {
 	s.checkedAt = began
 	if r.err == nil && !r.isIncomplete {
 		s.backoff = 0
@@ -250,9 +250,9 @@ func (s *brokerState) noteResult(r result, began time.Time) {
 	}
 }
 
-// noteFenced withdraws a failure that the broker's death may explain. The success before it does not count again, because a
+// recordFenced withdraws a failure that the broker's death may explain. The success before it does not count again, because a
 // firewall may be the cause too.
-func (s *brokerState) noteFenced() {
+func (s *brokerState) recordFenced() {
 	s.failingSince = time.Time{}
 	s.checkedAt = time.Time{}
 	s.backoff = 0

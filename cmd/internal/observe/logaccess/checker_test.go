@@ -376,16 +376,16 @@ func TestQueriesMoveToTheListenerThatWorks(t *testing.T) {
 func TestRefusalCountsAtOnceAndSilenceNever(t *testing.T) {
 	now := time.Now()
 	var s brokerState
-	s.noteResult(result{}, now)
-	s.noteResult(result{err: transport.RefusalError{Err: errors.New("wrong password")}}, now)
-	s.noteFenced()
+	s.recordResult(result{}, now)
+	s.recordResult(result{err: transport.RefusalError{Err: errors.New("wrong password")}}, now)
+	s.recordFenced()
 	if s.access == nil || s.access.Error != "wrong password" {
 		t.Errorf("after a refusal and a fencing, got %+v", s.access)
 	}
 
-	s.noteResult(result{}, now)
-	s.noteResult(result{err: transport.SilentError{Err: context.DeadlineExceeded}}, now)
-	s.noteResult(result{err: transport.SilentError{Err: context.DeadlineExceeded}}, now.Add(reportAfter))
+	s.recordResult(result{}, now)
+	s.recordResult(result{err: transport.SilentError{Err: context.DeadlineExceeded}}, now)
+	s.recordResult(result{err: transport.SilentError{Err: context.DeadlineExceeded}}, now.Add(reportAfter))
 	if s.access != nil {
 		t.Errorf("after a long silence, got %+v", s.access)
 	}

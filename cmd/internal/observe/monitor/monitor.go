@@ -14,12 +14,12 @@ import (
 
 // The pause between two reports grows with the cluster, because each report reads all partitions.
 const (
-	minPause = 5 * time.Second
-	// pausePerPartition is over 100 times what a report spends on a healthy partition that is like no other.
-	pausePerPartition = 30 * time.Microsecond
-	// maxPause is far below the two minutes for which a failure must last before its alert fires. So a single report
+	minInterval = 5 * time.Second
+	// intervalPerPartition is over 100 times what a report spends on a healthy partition that is like no other.
+	intervalPerPartition = 30 * time.Microsecond
+	// maxInterval is far below the two minutes for which a failure must last before its alert fires. So a single report
 	// that has met an election pages nobody.
-	maxPause = 30 * time.Second
+	maxInterval = 30 * time.Second
 )
 
 // maxAge is the age from which a report is stale. docs/monitoring/alerts.yml has the same limit.
@@ -73,7 +73,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	m.latest.Store(&Result{At: time.Now()})
 
 	m.refresh(ctx)
-	for sleep.For(ctx, PauseAfter(m.Latest().Report)) {
+	for sleep.For(ctx, IntervalAfter(m.Latest().Report)) {
 		m.refresh(ctx)
 	}
 }
@@ -102,13 +102,13 @@ func (m *Monitor) refresh(ctx context.Context) {
 	m.latest.Store(&Result{Report: &report, Checks: checks, At: began})
 }
 
-// PauseAfter returns the time between a report, which may be nil, and the next one.
-func PauseAfter(report *health.Report) time.Duration {
+// IntervalAfter returns the time between a report, which may be nil, and the next one.
+func IntervalAfter(report *health.Report) time.Duration {
 	if report == nil {
-		return minPause
+		return minInterval
 	}
-	pause := time.Duration(report.Counts.Partitions) * pausePerPartition
-	return min(max(pause, minPause), maxPause)
+	pause := time.Duration(report.Counts.Partitions) * intervalPerPartition
+	return min(max(pause, minInterval), maxInterval)
 }
 
 // oncePerCode returns the first check with each code, which is the worst one. A page of metrics must not have the

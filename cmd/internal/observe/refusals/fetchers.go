@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// registrationPatience is how long a broker may only fetch. One that starts tries to register within a few seconds.
-	registrationPatience = 15 * time.Second
+	// registrationTimeout is how long a broker may only fetch. One that starts tries to register within a few seconds.
+	registrationTimeout = 15 * time.Second
 	// fetchWindow is the pause that ends a series of fetches. A broker that runs asks at least every two seconds.
 	fetchWindow = 10 * time.Second
 	// maxFetchers limits the list, because a client can send any id.
@@ -56,9 +56,9 @@ func (r *Recorder) watchFetch(from wire.Caller, finish func() (kmsg.Response, er
 	return func() (kmsg.Response, error) {
 		resp, err := finish()
 		if servesLog(resp) {
-			r.noteFetch(int32(id), host, listener)
+			r.recordFetch(int32(id), host, listener)
 		} else {
-			r.noteRedirect(int32(id), resp)
+			r.recordRedirect(int32(id), resp)
 		}
 		return resp, err
 	}
@@ -80,8 +80,8 @@ func fetchedPartition(resp kmsg.Response) *kmsg.FetchResponseTopicPartition {
 	return &fetched.Topics[0].Partitions[0]
 }
 
-// noteFetch continues the series of a node's fetches, or begins one.
-func (r *Recorder) noteFetch(id int32, host, listener string) {
+// recordFetch continues the series of a node's fetches, or begins one.
+func (r *Recorder) recordFetch(id int32, host, listener string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -96,8 +96,8 @@ func (r *Recorder) noteFetch(id int32, host, listener string) {
 	f.lastAt = time.Now()
 }
 
-// noteArrival notes that a node has reached the advertised address.
-func (r *Recorder) noteArrival(id int32) {
+// recordArrival records that a node has reached the advertised address.
+func (r *Recorder) recordArrival(id int32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -115,7 +115,7 @@ func (r *Recorder) OnlyFetching() []Fetcher {
 
 	var all []Fetcher
 	for _, f := range r.fetchers {
-		if !f.arrived && f.lastAt.Sub(f.firstAt) >= registrationPatience {
+		if !f.arrived && f.lastAt.Sub(f.firstAt) >= registrationTimeout {
 			all = append(all, *f)
 		}
 	}

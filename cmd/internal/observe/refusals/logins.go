@@ -101,8 +101,8 @@ func (r *Recorder) FailedLogins() []health.FailedLogin {
 	return all
 }
 
-// noteHeartbeat remembers the connection of a heartbeat that was accepted.
-func (r *Recorder) noteHeartbeat(from wire.Caller, id int32, epoch int64) {
+// recordHeartbeat remembers the connection of a heartbeat that was accepted.
+func (r *Recorder) recordHeartbeat(from wire.Caller, id int32, epoch int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// redirectPatience is how long a broker may keep coming back. That is longer than a failover takes.
-	redirectPatience = 15 * time.Second
+	// redirectTimeout is how long a broker may keep coming back. That is longer than a failover takes.
+	redirectTimeout = 15 * time.Second
 	// redirectWindow is the pause that ends a series. Between two visits, the broker tries the leader and other standbys.
 	redirectWindow = 45 * time.Second
 )
@@ -26,8 +26,8 @@ type redirects struct {
 
 func (s redirects) haveEnded() bool { return time.Since(s.lastAt) > redirectWindow }
 
-// noteRedirect continues or begins the series of a node, if a response that does not serve the log names a leader.
-func (r *Recorder) noteRedirect(id int32, resp kmsg.Response) {
+// recordRedirect continues or begins the series of a node, if a response that does not serve the log names a leader.
+func (r *Recorder) recordRedirect(id int32, resp kmsg.Response) {
 	partition := fetchedPartition(resp)
 	if partition == nil || partition.ErrorCode == 0 || partition.CurrentLeader.LeaderID < 0 {
 		return
@@ -55,7 +55,7 @@ func (r *Recorder) Redirected() []int32 {
 
 	var ids []int32
 	for id, series := range r.redirected {
-		if series.lastAt.Sub(series.firstAt) >= redirectPatience {
+		if series.lastAt.Sub(series.firstAt) >= redirectTimeout {
 			ids = append(ids, id)
 		}
 	}

@@ -49,11 +49,11 @@ func (w watcher) Begin(
 	case *kmsg.FetchRequest:
 		return w.recorder.watchFetch(from, nextFinish), ready
 	case *kmsg.BrokerRegistrationRequest:
-		w.recorder.noteArrival(req.BrokerID)
+		w.recorder.recordArrival(req.BrokerID)
 	case *kmsg.BrokerHeartbeatRequest:
-		w.recorder.noteArrival(req.BrokerID)
+		w.recorder.recordArrival(req.BrokerID)
 	case *kmsg.ControllerRegistrationRequest:
-		w.recorder.noteArrival(req.ControllerID)
+		w.recorder.recordArrival(req.ControllerID)
 	}
 
 	id, epoch := w.recorder.senderOf(from, req)
@@ -84,7 +84,7 @@ func (r *Recorder) watchResponse(
 ) func() (kmsg.Response, error) {
 	return func() (kmsg.Response, error) {
 		resp, err := finish()
-		r.noteResponse(from, key, resp)
+		r.recordResponse(from, key, resp)
 		return resp, err
 	}
 }
@@ -95,34 +95,34 @@ type forwardedResponse interface {
 	Forwarded() kmsg.Response
 }
 
-// noteResponse takes the response to a broker's request, which may be nil.
-func (r *Recorder) noteResponse(from wire.Caller, key requestKey, resp kmsg.Response) {
+// recordResponse takes the response to a broker's request, which may be nil.
+func (r *Recorder) recordResponse(from wire.Caller, key requestKey, resp kmsg.Response) {
 	switch resp := resp.(type) {
 	case *kmsg.BrokerHeartbeatResponse:
-		r.noteErrorCode(from, key, resp.ErrorCode)
+		r.recordErrorCode(from, key, resp.ErrorCode)
 		if resp.ErrorCode == 0 {
-			r.noteHeartbeat(from, key.broker, key.epoch)
+			r.recordHeartbeat(from, key.broker, key.epoch)
 		}
 	case *kmsg.AlterPartitionResponse:
-		r.noteErrorCode(from, key, resp.ErrorCode)
+		r.recordErrorCode(from, key, resp.ErrorCode)
 	case *kmsg.AllocateProducerIDsResponse:
-		r.noteErrorCode(from, key, resp.ErrorCode)
+		r.recordErrorCode(from, key, resp.ErrorCode)
 	case *kmsg.AssignReplicasToDirsResponse:
-		r.noteErrorCode(from, key, resp.ErrorCode)
+		r.recordErrorCode(from, key, resp.ErrorCode)
 	case *kmsg.EnvelopeResponse:
-		r.noteErrorCode(from, key, resp.ErrorCode)
+		r.recordErrorCode(from, key, resp.ErrorCode)
 	case *kmsg.CreateTopicsResponse:
 		for _, topic := range firstTopics(resp) {
-			r.noteTopic(key.broker, topic)
+			r.recordTopic(key.broker, topic)
 		}
 	case forwardedResponse:
-		r.noteErrorCode(from, key, 0)
-		r.noteForwarded(key.broker, resp.Forwarded())
+		r.recordErrorCode(from, key, 0)
+		r.recordForwarded(key.broker, resp.Forwarded())
 	}
 }
 
-// noteErrorCode counts the refusal of a whole request. A success ends the refusals of that kind of request.
-func (r *Recorder) noteErrorCode(from wire.Caller, key requestKey, code int16) {
+// recordErrorCode counts the refusal of a whole request. A success ends the refusals of that kind of request.
+func (r *Recorder) recordErrorCode(from wire.Caller, key requestKey, code int16) {
 	if code == 0 {
 		r.endRefusals(key)
 		return
@@ -191,16 +191,16 @@ func (r *Recorder) RefusedBrokers(waiting []int32) []report.RefusedBroker {
 	return all
 }
 
-// noteForwarded looks for refused topics in the response to a forwarded request. Automatic topics and that of tiered
+// recordForwarded looks for refused topics in the response to a forwarded request. Automatic topics and that of tiered
 // storage are created in that way. A permission that the broker's client lacks is no fault of the cluster.
-func (r *Recorder) noteForwarded(broker int32, resp kmsg.Response) {
+func (r *Recorder) recordForwarded(broker int32, resp kmsg.Response) {
 	created, ok := resp.(*kmsg.CreateTopicsResponse)
 	if !ok {
 		return
 	}
 	for _, topic := range firstTopics(created) {
 		if topic.ErrorCode != kerr.TopicAuthorizationFailed.Code {
-			r.noteTopic(broker, topic)
+			r.recordTopic(broker, topic)
 		}
 	}
 }
@@ -211,8 +211,8 @@ func firstTopics(resp *kmsg.CreateTopicsResponse) []kmsg.CreateTopicsResponseTop
 	return resp.Topics[:min(len(resp.Topics), maxEntries)]
 }
 
-// noteTopic counts the refusal of an internal topic, and that of any other for its replication factor.
-func (r *Recorder) noteTopic(broker int32, topic kmsg.CreateTopicsResponseTopic) {
+// recordTopic counts the refusal of an internal topic, and that of any other for its replication factor.
+func (r *Recorder) recordTopic(broker int32, topic kmsg.CreateTopicsResponseTopic) {
 	isInternal := slices.Contains(internalTopics, topic.Topic)
 	if !isInternal && topic.ErrorCode != kerr.InvalidReplicationFactor.Code {
 		return

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// incidentPause is the longest time between two effects of one incident.
-	incidentPause = 5 * time.Minute
+	// maxIncidentGap is the longest time between two effects of one incident.
+	maxIncidentGap = 5 * time.Minute
 	// maxIncidents limits the latest incidents of each kind, so that frequent kinds never displace a rare one.
 	maxIncidents = 10
 	// maxNames limits each list of topics or brokers in an incident.
@@ -84,7 +84,7 @@ func (s *Sample[T]) add(member T) {
 func (t *Tally) addEffect(e effect, offset int64, at time.Time) {
 	continues := func(i Incident) bool {
 		isAlike := i.Kind == e.kind && i.Unclean == e.unclean && i.Request == e.request && i.Reason == e.reason
-		return isAlike && at.Sub(i.Until) <= incidentPause
+		return isAlike && at.Sub(i.Until) <= maxIncidentGap
 	}
 	i := len(t.Incidents) - 1
 	for i >= 0 && !continues(t.Incidents[i]) {

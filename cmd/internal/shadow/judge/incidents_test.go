@@ -251,7 +251,7 @@ func TestIncidentsAreBoundedAndRareKindsStay(t *testing.T) {
 	at := time.Unix(0, 0)
 	tally.addEffect(effect{kind: NewDiskElected}, 0, at)
 	for i := range int32(1000) {
-		at = at.Add(2 * incidentPause)
+		at = at.Add(2 * maxIncidentGap)
 		for j := range int32(100) {
 			tally.addEffect(effect{kind: BrokerFailed, topic: strings.Repeat("t", int(j)), apache: j, yakt: j, broker: i}, 0, at)
 		}
@@ -289,7 +289,7 @@ func TestIncidentEndsOnlyWithAPause(t *testing.T) {
 		at = at.Add(time.Minute)
 		tally.addEffect(e, 0, at)
 	}
-	tally.addEffect(e, 0, at.Add(incidentPause+time.Second))
+	tally.addEffect(e, 0, at.Add(maxIncidentGap+time.Second))
 
 	if got := tally.Report().Incidents; len(got) != 2 || got[0].Count != 60 || !got[0].Until.Equal(at) {
 		t.Errorf("want an incident of one hour and another after the pause, got %+v", got)

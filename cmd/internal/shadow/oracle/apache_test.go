@@ -25,8 +25,8 @@ import (
 	"yakt/records"
 )
 
-// patience limits each wait for Apache's controller.
-const patience = 3 * time.Minute
+// waitTimeout limits each wait for Apache's controller.
+const waitTimeout = 3 * time.Minute
 
 // jvm runs testdata/Controllers.java.
 type jvm struct {
@@ -49,7 +49,7 @@ func (j *jvm) do(t *testing.T, words ...string) {
 	_, err := fmt.Fprintln(j.input, strings.Join(words, "\t"))
 	must(t, err)
 
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	must(t, output.WaitFor(ctx, func(text string) bool { return strings.Contains(text[from:], "command done") }))
 }
@@ -105,7 +105,7 @@ func (j *jvm) startController(t *testing.T, settings *plan.Settings, elrLevel ui
 	conn, err := harness.DialKafka(t.Context(), addr, "oracle")
 	must(t, err)
 	a := &apacheController{jvm: j, addr: addr, conn: conn, image: new(image.Image)}
-	harness.Eventually(t, patience, "the controller registers itself", func() error {
+	harness.Eventually(t, waitTimeout, "the controller registers itself", func() error {
 		if _, err := a.fetch(0); err != nil {
 			return err
 		}
@@ -127,7 +127,7 @@ var errNoAnswer = errors.New("the answer is UNKNOWN_SERVER_ERROR")
 
 // decide sends a request. The controller responds once its records are in the log.
 func (a *apacheController) decide(req kmsg.Request) (Outcome, error) {
-	resp, err := a.conn.RequestWithin(req, patience)
+	resp, err := a.conn.RequestWithin(req, waitTimeout)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -147,7 +147,7 @@ func (a *apacheController) fetch(wait time.Duration) ([]records.Record, error) {
 	const noReplica, firstEpoch = -1, 1
 	req := harness.FetchMetadata(clusterID, noReplica, firstEpoch, a.image.EndOffset(), a.image.Epoch())
 	req.MaxWaitMillis = int32(wait.Milliseconds())
-	resp, err := a.conn.RequestWithin(req, patience)
+	resp, err := a.conn.RequestWithin(req, waitTimeout)
 	if err != nil {
 		return nil, err
 	}

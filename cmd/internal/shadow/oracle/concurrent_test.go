@@ -59,7 +59,7 @@ func (c *cluster) sendAtOnce(conns []*harness.Conn, requests ...kmsg.Request) {
 	var sending sync.WaitGroup
 	for i, req := range requests {
 		sending.Go(func() {
-			if _, err := conns[i].RequestWithin(req, patience); err != nil {
+			if _, err := conns[i].RequestWithin(req, waitTimeout); err != nil {
 				c.t.Errorf("seed %d: %T: %v", c.seed, req, err)
 			}
 		})

@@ -213,7 +213,7 @@ func (c *cluster) skipTime() {
 		recs = append(recs, woken.Records...)
 	}
 
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	for c.hasEndedSession() {
 		// A fencing changes the partitions, and then the broker.
 		last := slices.IndexFunc(recs, is[*records.BrokerRegistrationChange])

@@ -212,7 +212,7 @@ func needsNoLookup(part kmsg.AlterClientQuotasRequestEntryEntity) bool {
 // makeRepeatable changes a request whose result would depend on time, or leave randomly placed replicas.
 func makeRepeatable(request kmsg.Request) {
 	if timeout := reflect.ValueOf(request).Elem().FieldByName("TimeoutMillis"); timeout.IsValid() {
-		timeout.SetInt(patience.Milliseconds())
+		timeout.SetInt(waitTimeout.Milliseconds())
 	}
 
 	switch req := request.(type) {

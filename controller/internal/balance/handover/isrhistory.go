@@ -58,7 +58,7 @@ func (h *ISRHistory) SettleTime() time.Duration { return h.settleTime }
 func (h *ISRHistory) PrepareNote(before workplan.Cluster, recs []records.Record, fromLeader bool) (note func()) {
 	healthy := h.healthyEndings(&before, recs)
 	now := before.Now
-	return func() { h.note(recs, fromLeader, healthy, now) }
+	return func() { h.observe(recs, fromLeader, healthy, now) }
 }
 
 // healthyEndings returns the changes among some records for which endsHealthyReassignment is true.
@@ -71,8 +71,8 @@ func (h *ISRHistory) healthyEndings(before *workplan.Cluster, recs []records.Rec
 	return healthy
 }
 
-// note marks the partitions that some records unsettle. healthy is the result of healthyEndings.
-func (h *ISRHistory) note(recs []records.Record, fromLeader bool, healthy map[*records.PartitionChange]bool, now time.Time) {
+// observe marks the partitions that some records unsettle. healthy is the result of healthyEndings.
+func (h *ISRHistory) observe(recs []records.Record, fromLeader bool, healthy map[*records.PartitionChange]bool, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rotateIfDue(now)

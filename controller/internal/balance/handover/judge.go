@@ -36,8 +36,8 @@ type evidence struct {
 	caughtUp *caughtUp
 	// lateSince is since when no comparison has been fresh although one has succeeded, or zero.
 	lateSince time.Time
-	// obstacle says why the latest comparison has failed. It is empty if there was none, or it has succeeded.
-	obstacle string
+	// blocker says why the latest comparison has failed. It is empty if there was none, or it has succeeded.
+	blocker string
 }
 
 // isAbout reports whether the evidence is that of a handover. Answers about any other prove nothing.
@@ -76,7 +76,7 @@ func (q *Queue) judge(c *workplan.Cluster, collector *brokerinfo.Collector, h *H
 	// The order of the cases matters: a successor that is seen to lag blocks the change, whatever the others answer.
 	switch {
 	case ends.lagging != goals.None:
-		q.noteLag(e, h.Key(), ends, c.Now)
+		q.recordLag(e, h.Key(), ends, c.Now)
 
 	case ends.awaited != goals.None:
 		// The latest comparison that has ended still counts, unless this one has met an error.
@@ -85,13 +85,13 @@ func (q *Queue) judge(c *workplan.Cluster, collector *brokerinfo.Collector, h *H
 		}
 
 	case ends.err == nil:
-		e.noteCaughtUp(ends)
+		e.recordCaughtUp(ends)
 
 	default:
 		e.caughtUp = nil
 		q.endComparison(e, h.Key(), c.Now)
 		q.judgeError(h, ends, c.Now)
-		e.obstacle = h.Reason
+		e.blocker = h.Reason
 		return
 	}
 
@@ -102,8 +102,8 @@ func (q *Queue) judge(c *workplan.Cluster, collector *brokerinfo.Collector, h *H
 		e.lateSince = time.Time{}
 	case e.caughtUp != nil && c.Now.Before(e.caughtUp.expiresAt):
 		q.judgeLate(c, h, e, slowest)
-	case e.obstacle != "":
-		h.hold(Blocked, e.obstacle)
+	case e.blocker != "":
+		h.hold(Blocked, e.blocker)
 	default:
 		h.hold(Comparing, "The comparison of the logs takes a while, because "+slowest.describe()+".")
 	}
@@ -112,8 +112,8 @@ func (q *Queue) judge(c *workplan.Cluster, collector *brokerinfo.Collector, h *H
 // hold gives a handover a state in which it has to wait.
 func (h *Handover) hold(state State, reason string) { h.State, h.Reason = state, reason }
 
-// noteLag blocks a handover whose successor lacks records.
-func (q *Queue) noteLag(e *evidence, at image.PartitionKey, ends logEnds, now time.Time) {
+// recordLag blocks a handover whose successor lacks records.
+func (q *Queue) recordLag(e *evidence, at image.PartitionKey, ends logEnds, now time.Time) {
 	running := e.running
 	if running.firstLag == "" {
 		running.firstLag = fmt.Sprintf("Broker %d is in the ISR, but is %d records behind the leader.", ends.lagging, ends.lag)
@@ -125,16 +125,16 @@ func (q *Queue) noteLag(e *evidence, at image.PartitionKey, ends logEnds, now ti
 	if running.isSlow {
 		return
 	}
-	e.obstacle = running.firstLag
+	e.blocker = running.firstLag
 	q.history.markUnsettled(at, now)
 }
 
-// noteCaughtUp ends a comparison in which all successors have reached the leader's log end.
-func (e *evidence) noteCaughtUp(ends logEnds) {
+// recordCaughtUp ends a comparison in which all successors have reached the leader's log end.
+func (e *evidence) recordCaughtUp(ends logEnds) {
 	validity := min(max(ends.arrivedAt.Sub(e.running.beganAt), minLateValidity), brokerinfo.MaxAnswerTimeout)
 	e.caughtUp = &caughtUp{leaderReadAt: e.running.leader.Answer().SentAt, expiresAt: ends.arrivedAt.Add(validity)}
 	e.running = nil
-	e.obstacle = ""
+	e.blocker = ""
 }
 
 // judgeLate decides on a handover whose successors have caught up, but whose comparison is too old to show that they still have.

@@ -137,7 +137,7 @@ func (q *Queue) Check(c *workplan.Cluster, collector *brokerinfo.Collector) []*H
 		e := q.entries[h.Key()]
 		h.Finding = Finding{WaitingSince: e.firstCheck, checks: e.checksInTurn}
 		q.judge(c, collector, h, &e.evidence)
-		q.noteFinding(e, h, c.Now)
+		q.recordFinding(e, h, c.Now)
 	}
 
 	slices.SortStableFunc(batch, slowLast)
@@ -213,7 +213,7 @@ func (q *Queue) beginCheck(c *workplan.Cluster, h *Handover) {
 	e.checksInTurn++
 
 	if e.running != nil && e.running.isObsolete(h, c.Now) {
-		e.obstacle = cmp.Or(e.running.firstLag, e.obstacle)
+		e.blocker = cmp.Or(e.running.firstLag, e.blocker)
 		q.endComparison(&e.evidence, at, c.Now)
 	}
 	if e.running == nil {
@@ -221,8 +221,8 @@ func (q *Queue) beginCheck(c *workplan.Cluster, h *Handover) {
 	}
 }
 
-// noteFinding ends the check of a handover: it tells whether the partition is flapping, and stores the finding.
-func (q *Queue) noteFinding(e *entry, h *Handover, now time.Time) {
+// recordFinding ends the check of a handover: it tells whether the partition is flapping, and stores the finding.
+func (q *Queue) recordFinding(e *entry, h *Handover, now time.Time) {
 	if !q.isSettling(e, now) {
 		e.firstSettling, e.lastSettling = time.Time{}, time.Time{}
 	}

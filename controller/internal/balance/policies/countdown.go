@@ -39,8 +39,8 @@ type countdown struct {
 
 // isDead reports whether a broker is fenced and sends no heartbeats, or has been unregistered.
 func isDead(c *workplan.Cluster, broker int32) bool {
-	account, registered := c.Accounts[broker]
-	return !registered || account.Dead()
+	status, registered := c.Accounts[broker]
+	return !registered || status.Dead()
 }
 
 func repairAfter(s goals.State) time.Duration {

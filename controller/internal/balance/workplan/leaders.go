@@ -41,8 +41,8 @@ func (c *Cluster) OustsLeader(s goals.State, p *image.Partition) bool {
 	if !s.Demote[p.Leader] {
 		return false
 	}
-	account := c.Accounts[p.Leader]
-	return account.Stalled() || (account.FailedDirs > 0 && !c.DirectoryOnline(p, p.Leader))
+	status := c.Accounts[p.Leader]
+	return status.Stalled() || (status.FailedDirs > 0 && !c.DirectoryOnline(p, p.Leader))
 }
 
 // HasWrongLeader reports whether a goal gives a partition another leader among its present replicas. rebalances says

@@ -120,7 +120,7 @@ func (g *Gate) beginCheck(p *process, due *check, now time.Time) {
 			p.contact.awaitsProbe = false
 		}
 		if !scheduler.IsClosed(a.sent) {
-			p.contact.noteConnect(a.err, g.tasks.Now())
+			p.contact.recordConnect(a.err, g.tasks.Now())
 		}
 	})
 }
@@ -138,7 +138,7 @@ func (g *Gate) listLogs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLog
 	if p == nil {
 		return resp, err
 	}
-	p.contact.noteProbe(resp, err, g.tasks.Now())
+	p.contact.recordProbe(resp, err, g.tasks.Now())
 
 	// No log is locked, so only the connection of the reserved request was at fault. No mark would ever free that lane.
 	if reserved := &p.lanes[reservedLane]; err == nil && reserved.isStuck() && !reserved.awaitsLateAnswer() {

@@ -61,7 +61,7 @@ type contact struct {
 	logsChangedAt time.Time
 }
 
-func (c *contact) noteAnswer(now time.Time) {
+func (c *contact) recordAnswer(now time.Time) {
 	// The earlier probes have not reached the broker, so their backoff must not delay the next one.
 	if c.lastFailure != nil {
 		c.probedAt = time.Time{}
@@ -72,10 +72,10 @@ func (c *contact) noteAnswer(now time.Time) {
 	c.silentChecks = 0
 }
 
-// noteConnect notes the result of a ping, or of a check that has not been sent.
-func (c *contact) noteConnect(err error, now time.Time) {
+// recordConnect records the result of a ping, or of a check that has not been sent.
+func (c *contact) recordConnect(err error, now time.Time) {
 	if err == nil {
-		c.noteAnswer(now)
+		c.recordAnswer(now)
 		return
 	}
 	c.answers = false
@@ -93,7 +93,7 @@ func (c *contact) noteConnect(err error, now time.Time) {
 	}
 }
 
-func (c *contact) noteProbe(resp *kmsg.DescribeLogDirsResponse, err error, now time.Time) {
+func (c *contact) recordProbe(resp *kmsg.DescribeLogDirsResponse, err error, now time.Time) {
 	c.probedAt = now
 	if err != nil {
 		c.failedProbes++
@@ -192,7 +192,7 @@ func (g *Gate) noteOutcome(b *image.Broker, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if p := g.processOf(b); p != nil {
-		p.reachability.NoteOutcome(err, g.cfg.Clock())
+		p.reachability.RecordOutcome(err, g.cfg.Clock())
 	}
 }
 

@@ -58,8 +58,8 @@ type Gate struct {
 	// processes has the latest process of each broker.
 	processes map[int32]*process
 	// anyAnswers says that some unfenced broker answers this node, as of the latest Tick.
-	anyAnswers bool
-	marks      marksCache
+	anyAnswers  bool
+	suspensions suspensionCache
 }
 
 // process is the gate's record of one registration of a broker. The next process has all its handlers again.
@@ -67,8 +67,8 @@ type process struct {
 	epoch int64
 	lanes [numLanes]lane
 	// changed is signalled whenever a lane may have become free or stuck.
-	changed scheduler.Cond
-	mark    markState
+	changed    scheduler.Cond
+	suspension suspensionState
 	// contact is what the present term has seen since the broker was unfenced.
 	contact contact
 	// reachability is what other packages need to know to choose their timeouts and their evidence.
@@ -135,14 +135,14 @@ func (g *Gate) observe(img *image.Image) {
 		}
 	}
 
-	marks := g.marks.read(img)
+	marks := g.suspensions.read(img)
 	g.anyAnswers = false
 	for b := range img.Brokers() {
 		p := g.processOf(b)
 		if p == nil {
 			continue
 		}
-		p.observeMark(marks.Covers(b), g.active)
+		p.observeSuspension(marks.Covers(b), g.active)
 		if b.Fenced {
 			// A starting broker accepts connections, and answers only once it is unfenced. But one that has served may still hang.
 			mayHang := p.contact.awaitsProbe || p.contact.answers || p.contact.silentChecks > 0

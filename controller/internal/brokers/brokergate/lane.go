@@ -97,9 +97,9 @@ func (a *attempt) throttle() time.Duration {
 	return time.Duration(millis) * time.Millisecond
 }
 
-// noteProgress measures the broker's response time. The whole call would also count the size of the response, and each round
+// recordProgress measures the broker's response time. The whole call would also count the size of the response, and each round
 // trip of a new connection.
-func (a *attempt) noteProgress(now time.Time) {
+func (a *attempt) recordProgress(now time.Time) {
 	a.longestWait = max(a.longestWait, now.Sub(a.progressAt))
 	a.progressAt = now
 }

@@ -13,22 +13,22 @@ import (
 	"yakt/records"
 )
 
-// marksCache keeps the marks of the latest image, because reading them scans all of the controller's own configs.
-type marksCache struct {
-	img   *image.Image
-	marks suspension.Marks
+// suspensionCache keeps the marks of the latest image, because reading them scans all of the controller's own configs.
+type suspensionCache struct {
+	img    *image.Image
+	epochs suspension.Epochs
 }
 
 // read returns the marks of an image. The caller must not change them.
-func (c *marksCache) read(img *image.Image) suspension.Marks {
+func (c *suspensionCache) read(img *image.Image) suspension.Epochs {
 	if c.img != img {
-		*c = marksCache{img: img, marks: suspension.Read(img)}
+		*c = suspensionCache{img: img, epochs: suspension.Read(img)}
 	}
-	return c.marks
+	return c.epochs
 }
 
-// markState is what the gate knows about the mark of one process.
-type markState struct {
+// suspensionState is what the gate knows about the mark of one process.
+type suspensionState struct {
 	// stored says that the metadata has the mark.
 	stored bool
 	// hangEnded says that there has been such a sign. It can come before the mark is committed.
@@ -37,32 +37,34 @@ type markState struct {
 	stalledAt *int64
 }
 
-func (p *process) isSuspended() bool { return p.mark.stored || p.anyRepeatingLane((*lane).isExhausted) }
+func (p *process) isSuspended() bool {
+	return p.suspension.stored || p.anyRepeatingLane((*lane).isExhausted)
+}
 
-// observeMark notes whether the metadata has the mark.
-func (p *process) observeMark(stored, active bool) {
+// observeSuspension records whether the metadata has the mark.
+func (p *process) observeSuspension(stored, active bool) {
 	switch {
 	case stored:
-		p.mark.stored = true
-	case p.mark.stored:
-		p.mark = markState{}
+		p.suspension.stored = true
+	case p.suspension.stored:
+		p.suspension = suspensionState{}
 		p.abandonStuckRequests()
 
 		// The operator may be wrong, so the broker counts as healthy only after another probe.
 		p.contact = contact{awaitsProbe: true, answers: p.contact.answers}
 	case !active:
-		p.mark = markState{} // The next mark is another controller's, and is about a later hang.
+		p.suspension = suspensionState{} // The next mark is another controller's, and is about a later hang.
 	}
 }
 
 // MetadataProgress returns the last offset that a broker has applied, and whether it is stalled there.
 type MetadataProgress func(*image.Broker) (offset int64, stalled bool)
 
-// MarkChanges returns the records that set and clear marks, so that an image matches the gate's evidence. The active controller
+// SuspensionChanges returns the records that set and clear marks, so that an image matches the gate's evidence. The active controller
 // calls it at each tick, unless it is still writing the last result.
-func (g *Gate) MarkChanges(img *image.Image, progress MetadataProgress) (recs []records.Record) {
+func (g *Gate) SuspensionChanges(img *image.Image, progress MetadataProgress) (recs []records.Record) {
 	g.mu.Lock()
-	marks := g.marks.read(img)
+	marks := g.suspensions.read(img)
 	g.mu.Unlock()
 
 	for _, id := range slices.Sorted(maps.Keys(marks)) {
@@ -76,10 +78,10 @@ func (g *Gate) MarkChanges(img *image.Image, progress MetadataProgress) (recs []
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for b := range img.Brokers() {
-		if p := g.processOf(b); p != nil && p.isSuspended() && !p.mark.stored {
+		if p := g.processOf(b); p != nil && p.isSuspended() && !p.suspension.stored {
 			g.cfg.Logger.Warn("suspending the queries to a broker that has left two requests unanswered", "broker", b.ID)
-			p.mark.hangEnded = false
-			recs = append(recs, suspension.Mark(b))
+			p.suspension.hangEnded = false
+			recs = append(recs, suspension.Suspend(b))
 		}
 	}
 	return recs
@@ -99,10 +101,10 @@ func (g *Gate) hasRecovered(b *image.Broker, progress MetadataProgress) bool {
 	// Progress alone is no sign: a broker with a hung disk applies all metadata that does not concern that disk.
 	switch {
 	case stalled:
-		p.mark.stalledAt = &offset
+		p.suspension.stalledAt = &offset
 	case p.anyRepeatingLane((*lane).awaitsLateAnswer):
-		p.mark.stalledAt = nil // The requests still hang, so the stall has had another cause.
+		p.suspension.stalledAt = nil // The requests still hang, so the stall has had another cause.
 	}
-	hasResumed := p.mark.stalledAt != nil && offset > *p.mark.stalledAt
-	return p.mark.hangEnded || hasResumed
+	hasResumed := p.suspension.stalledAt != nil && offset > *p.suspension.stalledAt
+	return p.suspension.hangEnded || hasResumed
 }

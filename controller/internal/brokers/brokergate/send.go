@@ -96,8 +96,8 @@ type sendingKey struct{}
 
 // Sending notes that the request of ctx is about to be written, and returns the context for it and its response.
 func Sending(ctx context.Context) context.Context {
-	if noteSent, passesGate := ctx.Value(sendingKey{}).(func() context.Context); passesGate {
-		return noteSent()
+	if recordSent, passesGate := ctx.Value(sendingKey{}).(func() context.Context); passesGate {
+		return recordSent()
 	}
 	return ctx
 }
@@ -110,15 +110,15 @@ func (g *Gate) begin(ctx context.Context, p *process, l *lane) *attempt {
 	req := l.request
 	connecting, cancel := g.connectContext(ctx, p, a)
 	connecting = context.WithValue(connecting, sendingKey{}, func() context.Context {
-		brokerinfo.NoteSent(ctx)
-		return g.noteSent(p, a)
+		brokerinfo.RecordSent(ctx)
+		return g.recordSent(p, a)
 	})
 	g.tasks.Go(func() {
 		defer cancel()
 		stopWatching := context.AfterFunc(g.ctx, a.abandon)
 		defer stopWatching()
 		a.resp, a.err = req(connecting)
-		g.noteEnd(p, l, a)
+		g.recordEnd(p, l, a)
 	})
 	return a
 }
@@ -136,12 +136,12 @@ func (g *Gate) connectContext(ctx context.Context, p *process, a *attempt) (cont
 		minrate.Progress(limited, int(timeout.Seconds())*minrate.BytesPerSecond)
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		a.noteProgress(g.tasks.Now())
+		a.recordProgress(g.tasks.Now())
 	}), cancel
 }
 
-// noteSent starts the timer of an attempt, and returns its context from now on.
-func (g *Gate) noteSent(p *process, a *attempt) context.Context {
+// recordSent starts the timer of an attempt, and returns its context from now on.
+func (g *Gate) recordSent(p *process, a *attempt) context.Context {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if scheduler.IsClosed(a.sent) {
@@ -149,13 +149,13 @@ func (g *Gate) noteSent(p *process, a *attempt) context.Context {
 	}
 	close(a.sent)
 	a.since = g.tasks.Now()
-	p.contact.noteAnswer(a.since)
-	p.reachability.NoteConnection()
-	a.noteProgress(a.since)
+	p.contact.recordAnswer(a.since)
+	p.reachability.RecordConnection()
+	a.recordProgress(a.since)
 
 	// ApiVersions has just shown how slow the broker is now.
 	expected := p.reachability
-	expected.NoteResponse(a.longestWait, 0)
+	expected.RecordResponse(a.longestWait, 0)
 	timeout := expected.AnswerTimeout()
 	g.restartTimer(p, a, timeout)
 
@@ -163,7 +163,7 @@ func (g *Gate) noteSent(p *process, a *attempt) context.Context {
 	return minrate.OnProgress(a.lifetime, func(int) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		a.noteProgress(g.tasks.Now())
+		a.recordProgress(g.tasks.Now())
 		g.restartTimer(p, a, timeout)
 	})
 }
@@ -174,12 +174,12 @@ func (g *Gate) restartTimer(p *process, a *attempt, timeout time.Duration) {
 	a.timer = g.tasks.AfterFunc(timeout, func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		p.noteOverdue(a)
+		p.recordOverdue(a)
 	})
 }
 
-// noteOverdue notes that an attempt may block a handler, unless it is over.
-func (p *process) noteOverdue(a *attempt) {
+// recordOverdue records that an attempt may block a handler, unless it is over.
+func (p *process) recordOverdue(a *attempt) {
 	if a.lifetime.Err() == nil && !scheduler.IsClosed(a.overdue) {
 		close(a.overdue)
 		a.settle()
@@ -187,24 +187,24 @@ func (p *process) noteOverdue(a *attempt) {
 	}
 }
 
-// noteEnd frees the lane of an attempt whose call has returned, unless it may have left a handler blocked.
-func (g *Gate) noteEnd(p *process, l *lane, a *attempt) {
+// recordEnd frees the lane of an attempt whose call has returned, unless it may have left a handler blocked.
+func (g *Gate) recordEnd(p *process, l *lane, a *attempt) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
 	answered := a.err == nil || (scheduler.IsClosed(a.sent) && !transport.IsUnanswered(a.err))
 	if answered && a.lifetime.Err() == nil {
-		p.noteResponse(l, a, g.tasks.Now())
+		p.recordResponse(l, a, g.tasks.Now())
 	}
 
 	switch {
 	case !slices.Contains(l.attempts, a):
 		// The lane was cleared, and may have another request by now.
 	case answered:
-		p.mark.hangEnded = p.mark.hangEnded || l.isExhausted()
+		p.suspension.hangEnded = p.suspension.hangEnded || l.isExhausted()
 		l.clear()
 	case transport.IsUnanswered(a.err) && g.tasks.Now().Sub(a.since) >= rejectionTime:
-		p.noteOverdue(a)
+		p.recordOverdue(a)
 	default:
 		// The broker has not got the request. That is why a network outage uses up no repeat, and leaves no mark.
 		l.remove(a)
@@ -217,14 +217,14 @@ func (g *Gate) noteEnd(p *process, l *lane, a *attempt) {
 	p.changed.Broadcast()
 }
 
-// noteResponse measures an attempt that the broker has answered.
-func (p *process) noteResponse(l *lane, a *attempt, now time.Time) {
-	a.noteProgress(now)
-	p.reachability.NoteConnection()
+// recordResponse measures an attempt that the broker has answered.
+func (p *process) recordResponse(l *lane, a *attempt, now time.Time) {
+	a.recordProgress(now)
+	p.reachability.RecordConnection()
 
 	// A quick ping does not show that the requests about logs are quick too.
 	if !l.isForPing || a.longestWait > p.reachability.ResponseTime() {
-		p.reachability.NoteResponse(a.longestWait, a.throttle())
+		p.reachability.RecordResponse(a.longestWait, a.throttle())
 		p.measuredAt = now
 	}
 }

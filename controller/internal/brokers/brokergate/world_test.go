@@ -136,7 +136,7 @@ func (w *world) pass(d time.Duration) {
 }
 
 func (w *world) markChanges() []records.Record {
-	return w.gate().MarkChanges(w.img, func(*image.Broker) (int64, bool) { return w.applied, w.stalled })
+	return w.gate().SuspensionChanges(w.img, func(*image.Broker) (int64, bool) { return w.applied, w.stalled })
 }
 
 // state lists the evidence against broker 1, and whether any mark is stored.

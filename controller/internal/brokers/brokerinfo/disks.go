@@ -197,10 +197,10 @@ func (m *DiskMonitor) ask(collector *Collector, due dueBroker, poll DiskPoll) {
 	state.replicaBytes = replicaBytes
 	state.err = err
 	if err != nil {
-		state.noteFailure()
+		state.recordFailure()
 		return
 	}
-	state.noteAnswer(due.broker.ID, now, dirs)
+	state.recordAnswer(due.broker.ID, now, dirs)
 	state.failedDirs = failedDirs(resp)
 }
 
@@ -215,15 +215,15 @@ func askReplicaBytes(ctx context.Context, client Client, b *image.Broker) map[st
 	return bytes
 }
 
-func (d *brokerDisks) noteFailure() {
+func (d *brokerDisks) recordFailure() {
 	d.failures++
 	if d.unchecked() {
 		d.disks = nil
 	}
 }
 
-// noteAnswer replaces the disks with those of an answer. A directory that was there before keeps its past.
-func (d *brokerDisks) noteAnswer(broker int32, now time.Time, dirs []kmsg.DescribeLogDirsResponseDir) {
+// recordAnswer replaces the disks with those of an answer. A directory that was there before keeps its past.
+func (d *brokerDisks) recordAnswer(broker int32, now time.Time, dirs []kmsg.DescribeLogDirsResponseDir) {
 	disks := make([]trackedDisk, len(dirs))
 	for i, dir := range dirs {
 		earlier := slices.IndexFunc(d.disks, func(disk trackedDisk) bool { return disk.status.Path == dir.Dir })

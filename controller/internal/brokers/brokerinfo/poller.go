@@ -153,11 +153,11 @@ func (c *Collector) askLogEnds(broker int32, batch *requestBatch) {
 	}
 }
 
-// sentKey is the key under which the context of a request has the function behind NoteSent.
+// sentKey is the key under which the context of a request has the function behind RecordSent.
 type sentKey struct{}
 
-// NoteSent is for a Client. It says that the request of ctx is about to be written.
-func NoteSent(ctx context.Context) {
+// RecordSent is for a Client. It says that the request of ctx is about to be written.
+func RecordSent(ctx context.Context) {
 	if note, isTimed := ctx.Value(sentKey{}).(func()); isTimed {
 		note()
 	}

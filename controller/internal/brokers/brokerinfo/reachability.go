@@ -58,8 +58,8 @@ func (r Reachability) NextProcess() Reachability {
 // NextTerm returns what still holds after a failover. No election may rest on what an earlier term has seen.
 func (r Reachability) NextTerm() Reachability { return Reachability{responses: r.responses} }
 
-// NoteOutcome records the end of a request for log offsets.
-func (r *Reachability) NoteOutcome(err error, now time.Time) {
+// RecordOutcome records the end of a request for log offsets.
+func (r *Reachability) RecordOutcome(err error, now time.Time) {
 	switch {
 	case err == nil:
 		r.Reached = true
@@ -79,8 +79,8 @@ func (r *Reachability) NoteOutcome(err error, now time.Time) {
 	}
 }
 
-// NoteConnection records that the broker has answered ApiVersions. Earlier timeouts were then late answers, and no failures.
-func (r *Reachability) NoteConnection() {
+// RecordConnection records that the broker has answered ApiVersions. Earlier timeouts were then late answers, and no failures.
+func (r *Reachability) RecordConnection() {
 	r.Reached = true
 	if IsTimeout(r.LastErr) {
 		r.LastErr = nil
@@ -93,8 +93,8 @@ func (r *Reachability) endFailures() {
 	r.FailingSince, r.FailedAt = time.Time{}, time.Time{}
 }
 
-// NoteResponse records how long the broker has taken for any request, even if its sender has given up.
-func (r *Reachability) NoteResponse(took, throttle time.Duration) {
+// RecordResponse records how long the broker has taken for any request, even if its sender has given up.
+func (r *Reachability) RecordResponse(took, throttle time.Duration) {
 	if took > MaxAnswerTimeout {
 		return // That is the end of a hang, and must not delay the detection of the next.
 	}

@@ -217,7 +217,7 @@ func TestPlanTakesSomewhatOlderSizesRatherThanWaitForASlowBroker(t *testing.T) {
 	} {
 		withSizedCluster(t, func(c *sizedCluster) {
 			c.collector.Reachability = func(*image.Broker) (r Reachability) {
-				r.NoteResponse(test.responseTime, 0)
+				r.RecordResponse(test.responseTime, 0)
 				return r
 			}
 			q := SizesQuery{Image: c.img, Now: time.Now(), Live: func(int32) bool { return true }, Wait: true}

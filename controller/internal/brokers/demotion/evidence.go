@@ -99,7 +99,7 @@ func (c *cluster) objection(suspect int32) string {
 // otherSickBroker names a sign that the suspect is not the only one with a fault, or returns "".
 func (c *cluster) otherSickBroker(suspect int32) string {
 	for b := range c.img.Brokers() {
-		if b.ID != suspect && isWatched(b) && c.account(b).LooksSick() {
+		if b.ID != suspect && isWatched(b) && c.status(b).LooksSick() {
 			return fmt.Sprintf("Broker %d is not known to be healthy either, so the cause may lie elsewhere.", b.ID)
 		}
 	}
@@ -111,5 +111,5 @@ func (c *cluster) otherSickBroker(suspect int32) string {
 	return ""
 }
 
-// account returns what the controller knows about a broker.
-func (c *cluster) account(b *image.Broker) report.Account { return c.liveness.Describe(b, c.now) }
+// status returns what the controller knows about a broker.
+func (c *cluster) status(b *image.Broker) report.Account { return c.liveness.Describe(b, c.now) }

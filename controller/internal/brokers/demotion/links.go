@@ -107,7 +107,7 @@ func (w *linkWatcher) poll(img *image.Image, clock func() time.Time) *links {
 		if !answered || !answeredBefore {
 			continue
 		}
-		w.noteWatch(p.leader, during.to)
+		w.recordWatch(p.leader, during.to)
 
 		leaderEnd, leaderAnswered := w.ends[p.logOf(p.leader)]
 		switch {
@@ -124,12 +124,12 @@ func (w *linkWatcher) poll(img *image.Image, clock func() time.Time) *links {
 
 	w.ends = ends
 	w.askedAt = askedAt
-	w.noteWaits(waits, during)
+	w.recordWaits(waits, during)
 	return w.summary(during.to)
 }
 
-// noteWatch notes that two log ends of one of a leader's followers have been compared.
-func (w *linkWatcher) noteWatch(leader int32, now time.Time) {
+// recordWatch records that two log ends of one of a leader's followers have been compared.
+func (w *linkWatcher) recordWatch(leader int32, now time.Time) {
 	watch, goesOn := w.watched[leader]
 	if !goesOn {
 		watch.from = now
@@ -160,9 +160,9 @@ func (w *linkWatcher) askLogEnds(img *image.Image, now time.Time, probes []*prob
 	return ends
 }
 
-// noteWaits takes the links on which a follower lacks records that its leader had a round ago. Such a link still works if the
+// recordWaits takes the links on which a follower lacks records that its leader had a round ago. Such a link still works if the
 // follower has advanced in another partition.
-func (w *linkWatcher) noteWaits(waits map[link]bool, during period) {
+func (w *linkWatcher) recordWaits(waits map[link]bool, during period) {
 	earlier := w.waitingSince
 	w.waitingSince = nil
 	for l := range waits {

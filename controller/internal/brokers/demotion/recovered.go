@@ -69,7 +69,7 @@ func (c *cluster) whyUnhealthy(id int32, suspects []suspect) (reason string) {
 	if !registered || !b.Active() {
 		return "it is not running"
 	}
-	if c.account(b).LooksSick() {
+	if c.status(b).LooksSick() {
 		return "it is not working normally yet"
 	}
 

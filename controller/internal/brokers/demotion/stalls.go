@@ -31,7 +31,7 @@ func (p *Policy) measureStalls(c *cluster, elapsed time.Duration) {
 	for _, b := range c.stalledBrokers(0) {
 		offset := c.liveness.MetadataOffset(b.ID, b.Epoch)
 		s, known := earlier[b.ID]
-		goesOn := known && (s.offset == offset || c.account(b).Hangs())
+		goesOn := known && (s.offset == offset || c.status(b).Hangs())
 		switch {
 		case !goesOn:
 			s = stall{}
@@ -40,7 +40,7 @@ func (p *Policy) measureStalls(c *cluster, elapsed time.Duration) {
 		}
 
 		s.offset = offset
-		s.isAbnormal = c.account(b).Stalled()
+		s.isAbnormal = c.status(b).Stalled()
 		collections.Put(&p.stalls, b.ID, s)
 	}
 }
@@ -48,8 +48,8 @@ func (p *Policy) measureStalls(c *cluster, elapsed time.Duration) {
 // stalledBrokers returns the brokers that hang, or have applied no metadata for longer than some time.
 func (c *cluster) stalledBrokers(longerThan time.Duration) (stalled []*image.Broker) {
 	for b := range c.img.Brokers() {
-		account := c.account(b)
-		if isWatched(b) && (account.Hangs() || account.Paused > longerThan) {
+		status := c.status(b)
+		if isWatched(b) && (status.Hangs() || status.Paused > longerThan) {
 			stalled = append(stalled, b)
 		}
 	}
@@ -63,7 +63,7 @@ func (c *cluster) stalledBrokers(longerThan time.Duration) (stalled []*image.Bro
 // ends all service, because each write blocks another request handler.
 func (c *cluster) whyItMayServe(id int32) string {
 	const harm = " A stalled broker does not learn of a demotion, and would strand them."
-	if b, registered := c.img.Broker(id); !registered || !c.account(b).AnswersNothing {
+	if b, registered := c.img.Broker(id); !registered || !c.status(b).AnswersNothing {
 		return "It is not known to have stopped answering, so it may still serve its clients." + harm
 	}
 	// A broker at its connection limit answers nothing on new connections either.
@@ -81,7 +81,7 @@ func (c *cluster) followersCopyFrom(leader int32) bool {
 // takesWrites reports whether followers still copy new records from a broker that applies no metadata.
 func (c *cluster) takesWrites(id int32) bool {
 	b, registered := c.img.Broker(id)
-	onlyMetadataIsStuck := registered && c.account(b).Paused > 0 && !c.account(b).Hangs()
+	onlyMetadataIsStuck := registered && c.status(b).Paused > 0 && !c.status(b).Hangs()
 	return onlyMetadataIsStuck && c.followersCopyFrom(id)
 }
 
@@ -89,7 +89,7 @@ func (c *cluster) takesWrites(id int32) bool {
 // that neither the controller nor the record is the cause.
 func (c *cluster) whyStallIsShared(suspect *image.Broker) string {
 	offset := c.liveness.MetadataOffset(suspect.ID, suspect.Epoch)
-	restsOnMetadata := !c.account(suspect).Hangs()
+	restsOnMetadata := !c.status(suspect).Hangs()
 	hasWitness := false
 	for b := range c.img.Brokers() {
 		if b.ID == suspect.ID || !isWatched(b) {

@@ -236,17 +236,17 @@ func (w *world) demoted() int32 {
 // The methods below implement Liveness.
 
 func (w *world) Describe(b *image.Broker, now time.Time) report.Account {
-	account := report.Account{Condition: report.Serving, AnswersNothing: w.answersNothing(b.ID)}
+	status := report.Account{Condition: report.Serving, AnswersNothing: w.answersNothing(b.ID)}
 	if condition, set := w.conditions[b.ID]; set {
-		account.Condition = condition
+		status.Condition = condition
 	}
 	if s, stalled := w.stalls[b.ID]; stalled {
-		account.Paused = now.Sub(s.since)
+		status.Paused = now.Sub(s.since)
 	}
-	if account.Paused > w.longestPause {
-		account.StalledSeconds = int(account.Paused.Seconds())
+	if status.Paused > w.longestPause {
+		status.StalledSeconds = int(status.Paused.Seconds())
 	}
-	return account
+	return status
 }
 
 func (w *world) MetadataOffset(id int32, _ int64) int64 {

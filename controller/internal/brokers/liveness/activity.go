@@ -94,9 +94,9 @@ func (t *Tracker) silenceLimit() time.Duration { return min(t.cfg.SessionTimeout
 // HeardAny reports whether this process has had a heartbeat as the active controller.
 func (t *Tracker) HeardAny() bool { return t.heardAny.Load() }
 
-// noteActivity notes a heartbeat, whose connection ends with ctx. The session's lastContact must still be that of
+// recordActivity records a heartbeat, whose connection ends with ctx. The session's lastContact must still be that of
 // the heartbeat before. The caller holds mu.
-func (t *Tracker) noteActivity(
+func (t *Tracker) recordActivity(
 	ctx context.Context, s *session, b *image.Broker, req *kmsg.BrokerHeartbeatRequest,
 	progress logProgress, now time.Time,
 ) {
@@ -104,7 +104,7 @@ func (t *Tracker) noteActivity(
 	if b.Fenced {
 		a.standstill = standstill{} // A broker that is starting applies nothing while it loads its logs.
 	} else {
-		a.standstill.note(progress, t.overdueSilence(s, now), now)
+		a.standstill.observe(progress, t.overdueSilence(s, now), now)
 	}
 
 	isFirstHeartbeat := !a.heartbeatSeen
@@ -165,10 +165,10 @@ func (a *activity) measureLag(progress logProgress, limit time.Duration, isFirst
 	return wasLagging || now.Sub(a.expectedSince) > limit
 }
 
-// noteFetch notes a Fetch on a connection. On a new connection it does not count at once, or the next process of a
+// recordFetch records a Fetch on a connection. On a new connection it does not count at once, or the next process of a
 // broker that has lost power could make the old one look alive. The exception is the first Fetch to count in a
 // session, if a heartbeat has come before it: no earlier connection exists then, so a new one is no sign of a restart.
-func (a *activity) noteFetch(conn <-chan struct{}, now time.Time) {
+func (a *activity) recordFetch(conn <-chan struct{}, now time.Time) {
 	fetch := lastFetch{at: now, conn: conn}
 	sameConnection := a.fetch.conn == conn
 	isFirst := a.heartbeatSeen && a.fetch.at.IsZero()

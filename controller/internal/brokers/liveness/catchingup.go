@@ -51,20 +51,20 @@ type catchUpRule struct {
 // broker counts as starting until this node has been active for long enough to have heard it.
 func (t *Tracker) newCatchUpRule(img *image.Image, dead []int32, awaitsUnheard bool, now time.Time) *catchUpRule {
 	rule := &catchUpRule{img: img, prospects: map[int32]prospect{}, isolated: map[int32]bool{}}
-	accounts := map[int32]report.Account{}
+	statuses := map[int32]report.Account{}
 	for b := range img.Brokers() {
-		account := t.Describe(b, now)
+		status := t.Describe(b, now)
 		if slices.Contains(dead, b.ID) {
-			account = report.Account{Condition: report.Crashed}
+			status = report.Account{Condition: report.Crashed}
 		} else if awaitsUnheard && t.mayStartUnheard(b, now) {
-			account.Present = true
+			status.Present = true
 		}
-		accounts[b.ID] = account
-		rule.prospects[b.ID] = prospectOf(account)
+		statuses[b.ID] = status
+		rule.prospects[b.ID] = prospectOf(status)
 	}
 
 	staticMinISR := func(broker int32) int { return t.cfg.StaticMinISR(img, broker) }
-	rule.faults = report.FaultsOf(accounts, report.Account.Impaired, staticMinISR)
+	rule.faults = report.FaultsOf(statuses, report.Account.Impaired, staticMinISR)
 	rule.marginOf = rule.faults.Margins(img)
 	return rule
 }
@@ -80,11 +80,11 @@ func (t *Tracker) mayStartUnheard(b *image.Broker, now time.Time) bool {
 	return t.latestSessionOf(b) == nil && now.Sub(t.activatedAt) < t.startingTimeout()
 }
 
-func prospectOf(account report.Account) prospect {
+func prospectOf(status report.Account) prospect {
 	switch {
-	case !account.MayCatchUp():
+	case !status.MayCatchUp():
 		return away
-	case account.Restarted:
+	case status.Restarted:
 		return restarted
 	}
 	return running

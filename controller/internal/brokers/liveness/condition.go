@@ -20,7 +20,7 @@ func (t *Tracker) Describe(b *image.Broker, now time.Time) report.Account {
 	replicas, _ := t.writer.Image().NumReplicas(b.ID)
 	fencedFetch := t.fetchWhileStarting(b)
 	queries := t.queriesTo(b)
-	account := report.Account{
+	status := report.Account{
 		Fault:          t.faultOf(b, queries, now),
 		AnswersNothing: queries.Unresponsive,
 		Fetching:       t.keepsFetching(fencedFetch, now),
@@ -34,21 +34,21 @@ func (t *Tracker) Describe(b *image.Broker, now time.Time) report.Account {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	account.Condition = t.conditionOf(b, account.Fault, now)
-	if account.Condition.Serves() && queries.Pending {
-		account.Condition = report.QueryPending
+	status.Condition = t.conditionOf(b, status.Fault, now)
+	if status.Condition.Serves() && queries.Pending {
+		status.Condition = report.QueryPending
 	}
-	account.Present = t.isPresent(b, fencedFetch, now)
-	account.MayBeStarting = t.mayBeStarting(b, account.Fault, now)
+	status.Present = t.isPresent(b, fencedFetch, now)
+	status.MayBeStarting = t.mayBeStarting(b, status.Fault, now)
 	if s := t.sessionOf(b.ID, b.Epoch); s != nil {
-		account.FailedDirs = len(s.failedDirs)
-		account.Restarted = b.Fenced || now.Sub(s.lastFencedHeartbeat) < restartPeriod
-		t.describeDelay(&account, b, s, now)
+		status.FailedDirs = len(s.failedDirs)
+		status.Restarted = b.Fenced || now.Sub(s.lastFencedHeartbeat) < restartPeriod
+		t.describeDelay(&status, b, s, now)
 	}
 	if p := t.processOf(b.ID, b.Epoch); p != nil {
-		account.Unreachable = p.unreachable
+		status.Unreachable = p.unreachable
 	}
-	return account
+	return status
 }
 
 // queriesTo calls Config.Queries for an unfenced broker. The caller must not hold mu.

@@ -131,7 +131,7 @@ func TestBrokerThatKnowsLostRecordsNeitherLeadsNorHoldsUpAShutdown(t *testing.T)
 	if b.condition() != report.KnowsLostRecords || !c.impaired(c.writer.Head(), 1, c.now) {
 		t.Errorf("the condition is %v", b.condition())
 	}
-	if account := c.Describe(b.registered(), c.now); account.MayCatchUp() || !account.MayNeedRestart() {
+	if status := c.Describe(b.registered(), c.now); status.MayCatchUp() || !status.MayNeedRestart() {
 		t.Error("the broker is expected to catch up, or its shutdown may be delayed")
 	}
 	if stall := c.pausedFor(b.registered(), c.now); stall != 0 {
@@ -197,8 +197,8 @@ func TestSessionAnswersOnlyForItsOwnProcess(t *testing.T) {
 	if c.directoriesWork(1, epoch) || !c.directoryFailed(1, epoch, dir) || c.directoryFailed(1, epoch, directoryOf(2)) {
 		t.Error("the failed directory is forgotten, or another one counts as failed")
 	}
-	if account := c.Describe(b.registered(), c.now); account.FailedDirs != 1 || !c.AnyDirectoryFailed(1, epoch) {
-		t.Errorf("the account lacks the failed directory: %+v", account)
+	if status := c.Describe(b.registered(), c.now); status.FailedDirs != 1 || !c.AnyDirectoryFailed(1, epoch) {
+		t.Errorf("the account lacks the failed directory: %+v", status)
 	}
 
 	c.processes[2].setFenced(true)
@@ -319,14 +319,14 @@ func TestStartingBrokerGetsItsResponseAtItsTurn(t *testing.T) {
 func TestAccountShowsABrokerThatAppliesNothing(t *testing.T) {
 	b := newCluster(t, 1).processes[1]
 	b.lag(tick + time.Minute)
-	if account := b.Describe(b.registered(), b.now); account.StalledSeconds != 60 {
-		t.Errorf("the account is %+v", account)
+	if status := b.Describe(b.registered(), b.now); status.StalledSeconds != 60 {
+		t.Errorf("the account is %+v", status)
 	}
 
 	b.hangs = true
 	b.setFenced(true)
-	if account := b.Describe(b.registered(), b.now); account.Fault == report.Hung {
-		t.Errorf("a fenced broker, which serves no logs, has the account %+v", account)
+	if status := b.Describe(b.registered(), b.now); status.Fault == report.Hung {
+		t.Errorf("a fenced broker, which serves no logs, has the account %+v", status)
 	}
 }
 

@@ -41,7 +41,7 @@ func (t *Tracker) TrackRequest(
 		return done
 	}
 
-	conn, wrongGuess := t.noteEpochRequest(ctx, b, heartbeat)
+	conn, wrongGuess := t.recordEpochRequest(ctx, b, heartbeat)
 	if conn == nil {
 		return done
 	}
@@ -51,14 +51,14 @@ func (t *Tracker) TrackRequest(
 	}
 
 	return func(outcome writer.Outcome) {
-		t.noteResponse(conn)
+		t.recordResponse(conn)
 		done(outcome)
 	}
 }
 
-// noteEpochRequest notes a request that names the epoch of a registered broker, and returns its connection. That is
+// recordEpochRequest records a request that names the epoch of a registered broker, and returns its connection. That is
 // nil if a later process is known. wrongGuess reports that the process had been taken for crashed.
-func (t *Tracker) noteEpochRequest(
+func (t *Tracker) recordEpochRequest(
 	ctx context.Context, b *image.Broker, heartbeat bool,
 ) (conn *connection, wrongGuess bool) {
 	t.mu.Lock()
@@ -76,7 +76,7 @@ func (t *Tracker) noteEpochRequest(
 	p.crashedAt = never
 	p.epochNamed = true
 
-	conn = t.noteRequest(ctx, p)
+	conn = t.recordRequest(ctx, p)
 	conn.namesEpoch = true
 	return conn, wrongGuess
 }
@@ -96,10 +96,10 @@ func (t *Tracker) TrackFetch(ctx context.Context, id int32) (wait context.Contex
 
 	record := t.brokers[id]
 	if record != nil && record.session != nil {
-		record.session.activity.noteFetch(ctx.Done(), now)
+		record.session.activity.recordFetch(ctx.Done(), now)
 	}
 	if registered {
-		t.noteFencedFetch(registration, lastFetch{at: now, conn: ctx.Done()})
+		t.recordFencedFetch(registration, lastFetch{at: now, conn: ctx.Done()})
 	}
 
 	if b == nil {
@@ -110,7 +110,7 @@ func (t *Tracker) TrackFetch(ctx context.Context, id int32) (wait context.Contex
 		return ctx, func() {}
 	}
 
-	conn := t.noteRequest(ctx, p)
+	conn := t.recordRequest(ctx, p)
 	if conn != p.fetchConn {
 		t.warnOfSecondProcess(p, conn)
 		p.fetchConn = conn
@@ -124,7 +124,7 @@ func (t *Tracker) TrackFetch(ctx context.Context, id int32) (wait context.Contex
 	}
 	return wait, func() {
 		endWait()
-		t.noteResponse(conn)
+		t.recordResponse(conn)
 	}
 }
 
@@ -172,8 +172,8 @@ func (t *Tracker) ensureProcess(b *image.Broker) *process {
 	return t.processOf(b.ID, b.Epoch)
 }
 
-// noteRequest notes any request with the id of a broker, and returns its connection. The caller holds mu.
-func (t *Tracker) noteRequest(ctx context.Context, p *process) *connection {
+// recordRequest records any request with the id of a broker, and returns its connection. The caller holds mu.
+func (t *Tracker) recordRequest(ctx context.Context, p *process) *connection {
 	p.requestCount++
 	p.clearCrashSigns()
 
@@ -181,7 +181,7 @@ func (t *Tracker) noteRequest(ctx context.Context, p *process) *connection {
 	if conn == nil {
 		return t.addConnection(ctx, p)
 	}
-	t.noteProof(conn)
+	t.recordProof(conn)
 	return conn
 }
 
@@ -218,8 +218,8 @@ func (t *Tracker) addConnection(ctx context.Context, p *process) *connection {
 	return conn
 }
 
-// noteResponse notes that a response is about to leave on a connection.
-func (t *Tracker) noteResponse(conn *connection) {
+// recordResponse records that a response is about to leave on a connection.
+func (t *Tracker) recordResponse(conn *connection) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 

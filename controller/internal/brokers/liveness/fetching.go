@@ -19,9 +19,9 @@ type fencedFetch struct {
 	lastFetch
 }
 
-// noteFencedFetch notes a Fetch with the id of a registered broker. Only one that arrives after the fencing counts, because
+// recordFencedFetch records a Fetch with the id of a registered broker. Only one that arrives after the fencing counts, because
 // the last Fetch of a broker that has just died is recent too. The caller holds mu.
-func (t *Tracker) noteFencedFetch(b *image.Broker, fetch lastFetch) {
+func (t *Tracker) recordFencedFetch(b *image.Broker, fetch lastFetch) {
 	if !b.Fenced {
 		return
 	}

@@ -19,8 +19,8 @@ type standstill struct {
 	since time.Time
 }
 
-// note advances the measurement at a heartbeat. silence is the time before it that does not count.
-func (s *standstill) note(progress logProgress, silence time.Duration, now time.Time) {
+// observe advances the measurement at a heartbeat. silence is the time before it that does not count.
+func (s *standstill) observe(progress logProgress, silence time.Duration, now time.Time) {
 	switch {
 	case progress.hasApplied(progress.committedEnd):
 		s.since = time.Time{}

@@ -38,7 +38,7 @@ func (b *beatingBroker) wait(d time.Duration) {
 func (b *beatingBroker) beat(applied int64) {
 	s := b.tracker.ensureSession(b.broker.ID, b.broker.Epoch)
 	progress := logProgress{committedEnd: 100, fetchedEnd: 100, applied: applied}
-	b.tracker.noteActivity(context.Background(), s, &b.broker, new(kmsg.BrokerHeartbeatRequest), progress, b.now)
+	b.tracker.recordActivity(context.Background(), s, &b.broker, new(kmsg.BrokerHeartbeatRequest), progress, b.now)
 	s.lastContact = b.now
 }
 

@@ -56,9 +56,9 @@ func (t *Tracker) needsResponseForProof(conn *connection) bool {
 	return conn.opened < t.lastCrash && conn.lastResponse < t.lastCrash
 }
 
-// noteProof notes a further request on a connection, which shows that its sender was alive at the previous response.
+// recordProof records a further request on a connection, which shows that its sender was alive at the previous response.
 // The caller holds mu.
-func (t *Tracker) noteProof(conn *connection) {
+func (t *Tracker) recordProof(conn *connection) {
 	firstSinceCrash := conn.provenAlive < t.lastCrash && conn.lastResponse > t.lastCrash
 	if firstSinceCrash {
 		for id := range t.awaitingProof {

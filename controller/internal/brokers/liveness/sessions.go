@@ -115,7 +115,7 @@ func (t *Tracker) Heartbeat(
 
 	s := t.ensureSession(b.ID, b.Epoch)
 	if active {
-		t.noteActivity(ctx, s, b, req, progress, now)
+		t.recordActivity(ctx, s, b, req, progress, now)
 	}
 	if now.After(s.lastContact) {
 		s.lastContact = now
@@ -173,7 +173,7 @@ func (t *Tracker) isFenced(id int32) bool {
 func (t *Tracker) releaseHold(id int32, waiting *session) {
 	t.mu.Lock()
 	if waiting != nil {
-		waiting.noteAnswer(t.cfg.Clock(), t.cfg.SessionTimeout)
+		waiting.recordAnswer(t.cfg.Clock(), t.cfg.SessionTimeout)
 	}
 	t.brokers[id].holds--
 	t.dropIfEmpty(id)
@@ -185,9 +185,9 @@ func (t *Tracker) releaseHold(id int32, waiting *session) {
 	}
 }
 
-// noteAnswer notes the response to a heartbeat that has waited in the writer. After a long wait the broker needs time
+// recordAnswer records the response to a heartbeat that has waited in the writer. After a long wait the broker needs time
 // for its next one. It gets half a session and not a whole one, so a short wait changes nothing.
-func (s *session) noteAnswer(now time.Time, timeout time.Duration) {
+func (s *session) recordAnswer(now time.Time, timeout time.Duration) {
 	s.unanswered--
 
 	halfSessionAgo := now.Add(-timeout / 2)

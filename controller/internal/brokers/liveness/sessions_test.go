@@ -58,7 +58,7 @@ func TestRequestsOfAFormerRegistrationAreAnswered(t *testing.T) {
 		"a later process has overtaken it": func(b *broker) {
 			later := *b.registered()
 			later.Epoch++
-			b.noteEpochRequest(b.beats, &later, true)
+			b.recordEpochRequest(b.beats, &later, true)
 		},
 	} {
 		c, b, _, _ := serving(t)

@@ -116,13 +116,13 @@ func (s *session) isLeaving(b *image.Broker) bool { return s.activity.wantsShutd
 func (s *session) isDelayed(b *image.Broker) bool { return s.shutdown.delayed && b.Active() }
 
 // describeDelay adds the delay of a broker's shutdown to its account, if it has one. The caller holds mu.
-func (t *Tracker) describeDelay(account *report.Account, b *image.Broker, s *session, now time.Time) {
+func (t *Tracker) describeDelay(status *report.Account, b *image.Broker, s *session, now time.Time) {
 	if !s.isDelayed(b) {
 		return
 	}
 	left := maxShutdownDelay(t.writer.Image()) - now.Sub(s.shutdown.askedAt)
-	account.ShutdownDelaySeconds = max(int64(left.Round(time.Second).Seconds()), 1)
-	account.ShutdownAwaits = s.shutdown.wait.awaited
+	status.ShutdownDelaySeconds = max(int64(left.Round(time.Second).Seconds()), 1)
+	status.ShutdownAwaits = s.shutdown.wait.awaited
 }
 
 // wouldDelay returns the brokers whose shutdown the policy would delay now, if it were on and some brokers were dead.

@@ -164,8 +164,8 @@ func TestDelayEndsWithItsTime(t *testing.T) {
 		if !first || !second || c.logged("delaying a controlled shutdown that") != 1 {
 			t.Fatalf("the shutdown is not delayed once: %s", &c.log)
 		}
-		if account := c.Describe(leader.registered(), c.now); account.ShutdownAwaits != 3 || account.ShutdownDelaySeconds != 60 {
-			t.Errorf("the account is %+v", account)
+		if status := c.Describe(leader.registered(), c.now); status.ShutdownAwaits != 3 || status.ShutdownDelaySeconds != 60 {
+			t.Errorf("the account is %+v", status)
 		}
 		if condition := leader.condition(); condition != report.Serving {
 			t.Errorf("a broker whose shutdown is delayed is %v", condition)
@@ -183,8 +183,8 @@ func TestDelayEndsWithItsTime(t *testing.T) {
 		}
 
 		leader.setFenced(true)
-		if account := c.Describe(leader.registered(), c.now); account.ShutdownDelaySeconds != 0 {
-			t.Errorf("%s: a fenced broker has the account %+v", name, account)
+		if status := c.Describe(leader.registered(), c.now); status.ShutdownDelaySeconds != 0 {
+			t.Errorf("%s: a fenced broker has the account %+v", name, status)
 		}
 	}
 }

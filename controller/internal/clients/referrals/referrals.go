@@ -234,7 +234,7 @@ func (r *Referrals) refer(ctx context.Context, img *image.Image, from access.Cal
 		r.relay(to, from.ClientID, relayed)
 	}
 
-	overdue := r.noteRequest(ctx, r.cfg.Clock(), canRelay)
+	overdue := r.recordRequest(ctx, r.cfg.Clock(), canRelay)
 	if !overdue {
 		return Referral{ByClient: !canRelay}
 	}
@@ -297,9 +297,9 @@ func (r *Referrals) askBroker(to records.Endpoint, clientID string, req kmsg.Req
 	}
 }
 
-// noteRequest notes a request, and reports whether its connection has been asking for too long. That is never so at
+// recordRequest records a request, and reports whether its connection has been asking for too long. That is never so at
 // the first request. ctx ends with the connection.
-func (r *Referrals) noteRequest(ctx context.Context, now time.Time, relayed bool) (overdue bool) {
+func (r *Referrals) recordRequest(ctx context.Context, now time.Time, relayed bool) (overdue bool) {
 	conn := ctx.Done()
 
 	r.mu.Lock()

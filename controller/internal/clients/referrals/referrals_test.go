@@ -11,7 +11,7 @@ func TestClosedConnectionIsForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := New(Config{})
 		conn, disconnect := context.WithCancel(t.Context())
-		r.noteRequest(conn, time.Now(), false)
+		r.recordRequest(conn, time.Now(), false)
 		if len(r.askingSince) != 1 {
 			t.Error("an open connection is not remembered")
 		}

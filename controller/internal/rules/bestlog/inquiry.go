@@ -123,20 +123,20 @@ type Marks []byte
 
 // The marks are a stored format; cmd/internal/observe/history/authors.go reads them.
 const (
-	markOther    = '-'
-	markComplete = 'y'
-	markPartial  = 'n'
+	flagOther    = '-'
+	flagComplete = 'y'
+	flagPartial  = 'n'
 )
 
 // Add notes whether all logs were compared for the election in a record. Records must come in their order.
 func (all *Marks) Add(record int, complete bool) {
 	for len(*all) < record {
-		*all = append(*all, markOther)
+		*all = append(*all, flagOther)
 	}
 	if complete {
-		*all = append(*all, markComplete)
+		*all = append(*all, flagComplete)
 	} else {
-		*all = append(*all, markPartial)
+		*all = append(*all, flagPartial)
 	}
 }
 

@@ -19,11 +19,11 @@ import (
 	"yakt/records/collections"
 )
 
-// Marks has the broker epoch of each stored mark, by broker id.
-type Marks map[int32]int64
+// Epochs has the broker epoch of each stored mark, by broker id.
+type Epochs map[int32]int64
 
 // Read returns the marks in an image, including those of processes that are no longer registered.
-func Read(img *image.Image) Marks {
+func Read(img *image.Image) Epochs {
 	var marks map[int32]int64
 	for key, value := range img.Configs(image.ConfigBroker, ownstate.Resource) {
 		suffix, isMark := strings.CutPrefix(key, ownstate.SuspensionPrefix)
@@ -40,13 +40,15 @@ func Read(img *image.Image) Marks {
 }
 
 // Covers reports whether the registered process of a broker is marked.
-func (m Marks) Covers(b *image.Broker) bool {
+func (m Epochs) Covers(b *image.Broker) bool {
 	epoch, marked := m[b.ID]
 	return marked && epoch == b.Epoch
 }
 
-// Mark returns the record that marks the registered process of a broker.
-func Mark(b *image.Broker) *records.Config { return record(b.ID, new(strconv.FormatInt(b.Epoch, 10))) }
+// Suspend returns the record that marks the registered process of a broker.
+func Suspend(b *image.Broker) *records.Config {
+	return record(b.ID, new(strconv.FormatInt(b.Epoch, 10)))
+}
 
 // Unmark returns the record that clears the mark of a broker.
 func Unmark(broker int32) *records.Config { return record(broker, nil) }

@@ -146,7 +146,7 @@ func (w *world) leaderOf(n *combined) (_ *combined, ok bool) {
 var disturbances = []func(w *world, n *combined, y *node){
 	func(w *world, _ *combined, y *node) { w.follow(y); w.command(y) },
 	func(w *world, _ *combined, y *node) { w.command(y) },
-	func(w *world, _ *combined, y *node) { w.handBack(y) },
+	func(w *world, _ *combined, y *node) { w.rollback(y) },
 	func(w *world, _ *combined, y *node) { w.retire(y) },
 	func(w *world, _ *combined, y *node) { w.run(y, true) },
 	func(w *world, _ *combined, y *node) { y.stop() },

@@ -241,8 +241,8 @@ func (w *world) run(y *node, elect bool) {
 	}
 }
 
-// handBack commits the last entry, if all old nodes follow the leader.
-func (w *world) handBack(y *node) {
+// rollback commits the last entry, if all old nodes follow the leader.
+func (w *world) rollback(y *node) {
 	q := y.quorum
 	if !w.hasMajority(y) || !q.serves || q.leader != y {
 		return
