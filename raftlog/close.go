@@ -69,7 +69,7 @@ func (l *Log) Resign() {
 	l.resign()
 }
 
-// resign lets another voter lead. After the last entry of a hand-back to Apache's controllers there is nothing to
+// resign lets another voter lead. After the last entry of a rollback to Apache's controllers there is nothing to
 // lead, so the leader only stays until the followers that answer have that entry.
 func (l *Log) resign() {
 	rollbackIndex := l.rollback.index.Load()

@@ -143,7 +143,7 @@ func (f *fsm) advanceSequence(entry *raft.Log) ([]committedBatch, error) {
 	return counting, nil
 }
 
-// drop notes that the batch of an entry does not count. If the other nodes count it, the log fails: this node would
+// drop records that the batch of an entry does not count. If the other nodes count it, the log fails: this node would
 // otherwise serve metadata that lacks the quorum's changes.
 func (f *fsm) drop(entry *raft.Log, reason error) {
 	if !f.diverged {

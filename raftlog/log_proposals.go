@@ -125,7 +125,7 @@ func (p *proposals) submit(next *proposal) {
 	case p.log.stopped():
 		next.err = ErrClosed
 	case next.isBarrier():
-		// A barrier also passes during a hand-back, which needs one itself.
+		// A barrier also passes during a rollback, which needs one itself.
 		next.future = p.log.raft.Barrier(noEnqueueTimeout)
 	case p.log.isHandingBack():
 		// Apache's controllers are to continue the log from where it ends now.

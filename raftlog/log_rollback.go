@@ -1,6 +1,6 @@
 package raftlog
 
-// This file is the log's part in a hand-back, the migration from YAKt back to Apache's controllers.
+// This file is the log's part in a rollback, the migration from YAKt back to Apache's controllers.
 //
 // The leader appends a special raft entry, called the "last entry", which names Apache's voters. records.Sequence lets
 // no batch after it into the metadata log, and no node takes a snapshot that includes it. So every later leader finds
@@ -34,9 +34,9 @@ const (
 
 var errHandingBack = errors.New("raftlog: the quorum is rolling back to Apache's controllers")
 
-// rollbackState says how far a hand-back is.
+// rollbackState says how far a rollback is.
 type rollbackState struct {
-	// epoch closes the log: nothing is appended in this epoch or an earlier one. It is 0 without a hand-back, the
+	// epoch closes the log: nothing is appended in this epoch or an earlier one. It is 0 without a rollback, the
 	// leader's term while the last entry is under way, and the highest possible epoch once that is applied.
 	epoch atomic.Int32
 	// index is the index of the last entry once that is applied, and 0 before.

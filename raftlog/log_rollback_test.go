@@ -19,7 +19,7 @@ import (
 
 func (n *node) handedBack() bool { return n.rollback.index.Load() > 0 }
 
-// TestNothingIsCommittedAfterTheLastEntry cuts the leader off at each point of a hand-back: its
+// TestNothingIsCommittedAfterTheLastEntry cuts the leader off at each point of a rollback: its
 // requests or the responses end after more and more bytes. Either the next leader continues, and no
 // node ever hands back, or no leader commits again.
 func TestNothingIsCommittedAfterTheLastEntry(t *testing.T) {

@@ -71,7 +71,7 @@ type codec struct {
 type mode uint8
 
 const (
-	// writing appends the untagged fields, and notes which tagged ones differ from their default.
+	// writing appends the untagged fields, and records which tagged ones differ from their default.
 	writing mode = iota
 	// reading reads the untagged fields, and gives the tagged ones their default.
 	reading
@@ -166,7 +166,7 @@ func (c *codec) skipsTagged(tag tagNumber, hasValue bool) bool {
 func (c *codec) beginTagged(tag tagNumber, since sinceVersion, name string, hasValue bool, size int) bool {
 	switch c.mode {
 	case writing:
-		// The tagged section follows all untagged fields, so this walk only notes the tag.
+		// The tagged section follows all untagged fields, so this walk only records the tag.
 		if hasValue && c.checkFieldVersion(since, name, true) {
 			c.pendingTags |= 1 << tag
 		}

@@ -14,7 +14,7 @@
 //	checkpoint.go                snapshot files (.checkpoint)
 //	sequence.go                  decides which batches count in the log
 //	restored.go                  how other controllers continue a log, as after a migration or a restore
-//	handback.go                  the entry that hands a log back to Apache's controllers
+//	rollback.go                  the entry that hands a log back to Apache's controllers
 //	strict.go                    refuse records that no controller writes
 //	topics.go, brokers.go …      the record types, one domain in each file
 //

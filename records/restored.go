@@ -5,7 +5,7 @@ package records
 // dangers (docs/design/migration.md#no-broker-halts):
 //
 //   - An old controller may still run, and hold elections. So the new log continues in a much higher epoch.
-//   - A broker may have records of the old controllers that the new log lacks. So the log notes the place at which it
+//   - A broker may have records of the old controllers that the new log lacks. So the log records the place at which it
 //     was continued. From that, a controller can tell whether a broker knows lost metadata.
 //   - Those lost records may have given out producer ids. So the new log skips far ahead in these ids.
 

@@ -161,7 +161,7 @@ func (t *timing) markBegun(api *apiCounters, version int16, length int) {
 	api.begun.ObserveTime(t.begun - t.arrived)
 }
 
-// markAnswered notes that the Handler has returned the response, and counts its error codes.
+// markAnswered records that the Handler has returned the response, and counts its error codes.
 func (t *timing) markAnswered(resp kmsg.Response) {
 	if t.api == nil {
 		return
@@ -177,7 +177,7 @@ func (t *timing) markAnswered(resp kmsg.Response) {
 	t.api.codes.each(resp, t.api.countError)
 }
 
-// markSent notes that the response has left.
+// markSent records that the response has left.
 func (t *timing) markSent() {
 	if t.api == nil {
 		return

@@ -142,7 +142,7 @@ func AskLeader(ctx context.Context, conn net.Conn) (id, epoch int32, err error) 
 	return named.id, named.epoch, err
 }
 
-// queryLeader asks the controller on a connection which leader it knows, and notes that a controller has answered.
+// queryLeader asks the controller on a connection which leader it knows, and records that a controller has answered.
 //
 // It sends a Fetch for the leader epoch 0, which no leader accepts. The refusal names the leader. The request has
 // the replica id of a client, because the ids of the voters are not known yet, and it must not use one of them.

@@ -223,7 +223,7 @@ func (e *elector) electNamed(requested []kmsg.ElectLeadersRequestTopic) []kmsg.E
 	return answers
 }
 
-// electOnce elects a leader for one partition of the current topic, and notes a success in elected. A request can name
+// electOnce elects a leader for one partition of the current topic, and records a success in elected. A request can name
 // a partition twice, but the image does not show the first election, so a second one must not write another record.
 func (e *elector) electOnce(id int32, elected map[image.PartitionKey]bool) *Refusal {
 	p, exists := e.topic.Partition(id)

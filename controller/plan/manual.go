@@ -201,5 +201,5 @@ func ResumeQueries(v *View, broker int32) (ManualResponse, Result) {
 	if !suspension.Read(v.Image).Covers(b) {
 		return ManualResponse{}, Result{}
 	}
-	return ManualResponse{}, Result{Records: []records.Record{suspension.Unmark(broker)}}
+	return ManualResponse{}, Result{Records: []records.Record{suspension.Resume(broker)}}
 }

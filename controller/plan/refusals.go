@@ -88,7 +88,7 @@ func (v *View) allowedOnAllTopics(op access.Operation) bool {
 // seesTopic reports whether a message may name a topic that the caller has not named itself.
 func (v *View) seesTopic(name string) bool { return v.allowed(access.Describe, access.Topic(name)) }
 
-// needs returns nil if the caller has a permission, and otherwise the refusal. It also notes the first permission that
+// needs returns nil if the caller has a permission, and otherwise the refusal. It also records the first permission that
 // the caller lacks in v.Denied, for the log.
 func (v *View) needs(op access.Operation, on access.Resource) *Refusal {
 	if v.allowed(op, on) {

@@ -161,7 +161,7 @@ func (q *mutationQuota) throttleMillis() int32 {
 	return q.waitMillis()
 }
 
-// finishBucket notes when the bucket will be full again, and returns it for the Result of the plan.
+// finishBucket records when the bucket will be full again, and returns it for the Result of the plan.
 func (q *mutationQuota) finishBucket() *MutationBucket {
 	if q == nil {
 		return nil

@@ -77,7 +77,7 @@ type scramChanges struct {
 	byUser  map[string]*scramChange
 }
 
-// add notes an entry for a user. If it is the user's first one, the caller fills in the outcome. A further entry refuses
+// add records an entry for a user. If it is the user's first one, the caller fills in the outcome. A further entry refuses
 // the user as repeated, unless the user has a refusal already.
 func (c *scramChanges) add(user string) (change *scramChange, isFirst bool) {
 	if earlier, ok := c.byUser[user]; ok {

@@ -172,7 +172,7 @@ type configDescriber struct {
 	unconfigured map[int8][]describedConfig
 }
 
-// inheritance returns what topics and groups inherit. Only the first call can cause a question to a broker.
+// inheritance returns what topics and groups inherit. Only the first call can cause a request to a broker.
 func (d *configDescriber) inheritance() *inheritance {
 	if d.inherited == nil {
 		d.inherited = d.query.inheritance()

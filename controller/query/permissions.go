@@ -17,7 +17,7 @@ func (q *Context) allowed(op access.Operation, on access.Resource) bool {
 	return q.Authorizer.Allowed(q.Image, q.Caller, op, on)
 }
 
-// authorize returns Kafka's error if the caller lacks a permission, and nil otherwise. It notes the first denial of a
+// authorize returns Kafka's error if the caller lacks a permission, and nil otherwise. It records the first denial of a
 // response in Denied, which the controller logs. Use it for items that the caller has asked for.
 func (q *Context) authorize(op access.Operation, on access.Resource) *kerr.Error {
 	if q.allowed(op, on) {

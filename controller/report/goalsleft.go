@@ -1,6 +1,6 @@
 package report
 
-// This file tells an operator what remains of the balancer after a hand-back to Apache's controllers. These know neither
+// This file tells an operator what remains of the balancer after a rollback to Apache's controllers. These know neither
 // goals nor policies. They finish a running move, which is an ordinary reassignment, but never remove its replication
 // throttle (KIP-73). A throttle has two configs: a rate for all brokers, and a list of replicas for each topic.
 

@@ -33,7 +33,7 @@ func (c *cluster) checkAuthorizerMissing(checks *checkList) {
 	checks.add("AUTHORIZER_MISSING", Warning, found, summary, fix)
 }
 
-// checkBrokerAuthorizerMissing notes the brokers that enforce no ACLs, although the active controller does.
+// checkBrokerAuthorizerMissing reports the brokers that enforce no ACLs, although the active controller does.
 func (c *cluster) checkBrokerAuthorizerMissing(checks *checkList) {
 	if c.active.NoAuthorizer || len(c.active.BrokersWithoutAuthorizer) == 0 {
 		return

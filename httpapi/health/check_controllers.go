@@ -132,7 +132,7 @@ func (c *cluster) checkControllersJoining(checks *checkList) {
 }
 
 // checkControllersUnchecked warns of voters that work, but give no report, so that other checks may miss something.
-// Such a voter runs an earlier release, or refuses the question.
+// Such a voter runs an earlier release, or refuses the request.
 func (c *cluster) checkControllersUnchecked(checks *checkList) {
 	var found finding
 	for _, m := range c.facts.Members {

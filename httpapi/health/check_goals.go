@@ -52,7 +52,7 @@ func (c *cluster) checkGoalsPaused(checks *checkList, progress *report.Progress)
 	checks.add("GOALS_PAUSED", severity, goalsAsFinding(progress.Goals), summary, fix)
 }
 
-// checkGoalsReached reports on a balancer that has nothing left to do. It notes the goals that stay in force, such as
+// checkGoalsReached reports on a balancer that has nothing left to do. It reports the goals that stay in force, such as
 // a drain.
 func checkGoalsReached(checks *checkList, progress *report.Progress) {
 	summary := "The balancer has reached these goals, which remain in effect until you undo them: " + nameGoals(progress.Goals) + "."
@@ -111,7 +111,7 @@ func areAllAutomatic(goals []report.Goal) bool {
 	return len(goals) > 0 && !slices.ContainsFunc(goals, func(goal report.Goal) bool { return goal.Policy == "" })
 }
 
-// checkGoalsRunning notes that the balancer is working, and how far it is.
+// checkGoalsRunning reports that the balancer is working, and how far it is.
 func checkGoalsRunning(checks *checkList, progress *report.Progress) {
 	if progress.State != report.GoalsPlanning && progress.State != report.GoalsMoving {
 		return
@@ -123,7 +123,7 @@ func checkGoalsRunning(checks *checkList, progress *report.Progress) {
 	checks.add("GOALS_RUNNING", Note, goalsAsFinding(progress.Goals), summary, fix)
 }
 
-// checkGoalsSlow notes the running moves that the balancer itself calls slow.
+// checkGoalsSlow reports the running moves that the balancer itself calls slow.
 func checkGoalsSlow(checks *checkList, progress *report.Progress) {
 	found := partitionsAsFinding(progress.Slow())
 
@@ -259,7 +259,7 @@ const (
 	imbalanceDivisor = 5
 )
 
-// checkUnevenBrokers notes the brokers that have far fewer replicas than others. It compares them only within a rack,
+// checkUnevenBrokers reports the brokers that have far fewer replicas than others. It compares them only within a rack,
 // because racks of different sizes force different counts.
 func (c *cluster) checkUnevenBrokers(checks *checkList, partitions *scanResult) {
 	if !c.couldRebalanceNow(&partitions.groups) {

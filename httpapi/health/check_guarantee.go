@@ -139,7 +139,7 @@ func (g *guaranteeCensus) describe(numTopics int, afterMigration bool) string {
 	return text + "."
 }
 
-// checkGuarantee notes the topics in which one failure can lose acknowledged messages. That may be intended, so it is no
+// checkGuarantee reports the topics in which one failure can lose acknowledged messages. That may be intended, so it is no
 // warning. Dummy brokers have no messages to lose.
 func (c *cluster) checkGuarantee(checks *checkList, census *guaranteeCensus) {
 	if census.outside.total == 0 || !c.hasRealBrokers() {

@@ -60,7 +60,7 @@ func (c *cluster) checkRefusedTopics(checks *checkList) {
 	checks.add("INTERNAL_TOPIC_REFUSED", Failure, found, summary, fix)
 }
 
-// checkUnplacedTopics notes the topics that brokers keep asking for with more replicas than the cluster can place. The
+// checkUnplacedTopics reports the topics that brokers keep asking for with more replicas than the cluster can place. The
 // request for an automatic topic looks like that of a client, whose mistake must not change the verdict.
 func (c *cluster) checkUnplacedTopics(checks *checkList) {
 	var found finding
@@ -105,7 +105,7 @@ func (c *cluster) stillRefused(listOf func(*Node) []RefusedTopic) map[string]Ref
 
 // This file checks that automatic topics get the controller's default replication factor.
 
-// checkAutomaticTopics notes the brokers that ask for one replica themselves. The controller cannot tell that from a user's choice.
+// checkAutomaticTopics reports the brokers that ask for one replica themselves. The controller cannot tell that from a user's choice.
 func (c *cluster) checkAutomaticTopics(checks *checkList) {
 	if !c.sight.ClusterConfigs {
 		return

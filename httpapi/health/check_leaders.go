@@ -315,7 +315,7 @@ func (c *cluster) describeFailedDirs(broker int32) string {
 // The next part shows what the policy demote.after has done to a sick broker, or is about to do. Whether clients can write is
 // the business of the checks of brokers and partitions, which do not depend on the policy.
 
-// checkDemotions warns of the broker that the policy has demoted or is about to demote. It notes the other suspects.
+// checkDemotions warns of the broker that the policy has demoted or is about to demote. It reports the other suspects.
 func checkDemotions(checks *checkList, watch *report.Watch) {
 	var demoted, blocked, pending finding
 	for _, sick := range watch.Sick {
@@ -342,7 +342,7 @@ func checkDemotions(checks *checkList, watch *report.Watch) {
 
 // The next part reports the leaders that have yet to return to a running broker.
 
-// checkLeadersAway notes the brokers that wait for automatic preferred leader elections, and warns of those that have waited too long.
+// checkLeadersAway reports the brokers that wait for automatic preferred leader elections, and warns of those that have waited too long.
 func checkLeadersAway(checks *checkList, returns []report.LeaderReturn) {
 	var found, overdue finding
 	for _, r := range returns {

@@ -15,7 +15,7 @@ import (
 // levelKafka41 is 4.1-IV0. Brokers that support this metadata.version do not start beside a small segment.bytes.
 const levelKafka41 records.MetadataVersion = 26
 
-// checkLegacyConfigs notes the configs that newer brokers reject or ignore. It warns once such a broker is registered and a
+// checkLegacyConfigs reports the configs that newer brokers reject or ignore. It warns once such a broker is registered and a
 // value prevents its start, because that broker usually registers before it exits.
 func (c *cluster) checkLegacyConfigs(checks *checkList) {
 	// The upgrade is complete, so large clusters need not pay for a pass over all their configs.

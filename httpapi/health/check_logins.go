@@ -273,7 +273,7 @@ func (l BrokerLogin) describeOutdated() string {
 	return fmt.Sprintf("it logged in as %s, but since then: %s", l.Principal, l.Outdated)
 }
 
-// checkClientLoginsFail notes the logins that keep failing, but affect no broker as far as the controllers can tell.
+// checkClientLoginsFail reports the logins that keep failing, but affect no broker as far as the controllers can tell.
 func (c *cluster) checkClientLoginsFail(checks *checkList) {
 	var found finding
 	for _, failure := range c.logins.ofClients {

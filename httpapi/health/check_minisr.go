@@ -24,7 +24,7 @@ func (c *cluster) checkMinISRNotApplied(checks *checkList) {
 	checks.add("MIN_ISR_NOT_APPLIED", Warning, found, summary, found.remedyForAll(ApplyMinISR))
 }
 
-// checkConfigsUnchecked notes the brokers whose configs the active controller cannot read.
+// checkConfigsUnchecked reports the brokers whose configs the active controller cannot read.
 func (c *cluster) checkConfigsUnchecked(checks *checkList) {
 	var found finding
 	for _, id := range slices.Sorted(maps.Keys(c.active.BrokerMinISRs)) {

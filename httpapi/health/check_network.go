@@ -93,7 +93,7 @@ func admitHint(commands []string) string {
 	return fmt.Sprintf("Run the matching command for each node that has moved; no restart is needed: `%s`. ", list)
 }
 
-// checkCopies notes the strangers that checkMoved leaves out. A copy beside a whole quorum does no harm.
+// checkCopies reports the strangers that checkMoved leaves out. A copy beside a whole quorum does no harm.
 func (c *cluster) checkCopies(checks *checkList) {
 	var found finding
 	for id, node := range c.reports() {

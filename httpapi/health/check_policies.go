@@ -69,7 +69,7 @@ func describeDisk(disk report.Disk) string {
 	return text + "; at its current growth rate it will be full in about " + printed.Roughly(disk.FullInSeconds)
 }
 
-// checkDisksUnchecked notes the brokers that do not tell how full their disks are, so that nothing would warn of that.
+// checkDisksUnchecked reports the brokers that do not tell how full their disks are, so that nothing would warn of that.
 func checkDisksUnchecked(checks *checkList, watch *report.Watch) {
 	var found finding
 	for id, reason := range byNode(watch.Unchecked) {
@@ -102,7 +102,7 @@ func checkPoliciesUnknown(checks *checkList, watch *report.Watch) {
 // repairPolicy is the name of the policy that drains dead brokers.
 const repairPolicy = "repair.after"
 
-// checkRepairPending notes the dead brokers that will be drained at the end of a countdown. An intent has a reason while
+// checkRepairPending reports the dead brokers that will be drained at the end of a countdown. An intent has a reason while
 // its countdown pauses.
 func checkRepairPending(checks *checkList, watch *report.Watch) {
 	var found finding
@@ -119,7 +119,7 @@ func checkRepairPending(checks *checkList, watch *report.Watch) {
 // isPendingRelief reports whether an intent is that of a relief which waits for space that is about to be freed.
 func isPendingRelief(intent report.Intent) bool { return !intent.Held && intent.Policy != repairPolicy }
 
-// checkReliefPending notes the full brokers for which the policy counts on deletions, or on moves that are running. Such
+// checkReliefPending reports the full brokers for which the policy counts on deletions, or on moves that are running. Such
 // a wait ends by itself, or becomes a warning.
 func checkReliefPending(checks *checkList, watch *report.Watch) {
 	var found finding
@@ -153,7 +153,7 @@ func checkPolicyHeldBack(checks *checkList, watch *report.Watch) {
 	checks.add("POLICY_HELD_BACK", Warning, found, summary, fix)
 }
 
-// checkPoliciesPaused notes that no policy starts a move, either until the goals are resumed or until a time.
+// checkPoliciesPaused reports that no policy starts a move, either until the goals are resumed or until a time.
 func (c *cluster) checkPoliciesPaused(checks *checkList) {
 	policies := report.PoliciesOf(c.img, c.facts.Time, c.sight.Topic)
 

@@ -284,7 +284,7 @@ func (c *cluster) hasRealReplicas() bool {
 	return false
 }
 
-// checkELROff notes that the guarantee does not apply, for lack of eligible leader replicas.
+// checkELROff reports that the guarantee does not apply, for lack of eligible leader replicas.
 func (c *cluster) checkELROff(checks *checkList) {
 	if c.img.ELREnabled() || c.facts.Shadow || !c.hasRealReplicas() {
 		return
@@ -297,7 +297,7 @@ func (c *cluster) checkELROff(checks *checkList) {
 		c.remedyForELR())
 }
 
-// checkLogsUnchecked notes that the active controller does not compare logs, or the brokers that some voter cannot ask for them.
+// checkLogsUnchecked reports that the active controller does not compare logs, or the brokers that some voter cannot ask for them.
 func (c *cluster) checkLogsUnchecked(checks *checkList) {
 	const code = "BROKER_LOGS_UNCHECKED"
 	const effect = ", so if all replicas crash, the election could skip the most complete one."

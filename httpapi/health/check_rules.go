@@ -25,7 +25,7 @@ const (
 // ownStateResource is the id of a broker that does not exist. The controller stores its own state as that broker's configs.
 const ownStateResource = "2147483647"
 
-// checkIneffectiveRules notes the rules that are stored, but have no effect. ACLs come last, because they could fill the list.
+// checkIneffectiveRules reports the rules that are stored, but have no effect. ACLs come last, because they could fill the list.
 func (c *cluster) checkIneffectiveRules(checks *checkList) {
 	var found finding
 

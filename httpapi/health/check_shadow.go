@@ -14,7 +14,7 @@ import (
 	"yakt/records/text/printed"
 )
 
-// checkShadowBlind notes what a shadow never sees, so that nobody takes its ok for more than it is.
+// checkShadowBlind reports what a shadow never sees, so that nobody takes its ok for more than it is.
 func (c *cluster) checkShadowBlind(checks *checkList) {
 	if c.facts.Shadow {
 		summary := "This is a shadow: a read-only observer that sees only the metadata log and which nodes fetch it. " +

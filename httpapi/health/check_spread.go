@@ -1,6 +1,6 @@
 package health
 
-// This file notes the replicated partitions that are confined to one of several racks.
+// This file reports the replicated partitions that are confined to one of several racks.
 
 import (
 	"fmt"

@@ -30,7 +30,7 @@ type brokerNeeds struct {
 // usualReplicas is the capacity of lists that are to stay on the stack for most partitions.
 const usualReplicas = 8
 
-// addNeeds notes which brokers have to return for count failing partitions like p.
+// addNeeds records which brokers have to return for count failing partitions like p.
 func (c *cluster) addNeeds(needs *brokerNeeds, p *partition, count int) {
 	// A replica that runs catches up by itself once there is a leader.
 	missing := p.replicasNeeded()
@@ -77,7 +77,7 @@ func (c *cluster) neededForElection(p *partition, returning, scratch []int32) []
 	return needed
 }
 
-// add notes that some partitions need a number of brokers from a list. It sorts the list.
+// add records that some partitions need a number of brokers from a list. It sorts the list.
 func (n *brokerNeeds) add(count int, among []int32, partitions int) {
 	if count <= 0 {
 		return

@@ -249,7 +249,7 @@ type givenAdvice struct {
 	hints map[string]bool
 }
 
-// add notes that the reader has seen the remedy of a check.
+// add records that the reader has seen the remedy of a check.
 func (g givenAdvice) add(check checkResult) {
 	for t := range check.fix.tasks {
 		if g.tasks[t] == "" {

@@ -303,7 +303,7 @@ func advertisesOnlyWhatTheBrokerHas(t *testing.T, y *harness.Yakt, b *Broker) {
 	}
 }
 
-// compareAnswers returns a line for each field in which two answers differ without a known reason. It notes the subjects of
+// compareAnswers returns a line for each field in which two answers differ without a known reason. It records the subjects of
 // the other differences in seen.
 func compareAnswers(t *testing.T, req kmsg.Request, ofBroker, ofYakt *harness.Conn, seen map[string]bool) (unexplained []string) {
 	ask := func(conn *harness.Conn) map[string]string {

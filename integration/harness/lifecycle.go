@@ -154,7 +154,7 @@ func (l *lifecycle) afterFailure(code int16) (time.Duration, error) {
 	return 0, refusal{err}
 }
 
-// givesUp notes the error that has ended a connection, and reports whether it fails the test.
+// givesUp records the error that has ended a connection, and reports whether it fails the test.
 func (l *lifecycle) givesUp(err error) bool {
 	l.process.failure.Store(&err)
 	return l.broker.Strict && isRefusal(err)

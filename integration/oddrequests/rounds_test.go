@@ -134,7 +134,7 @@ func (r *round) sendAll(cases []oddCase) bool {
 	return true
 }
 
-// readLog notes the findings in the complete lines that the controller has logged since the last call.
+// readLog records the findings in the complete lines that the controller has logged since the last call.
 func (r *round) readLog() {
 	text := r.cluster.yakt.Process().Output().Since(r.logRead)
 	lines := text[:strings.LastIndexByte(text, '\n')+1]

@@ -32,7 +32,7 @@ type promise struct {
 	record    record
 }
 
-// notePromise notes that a record is acknowledged now.
+// notePromise records that a record is acknowledged now.
 func (w *world) notePromise(key partitionKey, r record) {
 	c := &w.coverage
 	if c.covered == nil || w.now-c.readAt >= coverageInterval {

@@ -161,7 +161,7 @@ func (n *node) prober() func(context.Context, string, func(string, error)) {
 	}
 }
 
-// mayAwait notes a reason for unclean elections to wait. A request in the writer prolongs that.
+// mayAwait records a reason for unclean elections to wait. A request in the writer prolongs that.
 func (n *node) mayAwait() { n.guesses.awaitsUntil = n.w.now + 2*n.w.pace.session }
 
 // recordTick ends the wait of unclean elections. A late tick prolongs all sessions.

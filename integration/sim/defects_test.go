@@ -392,7 +392,7 @@ var defects = []struct {
 	}, "restarted-brokers-lead-early"},
 	{harness.Defect{
 		Name: "forget-the-suspension", // each new active controller queries a hung broker again
-		File: "controller/internal/brokers/brokergate/marks.go",
+		File: "controller/internal/brokers/brokergate/suspension.go",
 		Old:  "return p.suspension.stored || p.anyRepeatingLane",
 		New:  "return p.anyRepeatingLane",
 	}, "hung-disks-block-few-handlers"},

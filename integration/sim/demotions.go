@@ -50,7 +50,7 @@ func newDemotions() demotions {
 	}
 }
 
-// watchSickness notes the truth about each broker in each round.
+// watchSickness records the truth about each broker in each round.
 func (w *world) watchSickness() {
 	d := &w.sick.demotions
 	for _, b := range w.brokers {

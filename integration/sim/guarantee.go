@@ -55,7 +55,7 @@ type exposure struct {
 	explained map[acknowledged]bool
 }
 
-// noteDamage notes what has happened to some replicas of the broker.
+// noteDamage records what has happened to some replicas of the broker.
 func (b *broker) noteDamage(d damage, replicas ...*replica) {
 	for _, r := range replicas {
 		all := b.w.pastOf(r.key).damage

@@ -78,7 +78,7 @@ func (w *world) checkPolicyRecord(now *image.Image, r records.Record) {
 	}
 }
 
-// checkPolicyMove notes a change of a partition, and checks it if the balancer changes the replicas.
+// checkPolicyMove records a change of a partition, and checks it if the balancer changes the replicas.
 func (c *changeCheck) checkPolicyMove(now *image.Image) {
 	w := c.o.w
 	w.policies.facts.changedAt[partitionKey{c.topic.ID, c.record.PartitionID}] = w.now
@@ -161,7 +161,7 @@ func (w *world) describeCluster(img *image.Image) *policycheck.Cluster {
 	return c
 }
 
-// factsOfBroker notes the present state of a broker, and says how long it has been in it.
+// factsOfBroker records the present state of a broker, and says how long it has been in it.
 func (w *world) factsOfBroker(img *image.Image, b *broker, disk *policycheck.Disk) policycheck.Broker {
 	f := &w.policies.facts
 	registered, _ := img.Broker(b.id)

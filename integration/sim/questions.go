@@ -121,7 +121,7 @@ func (b *broker) receive(ctx context.Context, kind requestKind, work time.Durati
 	return nil
 }
 
-// blockHandler notes that a request of a controller waits for a hung disk. Those are a request, its repeat, and one more
+// blockHandler records that a request of a controller waits for a hung disk. Those are a request, its repeat, and one more
 // for unclean recovery.
 func (b *broker) blockHandler() {
 	b.load.blockedHandlers++

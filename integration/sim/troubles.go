@@ -56,7 +56,7 @@ func (w *world) drawTroubles(victim *broker) []func() {
 
 func (w *world) drawBroker() *broker { return w.brokers[w.plot.IntN(len(w.brokers))] }
 
-// noteFault notes a fault that takes some time to have its whole effect.
+// noteFault records a fault that takes some time to have its whole effect.
 func (w *world) noteFault(takes time.Duration) {
 	w.policies.lastFault = max(w.policies.lastFault, w.now+takes)
 }

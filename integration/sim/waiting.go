@@ -58,7 +58,7 @@ func (b *broker) unrecognizable(n *node) bool {
 		f.seemsPartOf(n) && f.waitedAt != processKey{n.id, n.incarnation}
 }
 
-// waits notes an empty response of the leader.
+// waits records an empty response of the leader.
 func (b *broker) waits(n *node) {
 	if b.follower.stranded == 0 {
 		offset, last := b.follower.position()

@@ -41,7 +41,7 @@ type electionWait struct {
 	partitionEpoch int32
 }
 
-// noteAvailability notes whether the broker could tell a controller about its logs. It runs in each round.
+// noteAvailability records whether the broker could tell a controller about its logs. It runs in each round.
 func (b *broker) noteAvailability() {
 	if !b.listens() || b.rejectsLogins() || b.fenced || b.starved || b.w.now < b.cutUntil {
 		b.lastUnavailable = b.w.now

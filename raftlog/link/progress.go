@@ -84,7 +84,7 @@ func (p *progressTracker) noteResponse(id raft.ServerID, sentAt time.Time, req *
 	p.known[id] = progress
 }
 
-// noteRefusal notes that the port of a follower has refused a connection.
+// noteRefusal records that the port of a follower has refused a connection.
 func (p *progressTracker) noteRefusal(id raft.ServerID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -94,7 +94,7 @@ func (p *progressTracker) noteRefusal(id raft.ServerID) {
 	}
 }
 
-// beginSnapshot notes that the leader of a term sends a follower a snapshot, until end is called.
+// beginSnapshot records that the leader of a term sends a follower a snapshot, until end is called.
 func (p *progressTracker) beginSnapshot(id raft.ServerID, term uint64, snapshot *outgoingSnapshot) (end func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -75,7 +75,7 @@ func newAnnouncement(successor raft.ServerID, term uint64, self raft.ServerID, s
 	return a
 }
 
-// noteAnswer notes that a server has accepted a heartbeat with the announcement.
+// noteAnswer records that a server has accepted a heartbeat with the announcement.
 func (a *announcement) noteAnswer(id raft.ServerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -16,22 +16,22 @@
 //
 // From YAKt to Apache's controllers:
 //
-//	export.go          writes the files of Apache's log
-//	out.go             writes directories from which Apache's controllers continue the log of a stopped node
-//	handback.go        does that on each node of a running quorum
-//	handbackfinish.go  the steps of that hand-back on disk; handbackcheck.go rehearses them
+//	export.go           writes the files of Apache's log
+//	out.go              writes directories from which Apache's controllers continue the log of a stopped node
+//	rollback.go         does that on each node of a running quorum
+//	rollback_finish.go  the steps of that rollback on disk; rollback_check.go rehearses them
 //
 // In both directions:
 //
-//	move.go      replaces one side by the other, so that at most one of them can start
-//	place.go     gives the new directory its name, also in a mount point
-//	seal.go      prevents a process from starting on the old directory
-//	lock.go      keeps other processes away from both directories meanwhile
-//	segments.go  reads and writes the files of a log in Apache's layout
-//	backup.go    writes a directory in that layout into one file; unpack.go reads it
-//	owner.go     gives new files to the user of Apache's process
-//	notes.go     small files that a migration leaves for later
-//	files.go     durable operations on files
+//	move.go       replaces one side by the other, so that at most one of them can start
+//	place.go      gives the new directory its name, also in a mount point
+//	seal.go       prevents a process from starting on the old directory
+//	lock.go       keeps other processes away from both directories meanwhile
+//	segments.go   reads and writes the files of a log in Apache's layout
+//	backup.go     writes a directory in that layout into one file; unpack.go reads it
+//	owner.go      gives new files to the user of Apache's process
+//	statefile.go  small files that a migration leaves for later
+//	files.go      durable operations on files
 //
 // Many exported functions only call an unexported one with the real file system. Tests pass another vfs.FS, on which
 // they let each operation fail or crash.

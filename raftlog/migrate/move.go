@@ -19,7 +19,7 @@ import (
 
 // A move is the part of a migration that switches directories, in either direction. It has three steps:
 //
-//  1. begin removes the rest of an interrupted attempt, and notes the name of the new directory in the old ones.
+//  1. begin removes the rest of an interrupted attempt, and records the name of the new directory in the old ones.
 //  2. write lets the caller write the new directory under its Unfinished name.
 //  3. finish seals the old directories, and then gives the new one its name.
 //
@@ -148,7 +148,7 @@ func (m move) check() (moveState, error) {
 	return state, nil
 }
 
-// begin takes an interrupted attempt back, and notes the name of the new directory in the old ones.
+// begin takes an interrupted attempt back, and records the name of the new directory in the old ones.
 func (m move) begin() error {
 	state, err := m.check()
 	if err != nil {

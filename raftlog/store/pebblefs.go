@@ -58,7 +58,7 @@ func (f pebbleFS) OpenDir(path string) (vfs.File, error) {
 	return walDir{File: dir, store: f.store}, nil
 }
 
-// createWAL creates a file, and notes the loss if its folder is gone.
+// createWAL creates a file, and records the loss if its folder is gone.
 func (f pebbleFS) createWAL(path string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := f.FS.Create(path, category)
 	if errors.Is(err, os.ErrNotExist) {

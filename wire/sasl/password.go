@@ -181,7 +181,7 @@ func (p *passwordChecker) remembers(f fingerprint) bool {
 	return ok
 }
 
-// remember notes that the password with this fingerprint is correct. At the limit, it forgets an arbitrary other one.
+// remember records that the password with this fingerprint is correct. At the limit, it forgets an arbitrary other one.
 func (p *passwordChecker) remember(f fingerprint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -129,7 +129,7 @@ func (s *Settings) missingBesideBroker() (missing []string) {
 	return missing
 }
 
-// useApacheDir applies --take-over and --accept-loss, and notes the directory of Apache's controller. It must run before
+// useApacheDir applies --take-over and --accept-loss, and records the directory of Apache's controller. It must run before
 // the flags, while DataDir is still the directory that the properties name, and not that of -d.
 func (s *Settings) useApacheDir(flags Flags) error {
 	s.TakeOver = bool(flags.TakeOver)

@@ -1,5 +1,5 @@
 // Package datadir reads a data directory without a running node. It recognizes what a directory
-// holds, replays its log or one in Apache's layout, has the notes that commands leave for the next
+// holds, replays its log or one in Apache's layout, has the state files that commands leave for the next
 // start, and names the remedy for an error of the disk.
 package datadir
 

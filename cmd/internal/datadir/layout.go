@@ -29,10 +29,10 @@ func locateData(dir string) string {
 		// A format leaves no log of Apache's, and the first start creates the folder.
 		isNested = hasData || !Exists(dir, MetadataDir)
 	case Exists(dir, store.SealedFile) && !Exists(dir, MetadataDir):
-		// The note of the format is lost. No other log is here.
+		// The state file of the format is lost. No other log is here.
 		isNested = hasData
 	case HasIdentity(dir):
-		// The directory is Apache's, as after a hand-back. The folder may be left over, and its log is out of date.
+		// The directory is Apache's, as after a rollback. The folder may be left over, and its log is out of date.
 		isNested = false
 	default:
 		// The files around the folder are lost. The directory must not pass for a new one.

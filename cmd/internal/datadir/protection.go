@@ -1,8 +1,8 @@
 package datadir
 
-// This file has the note in which a data directory remembers how its node was secured. Security comes from the node's
+// This file has the state file in which a data directory remembers how its node was secured. Security comes from the node's
 // settings, so a start with a forgotten --config would open the cluster to anybody. Package node compares its settings
-// with the note, and refuses such a start. Without a note, as after a migration, the log shows a part of the same.
+// with the state file, and refuses such a start. Without a state file, as after a migration, the log shows a part of the same.
 
 import (
 	"path/filepath"
@@ -14,7 +14,7 @@ import (
 	"yakt/raftlog/migrate"
 )
 
-// protectionFile is the note in a data directory that has a Protection.
+// protectionFile is the state file in a data directory that has a Protection.
 const protectionFile = "security.json"
 
 // Protection is the security that a data directory expects of its next start.
@@ -30,13 +30,13 @@ type Protection struct {
 	ACLs bool `json:"acls,omitempty"`
 }
 
-// ReadProtection returns the note of a data directory, or os.ErrNotExist.
+// ReadProtection returns the state file of a data directory, or os.ErrNotExist.
 func ReadProtection(dir string) (p Protection, err error) {
 	err = migrate.ReadStateFile(filepath.Join(dir, protectionFile), &p)
 	return p, err
 }
 
-// Write stores the note in a data directory.
+// Write stores the state file in a data directory.
 func (p Protection) Write(dir string) error {
 	return migrate.WriteStateFile(filepath.Join(dir, protectionFile), p)
 }

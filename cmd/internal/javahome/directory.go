@@ -8,7 +8,7 @@ package javahome
 //	first-start.json          the options of the format, until the node belongs to a cluster
 //	yakt/                     the node's data directory
 //
-// So the directory is sealed before YAKt has stored anything. If JAVA_HOME is taken out without a hand-back, Apache's
+// So the directory is sealed before YAKt has stored anything. If JAVA_HOME is taken out without a rollback, Apache's
 // controller exits. It would otherwise begin an empty cluster with the same id.
 
 import (
@@ -98,7 +98,7 @@ func completeMarker(dir string) error {
 		return nil
 	}
 
-	// A hand-back seals the node's data first, and from then on has the marker to itself.
+	// A rollback seals the node's data first, and from then on has the marker to itself.
 	if found := datadir.InspectLayout(dir); !found.IsNested() || found.Kind != datadir.Whole {
 		return nil
 	}
@@ -121,7 +121,7 @@ func writeFormat(dir, cluster string, node int32, first firstStart) error {
 
 // readFirstStart returns the note of a format, or nil if the directory has none that counts.
 func readFirstStart(dir string) (*firstStart, error) {
-	// Apache has had the directory since, after an interrupted format or a hand-back.
+	// Apache has had the directory since, after an interrupted format or a rollback.
 	if datadir.Exists(dir, store.MetadataDir) || datadir.Exists(dir, bootstrapFile) {
 		return nil, nil
 	}

@@ -71,7 +71,7 @@ func (p process) format(options formatOptions, stdout io.Writer) error {
 func acceptFormatted(s config.Settings, ignoreFormatted bool, stdout io.Writer) error {
 	dir := s.ApacheDir
 
-	// In the middle of a hand-back the directory has no identity. The server finishes that, and reports other causes.
+	// In the middle of a rollback the directory has no identity. The server finishes that, and reports other causes.
 	id, _, err := migrate.ReadIdentity(dir)
 	hasIdentity := err == nil
 	if hasIdentity && (id.Cluster != s.ClusterID || id.Node != s.NodeID) {

@@ -129,7 +129,7 @@ func (n *Node) askVoter(ctx context.Context, reply *survey.Reply) error {
 	return err
 }
 
-// fillReply sends the request to the voter that a reply names, and notes its answer there. It returns the reason if
+// fillReply sends the request to the voter that a reply names, and records its answer there. It returns the reason if
 // that lacks the facts of the voter.
 func (n *Node) fillReply(ctx context.Context, reply *survey.Reply) error {
 	member := &reply.Member
@@ -163,7 +163,7 @@ func (n *Node) fillReply(ctx context.Context, reply *survey.Reply) error {
 	return errors.New("it runs an older YAKt")
 }
 
-// explainSilence notes why a member has given no facts. err is the error of the request.
+// explainSilence records why a member has given no facts. err is the error of the request.
 func (n *Node) explainSilence(ctx context.Context, member *health.Member, err error) {
 	member.Silence = silenceReason(err)
 	var invalid x509.CertificateInvalidError

@@ -31,8 +31,8 @@ import (
 	"yakt/cmd/internal/connect/brokerclient"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/connect/security"
-	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/oldcontrollers"
+	"yakt/cmd/internal/migration/rollback"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/cmd/internal/observe/history"
 	"yakt/cmd/internal/observe/logaccess"
@@ -54,7 +54,7 @@ const (
 	shutdownTimeoutWithoutLog = time.Second
 
 	// failedCapacity has room for each sender that would block on Node.failed: the servers for Kafka, HTTP and
-	// health checks, and the hand-back.
+	// health checks, and the rollback.
 	failedCapacity = 4
 )
 
@@ -104,7 +104,7 @@ type Node struct {
 	httpServer  *httpapi.Server
 	// serveKafka lets kafkaServer accept connections. Only the first call has an effect.
 	serveKafka func()
-	// failed receives the reasons for which Wait returns: the result of each server's Serve, a hand-back, or
+	// failed receives the reasons for which Wait returns: the result of each server's Serve, a rollback, or
 	// the discovery of an older cluster.
 	failed chan error
 
@@ -113,8 +113,8 @@ type Node struct {
 	log *raftlog.Log
 	// history stores the events of the cluster. It is nil if the settings turn that off.
 	history *history.History
-	// rollback is this node's part in a hand-back of the quorum to Apache's controllers.
-	rollback *handback.Member
+	// rollback is this node's part in a rollback of the quorum to Apache's controllers.
+	rollback *rollback.Member
 	// takeOverStatus is the status with which this node's take-over has ended. It is zero without --take-over.
 	takeOverStatus takeover.Status
 

@@ -74,7 +74,7 @@ type waiting struct {
 	reason atomic.Value
 }
 
-// setReason notes what the node waits for.
+// setReason records what the node waits for.
 func (w *waiting) setReason(reason string) { w.reason.Store(reason) }
 
 func (w *waiting) whyNoLog() error {

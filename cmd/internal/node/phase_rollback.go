@@ -1,9 +1,9 @@
 package node
 
 // This file has what a node does when its quorum hands the metadata log back to Apache's controllers. The quorum
-// commits a last entry, and each node notes that in its data directory. The node then closes, and its process goes on
+// commits a last entry, and each node records that in its data directory. The node then closes, and its process goes on
 // with ReportHandBack, also after each restart. That opens the ports once more, without a log, to finish the
-// hand-back and to tell operators and peers the result.
+// rollback and to tell operators and peers the result.
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/migration/combined"
-	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/migration/rollback"
 	"yakt/controller"
 	"yakt/raftlog"
 	"yakt/raftlog/link"
@@ -28,7 +28,7 @@ import (
 // return it. The process then continues with ReportHandBack.
 var ErrHandedBack = errors.New("the quorum has rolled back to Apache's controllers")
 
-// awaitRollback waits until the quorum has handed back, or ctx ends. After a hand-back it stops the node from
+// awaitRollback waits until the quorum has handed back, or ctx ends. After a rollback it stops the node from
 // serving, and makes Wait return.
 func (n *Node) awaitRollback(ctx context.Context) {
 	if !n.rollback.Run(ctx, n.log) {
@@ -38,29 +38,29 @@ func (n *Node) awaitRollback(ctx context.Context) {
 	n.failed <- ErrHandedBack
 }
 
-// clearOrRefuseRollback returns ErrHandedBack if a hand-back has begun in the data directory. That keeps the node
-// from starting on a log that Apache continues. With --take-over it first clears the directory of a hand-back
+// clearOrRefuseRollback returns ErrHandedBack if a rollback has begun in the data directory. That keeps the node
+// from starting on a log that Apache continues. With --take-over it first clears the directory of a rollback
 // after which Apache has run, so that the node can take over again.
 func clearOrRefuseRollback(settings config.Settings) error {
 	if settings.TakeOver {
-		if err := handback.Retire(settings.DataDir, settings.ApacheDir); err != nil {
+		if err := rollback.Retire(settings.DataDir, settings.ApacheDir); err != nil {
 			return err
 		}
 	}
 
-	stored, err := handback.Begun(settings)
+	stored, err := rollback.Begun(settings)
 	if stored != nil {
 		return ErrHandedBack
 	}
 	return err
 }
 
-// ReportHandBack finishes the hand-back of a node, and then only reports it, until ctx ends. It closes all
+// ReportHandBack finishes the rollback of a node, and then only reports it, until ctx ends. It closes all
 // connections of Kafka's protocol, so brokers and Apache's controllers look elsewhere. Its addresses
 // belong to Apache's controller as soon as that starts on its directory.
 func ReportHandBack(ctx context.Context, settings config.Settings, options Options) error {
 	n := newNode(settings, options)
-	stored, err := handback.Begun(settings)
+	stored, err := rollback.Begun(settings)
 	if stored == nil {
 		if err == nil {
 			err = fmt.Errorf("%s has no record of a rollback", settings.DataDir)
@@ -68,7 +68,7 @@ func ReportHandBack(ctx context.Context, settings config.Settings, options Optio
 		return errors.Join(err, n.ports.close())
 	}
 
-	stopped := handback.NewStopped(stored, n.logger)
+	stopped := rollback.NewStopped(stored, n.logger)
 	n.enter(handedBack{Receiver: connectionCloser{}, reason: stopped.Reason})
 	if options.Live != nil {
 		options.Live(func() error { return fmt.Errorf("%w: %w", ErrHandedBack, stopped.Reason()) })
@@ -91,7 +91,7 @@ func ReportHandBack(ctx context.Context, settings config.Settings, options Optio
 
 // serveHandedBack opens the ports, and answers HTTP and the RPCs of peers and commands. It closes the ports again
 // when Apache's controller starts, or ctx ends.
-func (n *Node) serveHandedBack(ctx context.Context, stopped *handback.Stopped, stored *migrate.Rollback) error {
+func (n *Node) serveHandedBack(ctx context.Context, stopped *rollback.Stopped, stored *migrate.Rollback) error {
 	if err := n.reopenPorts(stopped); err != nil {
 		return errors.Join(err, n.ports.close())
 	}
@@ -103,7 +103,7 @@ func (n *Node) serveHandedBack(ctx context.Context, stopped *handback.Stopped, s
 		Logger:   n.logger,
 	})
 
-	// Combined nodes get the last entry over Kafka's protocol, from a courier. No other hand-back has one.
+	// Combined nodes get the last entry over Kafka's protocol, from a courier. No other rollback has one.
 	var courier *combined.Courier
 	if stored.Combined {
 		var err error
@@ -130,7 +130,7 @@ func (n *Node) serveHandedBack(ctx context.Context, stopped *handback.Stopped, s
 }
 
 // reopenPorts loads the security and opens the ports of a node that has handed back.
-func (n *Node) reopenPorts(stopped *handback.Stopped) error {
+func (n *Node) reopenPorts(stopped *rollback.Stopped) error {
 	// The certificate of a controller is recognized at its address. Without a log, only the settings can name
 	// those. The slice is copied, because the caller's settings share it.
 	settings := &n.settings
@@ -149,7 +149,7 @@ func (n *Node) reopenPorts(stopped *handback.Stopped) error {
 }
 
 // loadUsers reads the users and ACLs from the stopped log, so that they still count.
-func (n *Node) loadUsers(stopped *handback.Stopped) {
+func (n *Node) loadUsers(stopped *rollback.Stopped) {
 	img, err := stopped.Image()
 	if err != nil {
 		n.logger.Warn("cannot read the users of the cluster", "err", err,
@@ -158,10 +158,10 @@ func (n *Node) loadUsers(stopped *handback.Stopped) {
 	n.security.Users.SetFallbackImage(img)
 }
 
-// answerPeers answers the RPCs about the hand-back, until the returned listener is closed.
-func (n *Node) answerPeers(stopped *handback.Stopped, stored *migrate.Rollback) net.Listener {
+// answerPeers answers the RPCs about the rollback, until the returned listener is closed.
+func (n *Node) answerPeers(stopped *rollback.Stopped, stored *migrate.Rollback) net.Listener {
 	self := peers.Hello(stored.Cluster, stored.Node, stored.Directory)
-	handlers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(handback.Kind): stopped.Answerer()})
+	handlers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(rollback.Kind): stopped.Answerer()})
 	listener := link.Listen(n.mux.Raft(), nil, self, handlers, n.identifySender, slog.New(slog.DiscardHandler))
 
 	// The listener handles RPCs itself, and passes on only raft's connections. Peers that have missed the last

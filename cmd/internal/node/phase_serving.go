@@ -99,5 +99,5 @@ type quarantineError string
 
 func (e quarantineError) Error() string { return string(e) }
 
-// Is matches net.ErrClosed. That tells callers that this state, like the end of a hand-back, does not pass by itself.
+// Is matches net.ErrClosed. That tells callers that this state, like the end of a rollback, does not pass by itself.
 func (quarantineError) Is(target error) bool { return target == net.ErrClosed }

@@ -21,7 +21,7 @@ import (
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/migration/rollback"
 	"yakt/cmd/internal/observe/logaccess"
 	"yakt/controller"
 	"yakt/raftlog"
@@ -158,7 +158,7 @@ func (n *Node) prepare() error {
 	return nil
 }
 
-// inspectDataDir notes whether the data directory is new. It refuses one that the settings do not fit.
+// inspectDataDir records whether the data directory is new. It refuses one that the settings do not fit.
 func (n *Node) inspectDataDir() error {
 	dir := datadir.InspectLayout(n.settings.DataDir)
 	if err := dir.CheckStart(); err != nil {
@@ -203,7 +203,7 @@ func (n *Node) createController(registration *kmsg.ControllerRegistrationRequest
 	n.security.Users.SetController(n.controller)
 	n.brokerClient.Cluster = n.controller
 	n.createHistory()
-	n.rollback = handback.NewMember(n.settings, n.security, n.controller, n.logger)
+	n.rollback = rollback.NewMember(n.settings, n.security, n.controller, n.logger)
 }
 
 // admitOwnKind lets in those who have this node's own settings: the other voters, or the commands of a single node. The

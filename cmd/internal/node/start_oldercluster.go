@@ -2,7 +2,7 @@ package node
 
 // A node with an empty directory and no peers starts a new cluster, even if it has only lost its disk. When a broker
 // or a controller of the real, older cluster then turns up, the node stops; see
-// controller/internal/observers/oldcontrollers.go. This file does the stopping, and leaves a note in the data
+// controller/internal/observers/oldcontrollers.go. This file does the stopping, and leaves a state file in the data
 // directory that keeps the node from starting again. Otherwise each restart by a supervisor would be another chance
 // for a broker or a client to join the wrong cluster.
 
@@ -59,7 +59,7 @@ func (n *Node) olderClusterCallback() func(witness string) {
 	}
 }
 
-// stopForOlderCluster writes the note, and makes Wait return with the explanation.
+// stopForOlderCluster writes the state file, and makes Wait return with the explanation.
 func (n *Node) stopForOlderCluster(witness string) {
 	n.logger.Error("this node started a new cluster, but a node of an existing cluster expects its controller here; "+
 		"stopping", "node", witness,

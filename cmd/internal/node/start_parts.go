@@ -15,7 +15,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/datadir/rescue"
-	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/migration/rollback"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/controller"
 	"yakt/raftlog"
@@ -94,7 +94,7 @@ func (n *Node) logConfig(
 	// take-over has changed. This node's own take-over is over once it opens its log, so it ignores that signal.
 	ignoreNews := func() {}
 	handlers := map[byte]raftlog.Answerer{
-		byte(handback.Kind):      n.rollback.Answerer(),
+		byte(rollback.Kind):      n.rollback.Answerer(),
 		byte(takeover.StatusRPC): takeover.Answer(n.migrationStatus, ignoreNews),
 		peers.KindRescue:         rescue.Answerer(n.ownMetadata),
 		peers.KindRelay:          peers.RelayAnswerer(n.relayTargets),

@@ -1,8 +1,8 @@
 package node
 
 // All security comes from the properties file, so a forgotten --config would open the cluster to anyone. A data
-// directory therefore has a note of its protection: whether the last start had TLS, authentication and an
-// authorizer. This file writes that note, and refuses a start with less.
+// directory therefore has a state file of its protection: whether the last start had TLS, authentication and an
+// authorizer. This file writes that state file, and refuses a start with less.
 
 import (
 	"context"
@@ -91,7 +91,7 @@ func (n *Node) checkProtection() error {
 		n.settings.DataDir, strings.Join(missing, " and "), remedy, config.LessSecurityFlag)
 }
 
-// expectedProtection returns the note of the data directory. Without a note, it returns what the log shows.
+// expectedProtection returns the state file of the data directory. Without a state file, it returns what the log shows.
 func (n *Node) expectedProtection() (datadir.Protection, error) {
 	noted, err := datadir.ReadProtection(n.settings.DataDir)
 	if !errors.Is(err, os.ErrNotExist) {
@@ -132,7 +132,7 @@ func (n *Node) protectionInLog() (protection datadir.Protection, err error) {
 	return protection, nil
 }
 
-// rememberProtection updates the note. The caller holds the lock of the directory. A full disk must
+// rememberProtection updates the state file. The caller holds the lock of the directory. A full disk must
 // not stop the node, so a failure is only logged.
 func (n *Node) rememberProtection() {
 	protection := n.protection()

@@ -65,7 +65,7 @@ func TestStartWithLessSecurityIsRefused(t *testing.T) {
 	}
 }
 
-// TestLogShowsThatAClusterWasSecured has directories without a note: one that a node has used, and
+// TestLogShowsThatAClusterWasSecured has directories without a state file: one that a node has used, and
 // one from a backup.
 func TestLogShowsThatAClusterWasSecured(t *testing.T) {
 	t.Parallel()
@@ -131,7 +131,7 @@ func TestMigratedLogCallsForItsSecurity(t *testing.T) {
 	}
 }
 
-// TestOpenControllerWithACLsStartsWithAWarning has a directory without a note. Its node may have
+// TestOpenControllerWithACLsStartsWithAWarning has a directory without a state file. Its node may have
 // run without an authorizer on purpose.
 func TestOpenControllerWithACLsStartsWithAWarning(t *testing.T) {
 	t.Parallel()

@@ -17,7 +17,7 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/connect/peers"
-	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/migration/rollback"
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/plan"
@@ -76,7 +76,7 @@ func registrationOf(settings *config.Settings) (*kmsg.ControllerRegistrationRequ
 	// Beside Kafka's features, the registration tells what this release of YAKt can do. Others can then see that
 	// even while this node is down.
 	yaktFeatures := []records.FeatureRange{
-		{Name: handback.Feature, Max: 1},
+		{Name: rollback.Feature, Max: 1},
 		{Name: controller.DummyHostFeature, Max: 1},
 		{Name: report.GoalsFeature, Max: report.LatestGoalsLevel()},
 	}

@@ -23,7 +23,7 @@ import (
 const (
 	// noNode is the id of an unknown leader, and that of the shadow in its answers.
 	noNode = -1
-	// leaderTimeout limits the questions to a new leader.
+	// leaderTimeout limits the requests to a new leader.
 	leaderTimeout = 10 * time.Second
 )
 

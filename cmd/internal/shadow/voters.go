@@ -18,7 +18,7 @@ func (s *shadow) knownVoters() map[int32]string {
 	return s.voters
 }
 
-// updateVoters notes the voters that were added, moved or removed since the follower connected to the active controller.
+// updateVoters records the voters that were added, moved or removed since the follower connected to the active controller.
 func (s *shadow) updateVoters(q *client.Quorum) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

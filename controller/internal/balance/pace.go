@@ -103,7 +103,7 @@ func (r *round) measureMoves() {
 	r.balancer.copying = copying
 }
 
-// measure notes whether the target of a move serves, and what it gains.
+// measure records whether the target of a move serves, and what it gains.
 func (r *round) measure(p partition, m goals.Move, progress *moveProgress) {
 	targetServes := r.cluster.Serves(m.Add) && r.cluster.DirectoryOnline(p.Partition, m.Add)
 	if targetServes {

@@ -28,7 +28,7 @@ type readiness struct {
 	inSyncSince time.Time
 }
 
-// observe notes how many of the broker's replicas are out of sync.
+// observe records how many of the broker's replicas are out of sync.
 func (r *readiness) observe(behind, replicas int, now time.Time) {
 	isFirst := r.progressAt.IsZero()
 	if behind == 0 && (isFirst || r.behind > 0) {

@@ -81,7 +81,7 @@ func (r *LeaderReturner) addHandovers(c *Cluster, b *returningBroker, inTurn []i
 	}
 }
 
-// handoverOf returns the handover of a partition to the broker. If that is not worth a check, it returns nil, and notes why.
+// handoverOf returns the handover of a partition to the broker. If that is not worth a check, it returns nil, and records why.
 func (b *returningBroker) handoverOf(c *Cluster, at image.PartitionKey) *handover.Handover {
 	_, p := c.Partition(at)
 	if isAway := p != nil && p.Preferred() == b.id && p.HasLeader() && p.Leader != b.id; !isAway {

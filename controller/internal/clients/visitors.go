@@ -5,7 +5,7 @@
 //	ports.go     whether the brokers' ports are open
 package clients
 
-// This file notes what each client has asked. Kafka's protocol has no field for what a client is up to, so its first
+// This file records what each client has asked. Kafka's protocol has no field for what a client is up to, so its first
 // requests have to show that.
 
 import (
@@ -74,7 +74,7 @@ type clientKey struct{ host, clientID string }
 
 // client is what the requests with one clientKey have shown.
 type client struct {
-	// wantsControllers says that its last question for nodes was for the controllers.
+	// wantsControllers says that its last request for nodes was for the controllers.
 	wantsControllers bool
 	// stuckAt is the latest stuckAt of its connections. It never decides which nodes a client sees.
 	stuckAt time.Time

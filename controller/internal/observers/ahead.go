@@ -85,7 +85,7 @@ func (all *sightings) lasting(now time.Time) []report.BrokerAhead {
 // BrokersAhead returns the brokers that keep fetching from a position which this node's log does not have.
 func (s *Server) BrokersAhead() []report.BrokerAhead { return s.ahead.lasting(s.clock()) }
 
-// noteIfAhead takes a Fetch that was not served, and notes its broker if that has records which this node lacks.
+// noteIfAhead takes a Fetch that was not served, and records its broker if that has records which this node lacks.
 func (s *Server) noteIfAhead(from access.Caller, req *kmsg.FetchRequest) {
 	asked := OnlyPartition(req)
 	if !IsKafkaNode(from) || asked == nil || asked.FetchOffset <= 0 {

@@ -40,7 +40,7 @@ type urgentSeries struct {
 	latest time.Time
 }
 
-// add notes an urgent commit that ends at an offset.
+// add records an urgent commit that ends at an offset.
 func (s *urgentSeries) add(end int64, now time.Time) {
 	if now.Sub(s.latest).Abs() >= seriesGap { // The clock may have gone back.
 		s.begin = end

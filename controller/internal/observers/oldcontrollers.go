@@ -51,7 +51,7 @@ func (s *Server) reportCandidate(from access.Caller, asked *kmsg.VoteRequestTopi
 }
 
 // wasSucceededBy reports whether Apache's controllers in this epoch continue the log, which a jump of the epoch shows.
-// This node has then missed a hand-back to them, and must not advise anyone to stop them.
+// This node has then missed a rollback to them, and must not advise anyone to stop them.
 func (s *Server) wasSucceededBy(epoch int32) bool {
 	_, ownEpoch := s.log.Leader()
 	return !s.Unused() && epoch-ownEpoch >= records.RestoredGap

@@ -102,7 +102,7 @@ func newCatchUp() *catchUp {
 	}
 }
 
-// noteProgress notes the Fetch of an observer whose log ends at end, and does not differ from this one. It returns how
+// noteProgress records the Fetch of an observer whose log ends at end, and does not differ from this one. It returns how
 // much of the log the observer may have now. waited is true if that Fetch was noted before.
 func (s *Server) noteProgress(id, epoch int32, end, highWatermark int64, waited bool) turn {
 	b, registered := s.node.Image().Broker(id)
@@ -158,7 +158,7 @@ func (c *catchUp) beginEpoch(epoch int32) {
 }
 
 // settleOffer reports whether a broker whose log ends at end has reached the records that it was offered. If so, it
-// notes how long that took.
+// records how long that took.
 func (p *progress) settleOffer(end int64, round time.Duration, now time.Time) (reached bool) {
 	if p.offeredEnd <= 0 || end < p.offeredEnd {
 		return false

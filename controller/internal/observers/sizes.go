@@ -103,7 +103,7 @@ func (s *responseSizes) noteRequest(replica int32, asked place, now time.Time) (
 	return last.limit
 }
 
-// noteResponse notes the bytes of records, or of a snapshot, that an observer is about to get.
+// noteResponse records the bytes of records, or of a snapshot, that an observer is about to get.
 func (s *responseSizes) noteResponse(replica int32, from place, bytes int, now time.Time) {
 	// Consumers have no id that tells them apart.
 	if replica < 0 || bytes <= minResponseLimit/2 {

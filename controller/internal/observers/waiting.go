@@ -89,7 +89,7 @@ func (w *waiting) save() {
 	w.store(positions)
 }
 
-// noteServed notes a Fetch that was served, which ends the wait of its broker.
+// noteServed records a Fetch that was served, which ends the wait of its broker.
 func (w *waiting) noteServed(id int32, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -177,7 +177,7 @@ func (w *waiting) lookup(id int32, now time.Time) (_ position, waits bool) {
 	return b.at, waited && w.isRecent(b.lastFetch, now)
 }
 
-// keepWaiting notes an observer that is not served, and logs the remedy. The position is zero
+// keepWaiting records an observer that is not served, and logs the remedy. The position is zero
 // unless the observer is certain to be in another history.
 func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition, at position) {
 	s.notePosition(id, asked.ReplicaDirectoryID, -1) // Its offset means nothing in this log.

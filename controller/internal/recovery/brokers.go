@@ -3,7 +3,7 @@ package recovery
 // This file says what an election may expect of each broker. By default it waits for an answer. It does without one only on
 // evidence, and nothing that an earlier term has believed counts:
 //   - The broker is a dummy, or the controller has no credentials for it.
-//   - The controller has never reached it, although it has served for a minute (access.go).
+//   - The controller has never reached it, although it has served for a minute (reachability.go).
 //   - It keeps refusing the requests of this outage (logrequests.go).
 //
 // A required replica on a broker that has been read before (readbrokers.go) is awaited even then, unless an ACL hides its topic.

@@ -228,7 +228,7 @@ func requestTimeout(failingFor time.Duration) time.Duration {
 	return min(max(failingFor.Truncate(time.Second), brokerinfo.LogsTimeout), maxRequestTimeout)
 }
 
-// readFailure notes that a broker has not answered about some partitions at all.
+// readFailure records that a broker has not answered about some partitions at all.
 func (r *Recovery) readFailure(img *image.Image, b *image.Broker, subjects []subject, err error, now time.Time) {
 	r.recordFailure(img, b, now)
 	failure := brokerinfo.LogAnswer{Err: err, Refused: transport.IsRefusal(err)}

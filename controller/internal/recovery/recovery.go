@@ -6,7 +6,7 @@
 // All that happens in rounds beside the writer, on the published image. No round waits for a broker.
 //
 //	recovery.go      the rounds
-//	brokers.go       whether an election waits for a broker; access.go gathers the evidence
+//	brokers.go       whether an election waits for a broker; reachability.go gathers the evidence
 //	readbrokers.go   stores which brokers have been read
 //	departures.go    how long a broker counts as having just left an ISR
 //	timeout.go       how long an election waits

@@ -84,7 +84,7 @@ func (r *Recovery) restartTimers(w *wait, epochs bestlog.Epochs) {
 	w.timedInRound = r.rounds
 }
 
-// decideAt decides an election at a stage, and notes that stage for the writer, which repeats the decision.
+// decideAt decides an election at a stage, and records that stage for the writer, which repeats the decision.
 func (w *wait) decideAt(e *bestlog.Election, stage bestlog.WaitStage) bestlog.Outcome {
 	w.evidence.Stage = stage
 	w.evidence.Epochs = e.Epochs

@@ -124,7 +124,7 @@ func (c *publisher) buildApplied() *image.Image {
 	return c.applied
 }
 
-// propose notes a batch that the writer is about to append.
+// propose records a batch that the writer is about to append.
 func (c *publisher) propose(p proposal) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -123,7 +123,7 @@ func (w *Writer) verifyCallback(f *flight) func(error) {
 	}
 }
 
-// settle notes the outcome of a flight and releases all responses that no longer wait for anything.
+// settle records the outcome of a flight and releases all responses that no longer wait for anything.
 func (w *Writer) settle(f *flight, err error) {
 	f.settled = true
 	f.err = err

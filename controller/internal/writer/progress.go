@@ -24,7 +24,7 @@ type progress struct {
 	transactionBatches int
 }
 
-// Tick notes the progress since the last call. It also allows a search for partition leaders that has
+// Tick records the progress since the last call. It also allows a search for partition leaders that has
 // failed to begin again. The run loop calls it at intervals.
 func (w *Writer) Tick(now time.Time) {
 	w.search.failed = false

@@ -124,7 +124,7 @@ func (l *ledger) view(m *machine) *view {
 	return l.views[m]
 }
 
-// reconnected notes that another process of the server may answer, which may be further behind.
+// reconnected records that another process of the server may answer, which may be further behind.
 func (l *ledger) reconnected(m *machine) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

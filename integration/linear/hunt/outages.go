@@ -31,7 +31,7 @@ type situation struct {
 	paired bool
 }
 
-// add notes the outage for clients of the controllers, and the one for clients of brokers if there are any.
+// add records the outage for clients of the controllers, and the one for clients of brokers if there are any.
 func (all outages) add(faults []*fault, direct outage, forwarded []outage) {
 	for _, f := range faults {
 		s := situation{f.blow, len(faults) > 1}

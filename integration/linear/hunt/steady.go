@@ -12,9 +12,9 @@ const (
 	// steadyTime is how long a good answer has to last. In that time each controller calls each other
 	// one five times.
 	steadyTime = 10 * time.Second
-	// steadyAnswers is how often it has to be seen meanwhile, so that slow questions do not miss a break.
+	// steadyAnswers is how often it has to be seen meanwhile, so that slow requests do not miss a break.
 	steadyAnswers = 6
-	// probeInterval is the pause between two questions to all controllers.
+	// probeInterval is the pause between two requests to all controllers.
 	probeInterval = 400 * time.Millisecond
 	// toleratedRelapses is how often a good answer may turn bad again. The end of a fault can cause a late
 	// election, and a busy machine a late answer.

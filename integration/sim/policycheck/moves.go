@@ -139,7 +139,7 @@ func checkWrites(before, after Partition) *Violation {
 	return nil
 }
 
-// checkCancellation notes that an automatic move of a partition is taken back. That must be rare, and must not drop a
+// checkCancellation records that an automatic move of a partition is taken back. That must be rare, and must not drop a
 // replica that has been in sync while the leader has the only other copy.
 func (k *Checker) checkCancellation(c *Cluster, p Partition, target int32) *Violation {
 	if !p.Reassigning && len(p.ISR) == 1 && p.MinISR > 1 {

@@ -315,7 +315,7 @@ func (c *Conn) Leave() bool {
 	return c.limit.remove(c)
 }
 
-// MarkUsed notes that the connection is not idle.
+// MarkUsed records that the connection is not idle.
 func (c *Conn) MarkUsed() { c.MarkUsedAt(Uptime()) }
 
 // MarkUsedAt is MarkUsed for a caller that has just read Uptime.

@@ -22,7 +22,7 @@ const (
 )
 
 // joinSeries names a complete backup after its time. Then it deletes the oldest ones beside it, so that keep backups
-// remain with this one. It notes the new name in s, and which files it has deleted or spared.
+// remain with this one. It records the new name in s, and which files it has deleted or spared.
 func (s *savedBackup) joinSeries(keep int) error {
 	dir := filepath.Dir(s.File)
 	name := s.Time.Format(seriesLayout)

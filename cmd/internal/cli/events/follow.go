@@ -126,7 +126,7 @@ func (r *reader) stream(ctx context.Context, addr string) (began bool, err error
 	}
 }
 
-// handleMessage prints the event in a message, if it has one, and then notes its position. A message named "end" needs
+// handleMessage prints the event in a message, if it has one, and then records its position. A message named "end" needs
 // no handling: after it the node closes the stream, and the next request learns the reason again.
 func (r *reader) handleMessage(m message) error {
 	hasEvent := m.name == "" && m.data != ""

@@ -61,7 +61,7 @@ func (c *Check) Run(ctx context.Context, screen io.Writer) (_ cli.Result, err er
 	return report, nil
 }
 
-// serverCheckTimeout limits the question of checkServer. It is short, since the rehearsal goes on without an answer.
+// serverCheckTimeout limits the request in checkServer. It is short, since the rehearsal goes on without an answer.
 const serverCheckTimeout = peers.Timeout / 2
 
 // checkServer refuses a single server that would never serve the log: a broker, or a node of YAKt that waits to take

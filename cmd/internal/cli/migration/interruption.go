@@ -1,6 +1,6 @@
 package migration
 
-// The nodes carry out a take-over or a hand-back by themselves, and the command only waits for them. This file tells an
+// The nodes carry out a take-over or a rollback by themselves, and the command only waits for them. This file tells an
 // operator who presses Ctrl-C that it has cancelled nothing.
 
 import (

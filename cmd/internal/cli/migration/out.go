@@ -1,6 +1,6 @@
 package migration
 
-// This file has `yakt migrate out`, the hand-back: Apache's controllers continue the metadata log of YAKt's. At most one
+// This file has `yakt migrate out`, the rollback: Apache's controllers continue the metadata log of YAKt's. At most one
 // of the two sides may be able to start. So the command seals YAKt's directory, with a marker because of which no
 // node starts on it. Package migrate has the steps on disk.
 
@@ -25,7 +25,7 @@ import (
 )
 
 // Out hands the log to Apache's controllers. With --server, each node of a running quorum writes its
-// own directory; see handback.go. Otherwise the command writes all of them from the log of a stopped
+// own directory; see rollback.go. Otherwise the command writes all of them from the log of a stopped
 // node. Without --yes it only reports.
 type Out struct {
 	client.Flags `set:"server_help=Addresses of running controllers; one is enough. Each node then writes its own directory."`

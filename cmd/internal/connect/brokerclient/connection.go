@@ -94,7 +94,7 @@ func (c *connection) query(ctx context.Context, req kmsg.Request) (kmsg.Response
 	return resp, err
 }
 
-// watchedConn notes whether anything has been read from a connection.
+// watchedConn records whether anything has been read from a connection.
 type watchedConn struct {
 	net.Conn
 	received bool

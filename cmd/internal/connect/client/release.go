@@ -15,7 +15,7 @@ import (
 	"yakt/records"
 )
 
-// releaseTimeout limits the question for a release. It is short, since the caller goes on without an answer.
+// releaseTimeout limits the request for a release. It is short, since the caller goes on without an answer.
 const releaseTimeout = 2 * time.Second
 
 // CheckReleases returns an error if one of the servers runs a release that YAKt does not support.

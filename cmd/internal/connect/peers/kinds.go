@@ -25,7 +25,7 @@ const (
 	KindCallBack = 134
 	// KindCalledBack returns the token of KindCallBack.
 	KindCalledBack = 135
-	// KindRollback asks a node for its state in a hand-back to Apache's controllers, or to check, rehearse or commit one.
+	// KindRollback asks a node for its state in a rollback to Apache's controllers, or to check, rehearse or commit one.
 	KindRollback = 160
 	// KindCombined asks a node that waits beside combined nodes to rehearse, check or begin a take-over.
 	//

@@ -219,7 +219,7 @@ func (n *Node) AnswerCallBack(ctx context.Context, conn net.Conn, _ raftlog.Send
 	})
 }
 
-// AnswerCalledBack is the handler of peers.KindCalledBack. It notes where the call with a pending token comes from.
+// AnswerCalledBack is the handler of peers.KindCalledBack. It records where the call with a pending token comes from.
 func (n *Node) AnswerCalledBack(_ context.Context, conn net.Conn, _ raftlog.Sender) {
 	var token callBackToken
 	if binary.Read(conn, binary.BigEndian, &token) != nil {

@@ -83,7 +83,7 @@ type voterCredentials struct {
 	byAddress map[string]credential
 }
 
-// record notes which credential has just answered at an address.
+// record records which credential has just answered at an address.
 func (v *voterCredentials) record(addr string, c credential) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

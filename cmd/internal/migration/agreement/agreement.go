@@ -4,14 +4,14 @@
 //	agreement.go  which of Apache's sealed directories continues the log
 //	evidence.go   the rules against directories that are old copies, or were formatted again
 //	join.go       which running quorum a node joins, and why it waits
-//	handback.go   how a node learns of a hand-back that it has missed
+//	rollback.go   how a node learns of a rollback that it has missed
 //	nextstep.go   what the operator is told to do
 //
 // In a take-over, the operator stops one of Apache's controllers after the other, and starts a node of YAKt on its
 // directory. The node seals that directory, so that Apache cannot start on it again. YAKt's nodes cannot vote in
 // Apache's quorum (KIP-595), so they have to agree among themselves whose log continues.
 //
-// Each node stores its Note, shows its State to the others, and calls NextPromise with what it has seen of theirs.
+// Each node stores its Promise, shows its State to the others, and calls NextPromise with what it has seen of theirs.
 // That may be old or incomplete. It is an election as in Raft, in an epoch that Apache never reaches:
 //
 //   - A sealed node votes for one candidate, whose log is at least as new as its own.
@@ -24,7 +24,7 @@
 // docs/design/migration.md#sealed-directories-elect-a-log has the reasons.
 package agreement
 
-// The structs with JSON names are stored in notes, and sent between nodes of different releases. Those names must stay.
+// The structs with JSON names are stored in promises, and sent between nodes of different releases. Those names must stay.
 
 import (
 	"cmp"
@@ -98,7 +98,7 @@ type Vote struct {
 	End     int64 `json:"endOffset"`
 }
 
-// State is what a node shows to the others. Log and Note are embedded because their fields are part of its JSON.
+// State is what a node shows to the others. Log and Promise are embedded because their fields are part of its JSON.
 type State struct {
 	Log
 	Promise
@@ -136,7 +136,7 @@ type View struct {
 // waitingNodes returns a node together with its peers.
 func waitingNodes(own State, v View) []State { return append([]State{own}, v.Peers...) }
 
-// NextPromise returns the note after one step of a node. It is the same note if there is nothing to do.
+// NextPromise returns the promise after one step of a node. It is the same promise if there is nothing to do.
 func NextPromise(own State, v View) Promise {
 	switch {
 	case own.Phase == Open:
@@ -232,7 +232,7 @@ func voteBinds(own State, v View) bool {
 func releasesVote(peer, voter State) bool {
 	inLaterAttempt := peer.Node == voter.Vote.Node && peer.Attempt > voter.Vote.Attempt
 	hasNotWon := peer.Phase == Open || peer.Phase == Sealed
-	// A winner that returns after a hand-back is also in a later attempt. Only its epoch tells it apart.
+	// A winner that returns after a rollback is also in a later attempt. Only its epoch tells it apart.
 	sameHistory := Related(voter.Log, peer.Log) && !migratedBetween(voter.Epoch, peer.Epoch)
 	return inLaterAttempt && hasNotWon && sameHistory
 }

@@ -16,7 +16,7 @@ var defects = []struct {
 }{
 	// A log has an identity.
 	{harness.Defect{
-		Name: "add-any-log", // the leader adds a node that has missed a hand-back and a take-over
+		Name: "add-any-log", // the leader adds a node that has missed a rollback and a take-over
 		File: "records/restored.go",
 		Old:  "other.Empty || o == other",
 		New:  "true",
@@ -45,7 +45,7 @@ var defects = []struct {
 	// No majority without the whole log.
 	{harness.Defect{
 		Name: "hand-back-an-empty-log", // a node that was down votes for a controller that was never replaced
-		File: "records/handback.go",
+		File: "records/rollback.go",
 		Old:  "return own, false",
 		New:  "return func(func(Batch, error) bool) {}, false",
 	}, noOldMajority},
@@ -65,7 +65,7 @@ var defects = []struct {
 	// The status leads on.
 	{harness.Defect{
 		Name: "await-apaches-leader", // a node that was down waits for a leader that needs its vote
-		File: here + "handback.go",
+		File: here + "rollback.go",
 		Old:  "case peer.RunsOnHandedBack():",
 		New:  "case false:",
 	}, lossIsLastResort},

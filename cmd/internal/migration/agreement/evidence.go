@@ -170,5 +170,5 @@ func LeaderEvidence(own Log, epoch int32, highWatermark int64, voters []Voter) (
 }
 
 // migratedBetween reports whether the controllers have been replaced between two epochs. An election raises the epoch
-// by one, but a take-over, a hand-back or a restore by at least records.RestoredGap.
+// by one, but a take-over, a rollback or a restore by at least records.RestoredGap.
 func migratedBetween(earlier, later int32) bool { return later-earlier >= records.RestoredGap }

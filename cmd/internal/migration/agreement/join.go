@@ -20,7 +20,7 @@ type Quorum struct {
 	Replaying bool
 }
 
-// Place is the end of a log that other controllers have continued, as in a take-over or a hand-back.
+// Place is the end of a log that other controllers have continued, as in a take-over or a rollback.
 type Place struct {
 	// LastEpoch is the leader epoch of the last batch in the old log.
 	LastEpoch int32 `json:"lastEpoch"`

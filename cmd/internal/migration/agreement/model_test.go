@@ -48,9 +48,9 @@ func simulate(w *world, c *coverage) (e ending) {
 
 // pinnedSeeds have once broken a property. Each has its right ending.
 var pinnedSeeds = map[uint64]string{
-	1026542103: endsWorking, // A node hands back although it was removed, and a voter misses the hand-back.
+	1026542103: endsWorking, // A node hands back although it was removed, and a voter misses the rollback.
 	858862345:  endsByHand,  // A node misses its promotion, and the removal of another voter makes Apache need its vote.
-	858898669:  endsWorking, // A voter misses the hand-back, and an observer has the newest log and the lowest id.
+	858898669:  endsWorking, // A voter misses the rollback, and an observer has the newest log and the lowest id.
 }
 
 func TestPinnedSeedsHaveTheirRightEnding(t *testing.T) {

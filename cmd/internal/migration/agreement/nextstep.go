@@ -1,7 +1,7 @@
 package agreement
 
 // `yakt migrate status` asks what runs at the address of each controller, and tells the operator one thing to do. This
-// file chooses that step, for a take-over by YAKt and for a hand-back to Apache's controllers. Package inspection collects
+// file chooses that step, for a take-over by YAKt and for a rollback to Apache's controllers. Package inspection collects
 // the facts, and has the words for each action.
 
 import "slices"
@@ -17,9 +17,9 @@ const (
 	Waiting Role = "waiting"
 	// RoleYAKt is a node of YAKt that has a log, or is joining a quorum.
 	RoleYAKt Role = "YAKt"
-	// HandingBack is a node that knows of a hand-back, but has not finished its part.
+	// HandingBack is a node that knows of a rollback, but has not finished its part.
 	HandingBack Role = "handing back"
-	// HandedBack is a node that has finished its part of a hand-back, and only reports that.
+	// HandedBack is a node that has finished its part of a rollback, and only reports that.
 	HandedBack Role = "handed back"
 	// Silent is an address at which nothing answers.
 	Silent Role = "no answer"
@@ -63,7 +63,7 @@ type Action int
 const (
 	// StartApache is to start Apache's controller instead of a node that has handed back.
 	StartApache Action = iota
-	// AwaitRollback is to wait for a node that cannot finish its hand-back yet.
+	// AwaitRollback is to wait for a node that cannot finish its rollback yet.
 	AwaitRollback
 	// StartVoter is to start a voter of Apache's quorum, with either program.
 	StartVoter
@@ -83,7 +83,7 @@ const (
 	MountOrReplace
 	// StartNode is to start a node with --take-over.
 	StartNode
-	// ShowRollback is to run Apache's controller again, so that a node learns of the hand-back that it has missed.
+	// ShowRollback is to run Apache's controller again, so that a node learns of the rollback that it has missed.
 	ShowRollback
 	// FollowAdvice is to do what a waiting node says.
 	FollowAdvice
@@ -128,7 +128,7 @@ func rules(all []Controller, active Role) []rule {
 	replace := replaceAction(all, active)
 
 	return []rule{
-		// A hand-back cannot be undone, so it is finished first.
+		// A rollback cannot be undone, so it is finished first.
 		{StartApache, runs(HandedBack)},
 		{AwaitRollback, runs(HandingBack)},
 
@@ -175,13 +175,13 @@ func replaceAction(all []Controller, active Role) Action {
 	return Replace
 }
 
-// shouldShowRollback reports whether this node is the best one to show a hand-back that others have missed.
+// shouldShowRollback reports whether this node is the best one to show a rollback that others have missed.
 func (c Controller) shouldShowRollback(all []Controller) bool {
 	isBetter := func(other Controller) bool { return other.isLikelierVoter(c) && other.hasRollbackThatOthersMissed(all) }
 	return c.hasRollbackThatOthersMissed(all) && !slices.ContainsFunc(all, isBetter)
 }
 
-// isLikelierVoter compares two waiting nodes, because only a voter's directory proves a hand-back. An observer's log may be as
+// isLikelierVoter compares two waiting nodes, because only a voter's directory proves a rollback. An observer's log may be as
 // new as a voter's, and a node with an older log may have missed its own removal.
 func (c Controller) isLikelierVoter(other Controller) bool {
 	if c.VoterInOwnLog != other.VoterInOwnLog {
@@ -194,7 +194,7 @@ func (c Controller) isLikelierVoter(other Controller) bool {
 func (c Controller) log() Log { return Log{Node: c.Node, LastEpoch: c.LastEpoch, End: c.End} }
 
 // hasRollbackThatOthersMissed reports whether this node has handed back and waits to take over again, while another
-// one still runs in the quorum from before. That one learns of the hand-back only from Apache's controller.
+// one still runs in the quorum from before. That one learns of the rollback only from Apache's controller.
 func (c Controller) hasRollbackThatOthersMissed(all []Controller) bool {
 	if c.Runs != Waiting || c.Reason != "" {
 		return false

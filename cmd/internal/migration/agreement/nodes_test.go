@@ -312,7 +312,7 @@ func (w *world) beginRollback(h *host, entry *records.Rollback, voters []Voter) 
 	w.news++
 }
 
-// askPeer lets a node without a leader look for a hand-back that it has missed.
+// askPeer lets a node without a leader look for a rollback that it has missed.
 func (w *world) askPeer(h, peer *host) {
 	var entry *records.Rollback
 	var voters []Voter

@@ -394,7 +394,7 @@ func (w *world) requireLastResort(what string) {
 }
 
 // missedOwnPromotion reports whether Apache's quorum counts a node as a voter that has missed both its promotion and the
-// hand-back. It hands back only once Apache has a leader, which may need its vote if the operator has removed another voter.
+// rollback. It hands back only once Apache has a leader, which may need its vote if the operator has removed another voter.
 func (w *world) missedOwnPromotion(h *host) bool {
 	if h.data.log == nil || h.entry != nil || w.committed == nil {
 		return false

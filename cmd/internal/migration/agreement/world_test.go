@@ -15,7 +15,7 @@ import (
 //
 //	world_test.go     logs, volumes and hosts, and the properties
 //	quorums_test.go   Apache's quorum, YAKt's, and a broker
-//	nodes_test.go     what a node of YAKt does in a take-over and a hand-back
+//	nodes_test.go     what a node of YAKt does in a take-over and a rollback
 //	operator_test.go  an operator who first does anything, and then what the status says
 
 // A record never changes, and stands for the log that ends with it. So equal pointers are equal logs,
@@ -71,7 +71,7 @@ type volume struct {
 
 	data        replica
 	listed      []Voter           // the winner serves once most of them have joined
-	entry       *records.Rollback // the hand-back has begun
+	entry       *records.Rollback // the rollback has begun
 	entryVoters []Voter
 	handedBack  bool
 	apacheRan   bool // since then
@@ -255,7 +255,7 @@ func (w *world) requireNoOldMajority() {
 
 // couldElect reports whether Raft's arithmetic still allows a leader with all committed records: most
 // voters of such a log have their directories. A vote for a winner, or for a directory that is lost,
-// is lost too. A node that has missed the hand-back counts only if it knows both as voters.
+// is lost too. A node that has missed the rollback counts only if it knows both as voters.
 func (w *world) couldElect() bool {
 	free := func(h *host) bool {
 		candidate := w.hosts[h.note.Vote.Node]

@@ -159,7 +159,7 @@ func (f *follower) Begin(cluster string) error {
 	return f.RunningCopy.Begin(cluster)
 }
 
-// Leader implements wire.MetadataLog. It notes the quorum, and takes the defaults of the node's id and address from it.
+// Leader implements wire.MetadataLog. It records the quorum, and takes the defaults of the node's id and address from it.
 func (f *follower) Leader(quorum wire.Quorum) error {
 	f.mu.Lock()
 	// A quorum that has run again, or has elected another leader, may have commits that the earlier leader lacks.

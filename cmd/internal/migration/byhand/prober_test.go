@@ -13,7 +13,7 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-// The TLS handshake and the question each fit into probeTimeout, but not both together.
+// The TLS handshake and the request each fit into probeTimeout, but not both together.
 func TestProberReachesADistantController(t *testing.T) {
 	tier.Gate(t)
 	ca := harness.NewCA(t)

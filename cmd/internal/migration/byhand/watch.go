@@ -127,7 +127,7 @@ func (o *stopOrder) add(found probeResult, now time.Time) {
 	o.leaderLast = found.onlyLeader && (o.unbroken || o.leaderLast)
 }
 
-// probeResult is the result of one question to each voter.
+// probeResult is the result of one request to each voter.
 type probeResult struct {
 	// running counts the voters that accept connections.
 	running int
@@ -135,7 +135,7 @@ type probeResult struct {
 	silentMajority bool
 	// onlyLeader says that the leader runs, and the others cannot elect another one.
 	onlyLeader bool
-	// leaderAnswers says that the leader has answered the question.
+	// leaderAnswers says that the leader has answered the request.
 	leaderAnswers bool
 	// confirmed says that a majority names the leader and its epoch.
 	confirmed bool
@@ -158,7 +158,7 @@ func (p *prober) close() {
 	}
 }
 
-// voterAnswer is the outcome of one question to a voter.
+// voterAnswer is the outcome of one request to a voter.
 type voterAnswer struct {
 	// leader and epoch are what the voter knows, if err is nil. leader is negative if it knows none.
 	leader, epoch int32

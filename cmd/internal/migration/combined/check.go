@@ -19,7 +19,7 @@ import (
 	"yakt/records"
 )
 
-// Kind identifies the questions to a waiting node, on a connection between controllers.
+// Kind identifies the requests to a waiting node, on a connection between controllers.
 const Kind peers.RPC[Operation, Plan] = peers.KindCombined
 
 // A Operation is what the caller wants.
@@ -85,7 +85,7 @@ func countReady(rows []Row) (n int) {
 // allReady reports whether no row has a problem.
 func allReady(rows []Row) bool { return countReady(rows) == len(rows) }
 
-// answer answers the questions of Kind. It returns nil for one that it does not know.
+// answer answers the requests of Kind. It returns nil for one that it does not know.
 func (n *Node) answer(ctx context.Context, q Operation, from raftlog.Sender) *Plan {
 	if q == rehearse {
 		return n.answerPeer(ctx, from)

@@ -99,7 +99,7 @@ func New(s config.Settings, secure *security.Node, logger *slog.Logger) *Node {
 }
 
 // Run returns once the data directory has a log, or a quorum runs that the node can join. Until then it
-// answers the questions of other nodes and of commands at port, and closes that afterwards.
+// answers the requests of other nodes and of commands at port, and closes that afterwards.
 func (n *Node) Run(ctx context.Context, port net.Listener) (takeover.Result, error) {
 	defer n.update(func(s *sharedState) { s.finished = true })
 	result := takeover.Result{Cluster: n.settings.ClusterID, Peers: n.settings.Peers}

@@ -27,7 +27,7 @@ const (
 	describeTimeout = 5 * time.Second
 )
 
-// Ask lets the first server that waits beside combined nodes answer a question, and returns its address.
+// Ask lets the first server that waits beside combined nodes answer a request, and returns its address.
 // The plan is nil if YAKt has taken over already.
 func Ask(ctx context.Context, cluster *client.Client, q Operation) (addr string, p *Plan, err error) {
 	ctx, cancel := minrate.WithTimeout(ctx, cluster.Timeout)

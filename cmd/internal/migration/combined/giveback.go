@@ -151,7 +151,7 @@ func NewCourier(s config.Settings, secure *security.Node, h *migrate.Rollback, l
 	}
 	secure.Users.SetFallbackImage(img) // The combined nodes log in with the credentials in the log.
 
-	directory, _ := records.ParseUUID(h.Directory) // The note was checked when it was read.
+	directory, _ := records.ParseUUID(h.Directory) // The state file was checked when it was read.
 	c := &Courier{
 		requestHandler: newRequestHandler(s.Authorizer, func() *image.Image { return img }),
 		caller:         Caller{Cluster: h.Cluster, Self: voterOf(s, directory), Security: secure},

@@ -99,7 +99,7 @@ func (n *Node) askVoters(ctx context.Context, ofLocalLog []records.Voter) (answe
 	return answered
 }
 
-// knowsLeader reports whether the peer at an address knows a leader of its quorum. One that has missed a hand-back
+// knowsLeader reports whether the peer at an address knows a leader of its quorum. One that has missed a rollback
 // knows none, because a majority has stopped for good.
 func (n *Node) knowsLeader(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, voterTimeout)

@@ -333,7 +333,7 @@ func (n *Node) writeContinuation(old *migrate.Apache, img *image.Image) (firstEp
 		return 0, err
 	}
 
-	// The directory notes whether the old controllers had TLS, authentication or ACLs, which its next start then expects.
+	// The directory records whether the old controllers had TLS, authentication or ACLs, which its next start then expects.
 	if err := datadir.ProtectionOf(img, s.NodeID).Write(migrate.Unfinished(s.DataDir)); err != nil {
 		return 0, err
 	}

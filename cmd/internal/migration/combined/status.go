@@ -82,7 +82,7 @@ func (n *Node) Ready() (waits bool, err error) {
 	return waits, cmp.Or(state.fetchErr, state.rehearsalErr)
 }
 
-// Status returns the answer of this node to takeover.Question, until its log is open.
+// Status returns the answer of this node to takeover.StatusRPC, until its log is open.
 func (n *Node) Status() takeover.Status {
 	state := n.snapshot()
 	status := takeover.Status{

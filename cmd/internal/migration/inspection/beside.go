@@ -59,7 +59,7 @@ func (r *Report) nextBeside() (step string, complete bool) {
 	return r.nextBeforeTakeOver(), false
 }
 
-// adviceOnRegistrations returns further sentences if a hand-back has left registrations behind, and otherwise nothing.
+// adviceOnRegistrations returns further sentences if a rollback has left registrations behind, and otherwise nothing.
 func (r *Report) adviceOnRegistrations() string {
 	if len(r.leftRegistered) == 0 {
 		return ""
@@ -129,7 +129,7 @@ func (r *Report) nextForLostQuorum() (step string, found bool) {
 	return "", false
 }
 
-// nextWhileUnderWay returns the step during a hand-back or a take-over, which only needs time.
+// nextWhileUnderWay returns the step during a rollback or a take-over, which only needs time.
 func (r *Report) nextWhileUnderWay() (step string, found bool) {
 	if _, ok := r.findYAKtNode(agreement.HandingBack); ok {
 		return "Keep YAKt's nodes running until the combined nodes have a leader; see the lines above.", true

@@ -114,7 +114,7 @@ func (s *search) isCombined(ctx context.Context, c *Controller, active takeover.
 }
 
 // markOtherLeaders finds the combined nodes that lead, although a node of YAKt has a later log than theirs. A take-over
-// lets the epoch jump, and a hand-back lets it jump again. So such a leader is from before both, or from a new cluster.
+// lets the epoch jump, and a rollback lets it jump again. So such a leader is from before both, or from a new cluster.
 func (s *search) markOtherLeaders(ctx context.Context) {
 	var yaktEpoch int32
 	var running []*Controller

@@ -42,7 +42,7 @@ func TestNextStep(t *testing.T) {
 	}
 }
 
-// After a hand-back, Apache's controllers name no ids until they have a leader.
+// After a rollback, Apache's controllers name no ids until they have a leader.
 func TestControllersWithoutIDsAreNotACompleteMigration(t *testing.T) {
 	s := &search{found: map[string]*Controller{}}
 	for _, addr := range []string{"a:9093", "b:9093"} {

@@ -170,7 +170,7 @@ func (s *search) findLeader(ctx context.Context) (*client.Quorum, takeover.Role)
 		return quorum, takeover.RoleYAKt
 	}
 
-	// The exception is a node beside combined nodes that has missed the hand-back, after which one of them leads.
+	// The exception is a node beside combined nodes that has missed the rollback, after which one of them leads.
 	quorum = s.describeAt(ctx, takeover.Apache)
 	if quorum != nil && slices.Contains(s.addresses(takeover.Apache), quorum.LeaderAddr) {
 		return quorum, takeover.Apache
@@ -217,7 +217,7 @@ func (s *search) addMembers(r *Report, members []client.Member) {
 // isHeard reports whether a member fetches from the leader, which otherwise does not know its lag.
 func isHeard(member client.Member) bool { return member.Lag >= 0 }
 
-// markFollowers notes which controllers the leader hears from. One id can be a member twice: a controller that has lost
+// markFollowers records which controllers the leader hears from. One id can be a member twice: a controller that has lost
 // its directory is a silent voter under the old directory id, and an observer under the new one.
 func (r *Report) markFollowers(members []client.Member) {
 	for _, member := range members {

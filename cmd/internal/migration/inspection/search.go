@@ -24,7 +24,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/migration/agreement"
-	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/migration/rollback"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/records"
 	"yakt/records/text/escape"
@@ -131,7 +131,7 @@ func (s *search) explainSilence(ctx context.Context) (limit time.Duration, _ err
 // timeout returns the limit of one request. It is requestTimeout, unless --timeout is shorter.
 func (s *search) timeout() time.Duration { return min(requestTimeout, s.cluster.Timeout) }
 
-// add notes that an address belongs to a node id, which may be unknownID, and returns the entry of that address.
+// add records that an address belongs to a node id, which may be unknownID, and returns the entry of that address.
 // The entry is not kept if the address is invalid, like the placeholder for a voter without endpoints.
 func (s *search) add(id int32, addr string) *Controller {
 	s.mu.Lock()
@@ -219,9 +219,9 @@ func (s *search) ask(ctx context.Context, addr string) *Controller {
 }
 
 // askHandedBack corrects the entry of a silent address if a node runs there whose quorum has handed back. Such a node
-// answers only questions about that.
+// answers only requests about that.
 func (s *search) askHandedBack(ctx context.Context, c *Controller) {
-	answer, err := handback.AskNode(ctx, s.cluster, c.Address, handback.State)
+	answer, err := rollback.AskNode(ctx, s.cluster, c.Address, rollback.State)
 	if err != nil || answer.Entry == nil {
 		return
 	}
@@ -239,7 +239,7 @@ func (s *search) askHandedBack(ctx context.Context, c *Controller) {
 	}
 	c.facts.Epoch = last.Last.LeaderEpoch()
 
-	if answer.Self.State == handback.HandedBack {
+	if answer.Self.State == rollback.HandedBack {
 		c.Runs = agreement.HandedBack
 		c.Detail = ""
 	} else {

@@ -1,4 +1,4 @@
-// Package leftovers finds what Apache's controllers will treat differently once they have YAKt's log. A hand-back
+// Package leftovers finds what Apache's controllers will treat differently once they have YAKt's log. A rollback
 // prints that as warnings. There are three such things:
 //
 //   - They ignore the goals of YAKt's balancer, and never remove its throttles.
@@ -19,7 +19,7 @@ import (
 // maxNamed limits the partitions that a warning lists.
 const maxNamed = 10
 
-// Warnings returns the lines that an operator must read before a hand-back, or nil.
+// Warnings returns the lines that an operator must read before a rollback, or nil.
 func Warnings(img *image.Image) []string {
 	lines := report.GoalsLeft(img)
 

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// stateFile is the name of the note in a data directory. The operator deletes it to end the probes early.
+	// stateFile is the name of the state file in a data directory. The operator deletes it to end the probes early.
 	stateFile = "old-controllers.json"
 	// watchPeriod is how long after a migration the node probes the old addresses.
 	watchPeriod = 30 * 24 * time.Hour
@@ -33,7 +33,7 @@ const (
 	slowInterval = 10 * time.Second
 	// quickInterval applies while one runs, so that the warning ends soon after its replacement.
 	quickInterval = time.Second
-	// probeTimeout keeps a machine that is down from delaying a hand-back, whose rehearsal calls Running.
+	// probeTimeout keeps a machine that is down from delaying a rollback, whose rehearsal calls Running.
 	probeTimeout = 4 * time.Second
 )
 
@@ -46,7 +46,7 @@ type storedState struct {
 // Remember writes what a node must know of Apache's controllers to its new data directory: their
 // addresses, and their security. img is the state at the end of their log.
 func Remember(dir string, img *image.Image, node int32) error {
-	// Without a note of their security, the first start would have to replay the log once more.
+	// Without a state file of their security, the first start would have to replay the log once more.
 	if err := datadir.ProtectionOf(img, node).Write(dir); err != nil {
 		return err
 	}
@@ -120,14 +120,14 @@ func (w *Watcher) Found() []string {
 	return *found
 }
 
-// Run probes and warns until ctx ends, or the note in a data directory has expired or is missing.
+// Run probes and warns until ctx ends, or the state file in a data directory has expired or is missing.
 func (w *Watcher) Run(ctx context.Context, dir string, secure *ssl.TLS, logger *slog.Logger) {
 	defer w.found.Store(nil)
 	file := filepath.Join(dir, stateFile)
 
 	var interval time.Duration // The first probe is at once.
 	for sleep.For(ctx, interval) {
-		// The note is read each time, so that deleting it needs no restart.
+		// The state file is read each time, so that deleting it needs no restart.
 		var old storedState
 		if err := migrate.ReadStateFile(file, &old); err != nil {
 			if !errors.Is(err, os.ErrNotExist) {

@@ -7,7 +7,7 @@ import (
 	"yakt/httpapi/health"
 )
 
-// checkGuarantee notes how many topics will be outside the guarantee and why, and how many replicas new topics will get.
+// checkGuarantee records how many topics will be outside the guarantee and why, and how many replicas new topics will get.
 func (r *Report) checkGuarantee() {
 	if r.image == nil {
 		return

@@ -18,7 +18,7 @@ import (
 // maxNamedOwners is the number of topics or brokers that one note names.
 const maxNamedOwners = 10
 
-// checkKafka39Brokers notes that the guarantee does not apply while brokers run Kafka 3.9.
+// checkKafka39Brokers records that the guarantee does not apply while brokers run Kafka 3.9.
 func (r *Report) checkKafka39Brokers() {
 	var ids []string
 	for broker := range r.image.Brokers() {
@@ -33,7 +33,7 @@ func (r *Report) checkKafka39Brokers() {
 	}
 }
 
-// checkKafka39Configs notes the stored configs that a broker of Kafka 4 rejects or ignores.
+// checkKafka39Configs records the stored configs that a broker of Kafka 4 rejects or ignores.
 func (r *Report) checkKafka39Configs() {
 	if r.image == nil {
 		return

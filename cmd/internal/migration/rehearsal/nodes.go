@@ -148,7 +148,7 @@ func (r *Report) checkVoters(ctx context.Context) {
 	r.addTLSWarnings(node)
 }
 
-// addTLSWarnings notes the warnings about the TLS of each listener.
+// addTLSWarnings records the warnings about the TLS of each listener.
 func (r *Report) addTLSWarnings(node *security.Node) {
 	for _, listener := range node.All() {
 		if listener.TLS == nil {

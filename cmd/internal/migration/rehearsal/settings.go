@@ -278,7 +278,7 @@ func (r *Report) checkOldKeysOf(kind resourceKind) {
 	}
 }
 
-// checkDifferences notes what a node will do differently with a file that it accepts.
+// checkDifferences records what a node will do differently with a file that it accepts.
 func (r *Report) checkDifferences() {
 	if !r.hasUsableSettings() {
 		return

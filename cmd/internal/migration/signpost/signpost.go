@@ -27,7 +27,7 @@ import (
 )
 
 const (
-	// followInterval is the time between two questions for the leader.
+	// followInterval is the time between two requests for the leader.
 	followInterval = 500 * time.Millisecond
 	// maxTimePerController limits the wait for one controller, so that one that is down delays the others little.
 	maxTimePerController = 2 * time.Second
@@ -131,7 +131,7 @@ func (r *redirector) recordRedirected(broker int32, from access.Caller) {
 	r.logger.Info("broker redirected", "broker", broker, "host", from.Host)
 }
 
-// reportFollowers notes which redirected brokers the new leader lists as observers. It logs once that all of them are.
+// reportFollowers records which redirected brokers the new leader lists as observers. It logs once that all of them are.
 func (r *redirector) reportFollowers(quorum *client.Quorum) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -74,7 +74,7 @@ func (t *Takeover) recordNoLeader(err error) {
 	})
 }
 
-// findApacheLeader returns Apache's quorum as its leader describes it, and notes that leader's high watermark as
+// findApacheLeader returns Apache's quorum as its leader describes it, and records that leader's high watermark as
 // evidence. It fails if there is no leader, or if its quorum is not the one that this node's log belongs to.
 func (t *Takeover) findApacheLeader(ctx context.Context, f facts) (*client.Quorum, error) {
 	apache := t.apacheClient(f)
@@ -108,7 +108,7 @@ func (t *Takeover) findApacheLeader(ctx context.Context, f facts) (*client.Quoru
 	return quorum, nil
 }
 
-// followLeader redirects brokers to a leader, and notes the addresses of voters that were added, so that they are polled.
+// followLeader redirects brokers to a leader, and records the addresses of voters that were added, so that they are polled.
 func (t *Takeover) followLeader(quorum *client.Quorum) {
 	if leader, ok := quorum.LeaderAt(t.settings.ListenerName); ok {
 		t.signpost.Follow(leader)
@@ -129,7 +129,7 @@ func (t *Takeover) followLeader(quorum *client.Quorum) {
 	})
 }
 
-// rehearse does what `yakt migrate check` does, with the credentials of this node, and notes the result.
+// rehearse does what `yakt migrate check` does, with the credentials of this node, and records the result.
 func (t *Takeover) rehearse(ctx context.Context, quorum *client.Quorum) {
 	t.logger.Info("rehearsing the migration with Apache's quorum (a read-only dry run)", "leader", quorum.Leader)
 	apache := t.apacheClient(t.snapshot())

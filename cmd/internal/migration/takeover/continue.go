@@ -1,7 +1,7 @@
 package takeover
 
 // This file has the steps of the node whose log a majority has voted for. It converts Apache's log to a data directory
-// under a temporary name, stores in its note that it has won, and then gives the directory its real name. After a crash
+// under a temporary name, stores in its state file that it has won, and then gives the directory its real name. After a crash
 // between the last two steps, the next process writes the directory again.
 
 import (

@@ -35,7 +35,7 @@ func (t *Takeover) depose(ctx context.Context) {
 	}
 }
 
-// runsApache asks an address whose role is unknown. A node can win before a busy JVM has answered its first question.
+// runsApache asks an address whose role is unknown. A node can win before a busy JVM has answered its first request.
 func (t *Takeover) runsApache(ctx context.Context, addr string, known peer) bool {
 	if known.status.Role != "" || known.isSelf {
 		return known.status.Role == Apache
@@ -46,7 +46,7 @@ func (t *Takeover) runsApache(ctx context.Context, addr string, known peer) bool
 
 // electionRequest returns the winner's Vote request.
 func electionRequest(f facts) *kmsg.VoteRequest {
-	// The winner's note has the highest epoch that any sealed directory has heard of. A leader's epoch is not above it,
+	// The winner's state file has the highest epoch that any sealed directory has heard of. A leader's epoch is not above it,
 	// because the majority that elected the leader overlaps the sealed one.
 	nextApacheEpoch := f.stored.Epoch + 1
 	candidate := kmsg.VoteRequestTopicPartition{CandidateEpoch: nextApacheEpoch, CandidateID: f.log.Node}

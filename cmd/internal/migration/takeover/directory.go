@@ -1,6 +1,6 @@
 package takeover
 
-// This file reads the directory of a stopped Apache controller: its identity, its log, and the note in which a node
+// This file reads the directory of a stopped Apache controller: its identity, its log, and the state file in which a node
 // keeps its votes during a take-over. A sealed directory has a marker because of which no controller starts on it.
 // GiveBack removes that marker.
 
@@ -42,7 +42,7 @@ type storedState struct {
 
 func statePath(dir string) string { return filepath.Join(dir, migrate.TakeOverFile) }
 
-// readState returns the note of Apache's directory, and its identity. That is nil if the directory is not formatted.
+// readState returns the state file of Apache's directory, and its identity. That is nil if the directory is not formatted.
 func readState(dir string) (n storedState, id *store.Identity, err error) {
 	wasUsed := datadir.Exists(dir, store.MetaFile) || datadir.Exists(dir, store.SealedFile) || hasLog(dir)
 	if !wasUsed {

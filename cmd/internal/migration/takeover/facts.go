@@ -57,10 +57,10 @@ type facts struct {
 	writeErr error
 }
 
-// peer has the last answer from an address, or why there was none. It is zero until the first question has ended.
+// peer has the last answer from an address, or why there was none. It is zero until the first request has ended.
 type peer struct {
 	status Status
-	// failure is the error of the last question. The status is zero then.
+	// failure is the error of the last request. The status is zero then.
 	failure string
 	// isSelf says that the address leads to this node.
 	isSelf bool

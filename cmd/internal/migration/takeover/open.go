@@ -181,7 +181,7 @@ func (t *Takeover) inspectDataDir(phase agreement.Phase) (hasData bool, err erro
 	return true, nil
 }
 
-// checkApacheLog replays Apache's log, and notes in the facts what speaks against continuing it. Such problems keep the
+// checkApacheLog replays Apache's log, and records in the facts what speaks against continuing it. Such problems keep the
 // node waiting, so that it can report them. An error ends the process.
 func (t *Takeover) checkApacheLog(ctx context.Context) error {
 	s := t.settings
@@ -217,7 +217,7 @@ func (t *Takeover) checkApacheLog(ctx context.Context) error {
 		f.mayFetch = mayFetch
 		f.committed = f.committed.Merge(checkpoint)
 
-		// The attempt must rise with each seal, but a directory that was given back has no note. The clock replaces it.
+		// The attempt must rise with each seal, but a directory that was given back has no state file. The clock replaces it.
 		if f.stored.Phase == agreement.Open {
 			f.stored.Attempt = time.Now().UnixMilli()
 		}

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// minPollInterval is the pause between two questions to a controller after any change. It is short because the
+	// minPollInterval is the pause between two requests to a controller after any change. It is short because the
 	// cluster has no active controller while the nodes agree.
 	minPollInterval = 10 * time.Millisecond
 	// maxPollInterval is the pause to which it grows while nothing changes.
@@ -77,8 +77,8 @@ func (t *Takeover) pollNow() {
 
 // poll asks one address for its status until ctx ends, and backs off while the answers stay the same.
 func (t *Takeover) poll(ctx context.Context, addr string, wakeup <-chan struct{}) {
-	// announced is this node's note at the last question that was answered. If the note has changed since, the next
-	// question says so, and the peer asks back at once.
+	// announced is this node's promise at the last request that was answered. If the promise has changed since, the next
+	// request says so, and the peer asks back at once.
 	var announced agreement.Promise
 	interval := minPollInterval
 

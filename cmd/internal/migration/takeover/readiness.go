@@ -20,7 +20,7 @@ func (t *Takeover) Ready() (waits bool, err error) {
 	return !f.finished, t.whyNot(f)
 }
 
-// Status returns the answer of this node to Question, until its log is open.
+// Status returns the answer of this node to StatusRPC, until its log is open.
 func (t *Takeover) Status() Status {
 	f := t.snapshot()
 	status := Status{

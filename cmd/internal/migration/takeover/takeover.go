@@ -10,13 +10,13 @@
 //	takeover.go   the steps of one node
 //	facts.go      what the node knows, and its form for package agreement
 //	open.go       locks, cleans up and checks Apache's directory at the start
-//	directory.go  Apache's directory and the note in it; giving it back
+//	directory.go  Apache's directory and the state file in it; giving it back
 //	continue.go   writes the data directory of the winner
 //	peers.go      polls the other controllers
-//	question.go   what they tell each other
+//	rpc.go        what they tell each other
 //	apache.go     rehearses with Apache's quorum, and redirects brokers to its leader
 //	depose.go     ends the term of a leader that is left in that quorum
-//	evidence.go   notes the high watermarks that others show
+//	evidence.go   records the high watermarks that others show
 //	readiness.go  tells the operator whether to go on
 package takeover
 
@@ -129,7 +129,7 @@ func (t *Takeover) Run(ctx context.Context, port net.Listener) (_ Result, err er
 // Wait returns when the goroutines of Run have ended. A rehearsal can outlast it.
 func (t *Takeover) Wait() { t.background.Wait() }
 
-// markFinished notes that Run returns. The Takeover outlives it, so this also lets go of the image in mayFetch.
+// markFinished records that Run returns. The Takeover outlives it, so this also lets go of the image in mayFetch.
 func (t *Takeover) markFinished() {
 	t.update(func(f *facts) {
 		f.finished = true
@@ -167,7 +167,7 @@ func (t *Takeover) winOrJoin(ctx context.Context) (Result, error) {
 			if hasContinuedLog {
 				return t.result(nil), nil
 			}
-			t.pollNow() // The next question tells each peer that there is news, so it asks back at once.
+			t.pollNow() // The next request tells each peer that there is news, so it asks back at once.
 			continue
 		}
 
@@ -184,7 +184,7 @@ func (t *Takeover) winOrJoin(ctx context.Context) (Result, error) {
 func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) {
 	// The node had won before a crash. The others rely on that, so it can only finish.
 	//
-	// The new directory may get a later first epoch than the note has, because that depends on the clock. The note keeps
+	// The new directory may get a later first epoch than the state file has, because that depends on the clock. The state file keeps
 	// its own, in which no quorum has run. A peer that sees it only checks that it is far above Apache's epochs.
 	if f.stored.Phase == agreement.Won {
 		if err := t.writeDataDir(&f.stored); err != nil {
@@ -222,8 +222,8 @@ func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) 
 
 // enterAgreement seals Apache's directory, so that the node may vote.
 //
-// The note is written first, because after a crash a sealed directory without one would count as having left the
-// agreement. Others see the note last, because they rely on Apache being unable to start here.
+// The state file is written first, because after a crash a sealed directory without one would count as having left the
+// agreement. Others see the state file last, because they rely on Apache being unable to start here.
 func (t *Takeover) enterAgreement(sealed storedState, log agreement.Log) error {
 	if err := migrate.WriteStateFile(statePath(t.settings.ApacheDir), sealed); err != nil {
 		return err
@@ -237,7 +237,7 @@ func (t *Takeover) enterAgreement(sealed storedState, log agreement.Log) error {
 	return nil
 }
 
-// storeState makes a note durable, and only then lets others see it. So no crash takes back a vote that was counted.
+// storeState makes a state file durable, and only then lets others see it. So no crash takes back a vote that was counted.
 func (t *Takeover) storeState(n storedState) error {
 	if err := migrate.WriteStateFile(statePath(t.settings.ApacheDir), n); err != nil {
 		return err

@@ -1,6 +1,6 @@
 package history
 
-// This file decodes who has sent the records of a batch. The active controller notes that beside the batch, in the
+// This file decodes who has sent the records of a batch. The active controller records that beside the batch, in the
 // raft entry, as a JSON list in the order of the records. The type author has the fields that the
 // history reads. One more field, "begin", has the offset at which a transaction begins.
 

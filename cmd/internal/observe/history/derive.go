@@ -108,7 +108,7 @@ func decodeUnit(memory *scratch, entries []entry) (u unit, complete bool) {
 	return u, true
 }
 
-// trackTransaction notes the records that begin or end a transaction, and reports whether one is open after them.
+// trackTransaction records the records that begin or end a transaction, and reports whether one is open after them.
 func (u *unit) trackTransaction(open bool, next []records.Record) (stillOpen bool) {
 	for _, r := range next {
 		switch r.(type) {

@@ -16,7 +16,7 @@ import (
 // askAgain takes the place of an answer's length if this node cannot answer now.
 const askAgain = -1
 
-// Answer is the raftlog.Answerer of Question. Only controllers get events, because these are not filtered by ACLs.
+// Answer is the raftlog.Answerer of RPCKind. Only controllers get events, because these are not filtered by ACLs.
 func (h *History) Answer(ctx context.Context, c net.Conn, from raftlog.Sender) {
 	var request gapRequest
 	if err := binary.Read(c, binary.BigEndian, &request); err != nil {

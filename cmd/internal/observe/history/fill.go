@@ -5,7 +5,7 @@ package history
 //
 // A node asks for the events of a gap one segment at a time, the newest first:
 //
-//	question   from int64 │ to int64 │ the oldest timestamp of interest int64
+//	request   from int64 │ to int64 │ the oldest timestamp of interest int64
 //	answer     length int32; -1: ask again soon │ frames as stored
 //
 // The previous release sends a copy of the frames in full before them. It also accepts an answer without that copy.
@@ -28,7 +28,7 @@ import (
 // RPCKind identifies the request for the events of a gap, on a connection between controllers.
 const RPCKind byte = peers.KindHistory
 
-// gapRequest is the body of Question. Its fields are sent in this order.
+// gapRequest is the body of RPCKind. Its fields are sent in this order.
 type gapRequest struct {
 	// From is the first offset of the gap, and To is the one after its last.
 	From, To int64
@@ -46,7 +46,7 @@ const (
 	maxBackoffAfterFailure = time.Minute
 	// maxBackoff limits that pause when all peers have answered.
 	maxBackoff = time.Hour
-	// oldReleaseInterval is the time between two questions to a release without a history, which logs each of them.
+	// oldReleaseInterval is the time between two requests to a release without a history, which logs each of them.
 	oldReleaseInterval = 10 * time.Minute
 
 	// maxAnswer limits the bytes of an answer, so that a wrong length cannot exhaust the memory.
@@ -182,7 +182,7 @@ func (h *History) awaitNewGap(ctx context.Context, timeout time.Duration) bool {
 type filler struct {
 	history *History
 	others  Peers
-	// refusedAt has, by address, when a peer last showed that it does not know Question.
+	// refusedAt has, by address, when a peer last showed that it does not know RPCKind.
 	refusedAt map[string]time.Time
 }
 
@@ -265,7 +265,7 @@ func (f *filler) fetch(ctx context.Context, addr string, gap span) (*segment, er
 	return seg, nil
 }
 
-// readAnswer reads the answer to Question, and returns the bytes of its frames.
+// readAnswer reads the answer to RPCKind, and returns the bytes of its frames.
 func readAnswer(answer io.Reader) ([]byte, error) {
 	var length int32
 	if err := binary.Read(answer, binary.BigEndian, &length); err != nil {
@@ -280,7 +280,7 @@ func readAnswer(answer io.Reader) ([]byte, error) {
 
 	data := make([]byte, length)
 	if _, err := io.ReadFull(answer, data); err != nil {
-		// The error is not wrapped, because a closed connection would pass for a release that lacks the question.
+		// The error is not wrapped, because a closed connection would pass for a release that lacks the request.
 		return nil, fmt.Errorf("its answer is cut short: %v", err)
 	}
 	return data, nil

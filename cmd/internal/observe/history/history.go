@@ -5,7 +5,7 @@
 //	follow.go      the goroutine that takes batches from that queue, and stores their events
 //	derive.go      turns batches into events; replay.go has the metadata before each record
 //	records.go     the event for each kind of record, with brokers.go, security.go and values.go
-//	partitions.go  notes the changes of partitions, and summary.go makes their events
+//	partitions.go  records the changes of partitions, and summary.go makes their events
 //	authors.go     says who has sent the records of a batch
 //	store.go       the list of segments, and its limits
 //	thin.go        makes room by dropping old changes of ISRs and leaders

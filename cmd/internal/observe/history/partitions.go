@@ -1,6 +1,6 @@
 package history
 
-// This file notes how the records of an operation change partitions. One operation can change a million of them, so
+// This file records how the records of an operation change partitions. One operation can change a million of them, so
 // it avoids allocations. summary.go makes the events from these changes, once all records have been seen.
 
 import (
@@ -27,7 +27,7 @@ type change struct {
 	brokers []int32
 }
 
-// partition notes a record that creates a partition, or replaces one.
+// partition records a record that creates a partition, or replaces one.
 func (op *operation) partition(r *records.Partition) {
 	i, growing := op.rowOfGrowth[r.TopicID]
 	if !growing {
@@ -77,7 +77,7 @@ func asChange(before *image.Partition, r *records.Partition) *records.PartitionC
 	return change
 }
 
-// partitionChange notes a record, if it changes the role of a broker or the replicas, or may lose records.
+// partitionChange records a record, if it changes the role of a broker or the replicas, or may lose records.
 func (op *operation) partitionChange(r *records.PartitionChange) {
 	if op.states == nil {
 		op.reserveChanges(len(op.records) - op.current)

@@ -163,7 +163,7 @@ func (s *replayState) imageAt(offset int64) *image.Image {
 	return s.edit.View()
 }
 
-// forgetPartitions notes a record that may create or delete partitions, so that partitionAt brings the image up to date again.
+// forgetPartitions records a record that may create or delete partitions, so that partitionAt brings the image up to date again.
 func (s *replayState) forgetPartitions() { s.changedPartitions = nil }
 
 // partitionAt returns the name of a topic, and one of its partitions before an offset of the current records. The caller

@@ -23,7 +23,7 @@ import (
 // synctest is earlier, so they never expire.
 const released = "testdata/d1c5545"
 
-// peersOf returns one peer, which gets each connection after the beginning of its question.
+// peersOf returns one peer, which gets each connection after the beginning of its request.
 func peersOf(answer func(net.Conn)) Peers {
 	if answer == nil {
 		return Peers{Addresses: func() []string { return nil }}
@@ -51,7 +51,7 @@ func greeted(c net.Conn) bool {
 		_, err = c.Write(hello)
 	}
 	if err == nil {
-		_, err = c.Read(make([]byte, 16)) // the kind of the question
+		_, err = c.Read(make([]byte, 16)) // the kind of the request
 	}
 	return err == nil
 }

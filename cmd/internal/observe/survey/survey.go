@@ -43,7 +43,7 @@ type Reply struct {
 	Err error
 }
 
-// Ask sends the request to the voter whose id and address a reply has, and notes its answer there.
+// Ask sends the request to the voter whose id and address a reply has, and records its answer there.
 type Ask func(context.Context, *Reply) error
 
 // Survey has the replies of all voters.

@@ -47,7 +47,7 @@ func (n newReplicas) follow(e *entry) {
 	}
 }
 
-// assign notes that a replica of an offline partition gets another directory.
+// assign records that a replica of an offline partition gets another directory.
 func (n newReplicas) assign(move newReplica, leavesLostDirectory bool) {
 	replicas := n[move.partition]
 	i := slices.IndexFunc(replicas, func(replica newReplica) bool { return replica.broker == move.broker })

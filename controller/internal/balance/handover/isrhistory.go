@@ -124,7 +124,7 @@ func (h *ISRHistory) endsHealthyReassignment(before *workplan.Cluster, change *r
 	return allInSync && minimum.Known && len(oldReplicas) >= minimum.Needed
 }
 
-// markUnsettled notes that a member of a partition's ISR was seen to be behind.
+// markUnsettled records that a member of a partition's ISR was seen to be behind.
 func (h *ISRHistory) markUnsettled(at image.PartitionKey, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

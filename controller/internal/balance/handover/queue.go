@@ -108,7 +108,7 @@ func (q *Queue) EndTurn(at image.PartitionKey) {
 	}
 }
 
-// Finish notes that the change of a partition goes to the writer. The evidence stays, because the writer may drop the change.
+// Finish records that the change of a partition goes to the writer. The evidence stays, because the writer may drop the change.
 func (q *Queue) Finish(at image.PartitionKey) {
 	if e := q.entries[at]; e != nil {
 		*e = entry{evidence: e.evidence, checkedAt: e.checkedAt}

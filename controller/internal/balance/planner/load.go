@@ -34,7 +34,7 @@ type loader struct {
 	rackByName map[string]int32
 }
 
-// loadBrokers adds the registered brokers, and notes which of them may receive replicas.
+// loadBrokers adds the registered brokers, and records which of them may receive replicas.
 func (l *loader) loadBrokers() {
 	for _, input := range l.cluster.Brokers {
 		b := l.addBroker(input)

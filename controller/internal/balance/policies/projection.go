@@ -74,7 +74,7 @@ func (h diskHistory) knowsDepartures() bool {
 	return h.seenAt.Sub(h.unknownDepartureAt).Abs() >= DeletionDelay
 }
 
-// noteReplicaCounts notes which brokers have fewer replicas than in the last pass.
+// noteReplicaCounts records which brokers have fewer replicas than in the last pass.
 func (e *Engine) noteReplicaCounts(c *workplan.Cluster) {
 	for b := range c.Image.Brokers() {
 		count, _ := c.Image.NumReplicas(b.ID)

@@ -25,7 +25,7 @@ type lostReplica struct {
 	inSync int
 }
 
-// repair adds a task or an obstacle for each replica on a dead broker that is not moving yet.
+// repair adds a task or a blocker for each replica on a dead broker that is not moving yet.
 func (p *placer) repair(dead int32) {
 	c := p.cluster
 	rooms := map[*target]int64{}

@@ -63,7 +63,7 @@ type futileRelief struct {
 // backsOff reports whether the targets may not get replicas yet. It is false for the zero value.
 func (f futileRelief) backsOff(now time.Time) bool { return now.Sub(f.noticedAt).Abs() < f.backoff }
 
-// NoteFailure notes that the move of a partition to a target is given up for a cause. It may be told so several times.
+// NoteFailure records that the move of a partition to a target is given up for a cause. It may be told so several times.
 func (s *Setbacks) NoteFailure(at image.PartitionKey, target int32, cause string, now time.Time) {
 	if s.whyBacksOff(at, target, now) != "" {
 		return
@@ -100,7 +100,7 @@ func (s *Setbacks) FailedTargets() map[int32]bool {
 	return targets
 }
 
-// noteFutile notes that a relief of a broker has freed too little space, and returns what is remembered of it. It may be
+// noteFutile records that a relief of a broker has freed too little space, and returns what is remembered of it. It may be
 // told so several times.
 func (s *Setbacks) noteFutile(broker int32, relief goals.Relief, now time.Time) futileRelief {
 	earlier := s.futileReliefs[broker]

@@ -58,7 +58,7 @@ func (g *Gate) dueCheck(img *image.Image, b *image.Broker, p *process, now time.
 	}
 
 	for _, id := range repeatingLanes {
-		// Under a mark, another controller has already sent its repeat.
+		// Under a suspension, another controller has already sent its repeat.
 		if l := &p.lanes[id]; l.needsRepeat() && !p.isSuspended() {
 			return &check{lane: l, request: l.request}
 		}
@@ -140,7 +140,7 @@ func (g *Gate) listLogs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLog
 	}
 	p.contact.recordProbe(resp, err, g.tasks.Now())
 
-	// No log is locked, so only the connection of the reserved request was at fault. No mark would ever free that lane.
+	// No log is locked, so only the connection of the reserved request was at fault. No suspension would ever free that lane.
 	if reserved := &p.lanes[reservedLane]; err == nil && reserved.isStuck() && !reserved.awaitsLateAnswer() {
 		reserved.clear()
 	}

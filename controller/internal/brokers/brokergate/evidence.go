@@ -51,7 +51,7 @@ type contact struct {
 
 	// probedAt is when the latest probe ended.
 	probedAt time.Time
-	// awaitsProbe says that the broker may have been sick when this term began, it was fenced or its mark was cleared, and
+	// awaitsProbe says that the broker may have been sick when this term began, it was fenced or its suspension was cleared, and
 	// that no probe has had a result since.
 	awaitsProbe bool
 	// failedProbes counts the probes in a row that have failed.

@@ -5,14 +5,14 @@
 // recovers, even if its sender has closed the connection. So the gate counts a request until the broker has answered it, and
 // withholds others meanwhile. Since it sees all requests, it alone decides whether a broker is out of reach, slow or hung.
 //
-//	gate.go      the Gate, and its record of each broker process
-//	clients.go   the requests, and the lanes that each may take
-//	lane.go      one request at a time, and what ends it
-//	send.go      admits a request, and lets it outlive its caller
-//	errors.go    what the transport's errors show, and what callers are told
-//	checks.go    the gate's own requests: the repeat, the probe and the ping
-//	evidence.go  what all that shows about a broker
-//	marks.go     when the stored mark is set and cleared
+//	gate.go        the Gate, and its record of each broker process
+//	clients.go     the requests, and the lanes that each may take
+//	lane.go        one request at a time, and what ends it
+//	send.go        admits a request, and lets it outlive its caller
+//	errors.go      what the transport's errors show, and what callers are told
+//	checks.go      the gate's own requests: the repeat, the probe and the ping
+//	evidence.go    what all that shows about a broker
+//	suspension.go  when the stored suspension is set and cleared
 //
 // The pings and probes of package liveness do not pass the gate. They touch no disk, and need new connections.
 package brokergate
@@ -93,7 +93,7 @@ func (g *Gate) Start(ctx context.Context) { g.ctx = ctx }
 
 func (g *Gate) isStarted() bool { return g.ctx != nil }
 
-// BeginTerm lets this node query logs and disks. The image must have all marks of earlier terms.
+// BeginTerm lets this node query logs and disks. The image must have all suspensions of earlier terms.
 func (g *Gate) BeginTerm(img *image.Image) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -126,7 +126,7 @@ func (g *Gate) Tick(img *image.Image) {
 	}
 }
 
-// observe makes the records match the registrations and the marks of an image. The caller holds mu.
+// observe makes the records match the registrations and the suspensions of an image. The caller holds mu.
 func (g *Gate) observe(img *image.Image) {
 	for id, p := range g.processes {
 		if _, registered := img.Broker(id); !registered {

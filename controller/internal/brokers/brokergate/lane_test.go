@@ -96,7 +96,7 @@ func TestHangThatEndedBeforeItsMarkDoesNotClearTheNextMark(t *testing.T) {
 
 func TestAbandonedRequestIsClosedAndCannotFreeTheLaneOfAnother(t *testing.T) {
 	for name, abandon := range map[string]func(*world){
-		"the operator": func(w *world) { w.write(suspension.Unmark(1)) },
+		"the operator": func(w *world) { w.write(suspension.Resume(1)) },
 		"a new epoch":  func(w *world) { w.register(1) },
 		"an unregistration": func(w *world) {
 			w.write(&records.UnregisterBroker{BrokerID: 1, BrokerEpoch: w.broker().Epoch})

@@ -94,7 +94,7 @@ func (g *Gate) whyClosed(p *process, id laneID) error {
 // sendingKey is the key under which the context of an attempt has the function behind Sending.
 type sendingKey struct{}
 
-// Sending notes that the request of ctx is about to be written, and returns the context for it and its response.
+// Sending records that the request of ctx is about to be written, and returns the context for it and its response.
 func Sending(ctx context.Context) context.Context {
 	if recordSent, passesGate := ctx.Value(sendingKey{}).(func() context.Context); passesGate {
 		return recordSent()
@@ -206,7 +206,7 @@ func (g *Gate) recordEnd(p *process, l *lane, a *attempt) {
 	case transport.IsUnanswered(a.err) && g.tasks.Now().Sub(a.since) >= rejectionTime:
 		p.recordOverdue(a)
 	default:
-		// The broker has not got the request. That is why a network outage uses up no repeat, and leaves no mark.
+		// The broker has not got the request. That is why a network outage uses up no repeat, and leaves no suspension.
 		l.remove(a)
 	}
 

@@ -139,7 +139,7 @@ func (w *world) markChanges() []records.Record {
 	return w.gate().SuspensionChanges(w.img, func(*image.Broker) (int64, bool) { return w.applied, w.stalled })
 }
 
-// state lists the evidence against broker 1, and whether any mark is stored.
+// state lists the evidence against broker 1, and whether any suspension is stored.
 func (w *world) state() string {
 	e := w.gate().Evidence(w.broker())
 	var words []string
@@ -189,7 +189,7 @@ func (w *world) wantBlocked(want int) {
 	}
 }
 
-// hang lets a disk of broker 1 hang until the mark is stored.
+// hang lets a disk of broker 1 hang until the suspension is stored.
 func (w *world) hang() {
 	w.Helper()
 	w.sick.Set(faults{DiskHangs: true})

@@ -167,7 +167,7 @@ func (m *DiskMonitor) beginRequests(poll DiskPoll) (due []dueBroker) {
 	return due
 }
 
-// ask asks one broker for its disks, and notes the answer.
+// ask asks one broker for its disks, and records the answer.
 func (m *DiskMonitor) ask(collector *Collector, due dueBroker, poll DiskPoll) {
 	now, threshold := poll.Now, poll.Threshold
 	allowance := collector.ReachabilityIn(poll.Image, due.broker.ID).Allowance()

@@ -74,7 +74,7 @@ func wasResized(before, after int64) bool {
 	return percentUsed(larger, smaller) > 0
 }
 
-// addReading notes the usage at a time, and drops the readings that are not in the window before it.
+// addReading records the usage at a time, and drops the readings that are not in the window before it.
 func (d *trackedDisk) addReading(now time.Time, used int64) {
 	if used > d.peak {
 		d.peak = used

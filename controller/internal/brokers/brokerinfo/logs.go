@@ -125,7 +125,7 @@ func (l *openLog) close(answer LogAnswer) {
 	l.closed = true
 }
 
-// closeAsDeleted notes that the log has no records, so no request can tell the epoch of its last one.
+// closeAsDeleted records that the log has no records, so no request can tell the epoch of its last one.
 func (l *openLog) closeAsDeleted() {
 	l.close(LogAnswer{Log: bestlog.Log{End: l.answer.Log.End, MinEpoch: bestlog.NoEpoch, MaxEpoch: l.lastLedEpoch, AllDeleted: true}})
 }

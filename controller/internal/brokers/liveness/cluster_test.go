@@ -111,7 +111,7 @@ func (c *cluster) Append(b records.Batch, _ []byte, done func(error)) {
 	})
 }
 
-// apply commits a batch, and notes which brokers it fences.
+// apply commits a batch, and records which brokers it fences.
 func (c *cluster) apply(batch records.Batch) {
 	c.writer.Apply([]records.Batch{batch})
 	recs, _ := batch.Decode() // A control batch has none.

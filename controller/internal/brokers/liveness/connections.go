@@ -31,8 +31,8 @@ type connection struct {
 	endFetchWait func()
 }
 
-// TrackRequest notes an authorized request that names the epoch of a broker. ctx ends with its connection.
-// The result replaces the callback of the request, and notes the response.
+// TrackRequest records an authorized request that names the epoch of a broker. ctx ends with its connection.
+// The result replaces the callback of the request, and records the response.
 func (t *Tracker) TrackRequest(
 	ctx context.Context, id int32, epoch int64, heartbeat bool, done func(writer.Outcome),
 ) func(writer.Outcome) {
@@ -81,7 +81,7 @@ func (t *Tracker) recordEpochRequest(
 	return conn, wrongGuess
 }
 
-// TrackFetch notes a Fetch with the id of any observer. ctx ends with its connection. The Fetch must not wait for
+// TrackFetch records a Fetch with the id of any observer. ctx ends with its connection. The Fetch must not wait for
 // records beyond the end of wait. Call answered before the response leaves.
 //
 // A Fetch names no broker epoch, so it may come from the next process of a broker. It stops an early fencing, but a

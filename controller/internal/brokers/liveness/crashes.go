@@ -95,7 +95,7 @@ func (t *Tracker) processOf(id int32, epoch int64) *process {
 	return record.process
 }
 
-// probeForCrash starts the probes of a broker that are due, and notes what the earlier ones have shown. It returns
+// probeForCrash starts the probes of a broker that are due, and records what the earlier ones have shown. It returns
 // the evidence while both signs of a crash hold. isNew is true the first time. The caller holds mu.
 func (t *Tracker) probeForCrash(b *image.Broker, now time.Time) (_ *crashEvidence, isNew bool) {
 	// A lack of connections is no sign unless this very process has had one to this node.

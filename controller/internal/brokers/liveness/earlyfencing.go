@@ -249,7 +249,7 @@ func (t *Tracker) wasFencedEarly(b *image.Broker) bool {
 	return epoch != nil && *epoch == b.Epoch
 }
 
-// setFencedEarly notes the broker epoch of a broker's latest early fencing. nil allows another one.
+// setFencedEarly records the broker epoch of a broker's latest early fencing. nil allows another one.
 func (t *Tracker) setFencedEarly(id int32, epoch *int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -75,7 +75,7 @@ func (t *Tracker) fenceExpired(due expiry, now time.Time) {
 	t.queueFencing("BrokerSessionExpiry", f, settled)
 }
 
-// setExpiryFencing notes the fencing for the end of a broker's session, until it has ended or a heartbeat calls it off.
+// setExpiryFencing records the fencing for the end of a broker's session, until it has ended or a heartbeat calls it off.
 func (t *Tracker) setExpiryFencing(f *fencing) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

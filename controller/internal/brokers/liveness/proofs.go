@@ -34,7 +34,7 @@ const (
 	proofTimeout = 200 * time.Millisecond
 )
 
-// askForProofs notes a crash, and answers all waiting Fetches. Their brokers then send the next ones, so the proofs
+// askForProofs records a crash, and answers all waiting Fetches. Their brokers then send the next ones, so the proofs
 // take one round trip. The caller holds mu.
 func (t *Tracker) askForProofs(crash moment) {
 	t.lastCrash = crash

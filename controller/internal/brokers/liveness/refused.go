@@ -34,7 +34,7 @@ type refusedBroker struct {
 	epoch int64
 }
 
-// Refuse notes that a broker at a host was shut out. It logs that too, unless the broker is in the list with a
+// Refuse records that a broker at a host was shut out. It logs that too, unless the broker is in the list with a
 // refusal that still counts.
 func (t *Tracker) Refuse(id int32, host string, refusal *plan.Refusal) {
 	reason := refusalReason(refusal)

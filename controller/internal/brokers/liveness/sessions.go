@@ -89,7 +89,7 @@ func (t *Tracker) sessionValid(s *session, now time.Time) bool {
 	return s.begun() && now.Sub(s.lastContact) < t.cfg.SessionTimeout
 }
 
-// Heartbeat notes a heartbeat of a registered broker from an address. ctx ends with its connection.
+// Heartbeat records a heartbeat of a registered broker from an address. ctx ends with its connection.
 // The call comes before the writer's queue, so a long queue does not fence a broker.
 //
 // The result is true while an operation holds the broker (see Hold). The writer must then answer the heartbeat.
@@ -140,7 +140,7 @@ func (t *Tracker) Heartbeat(
 	return t.brokers[b.ID].holds > 0
 }
 
-// Hold notes a heartbeat that may change the state of a broker. Until it has ended, all heartbeats of the broker go
+// Hold records a heartbeat that may change the state of a broker. Until it has ended, all heartbeats of the broker go
 // through the writer, so that none overtakes it. The result replaces the callback of the operation.
 //
 // A broker sends no heartbeat before it has the response to the last one. When a thousand brokers return at once, an
@@ -169,7 +169,7 @@ func (t *Tracker) isFenced(id int32) bool {
 	return registered && b.Fenced
 }
 
-// releaseHold notes that a heartbeat which Hold has counted has ended. waiting is the session that it keeps, or nil.
+// releaseHold records that a heartbeat which Hold has counted has ended. waiting is the session that it keeps, or nil.
 func (t *Tracker) releaseHold(id int32, waiting *session) {
 	t.mu.Lock()
 	if waiting != nil {

@@ -130,7 +130,7 @@ func (e *Extent) add(batch records.Batch) error {
 	return nil
 }
 
-// trackTransaction notes the transaction that a record begins or ends, if any. key is the type of the record.
+// trackTransaction records the transaction that a record begins or ends, if any. key is the type of the record.
 func (e *Extent) trackTransaction(offset int64, key records.Key) error {
 	switch key {
 	case records.KeyBeginTransaction:

@@ -76,7 +76,7 @@ type Answer struct {
 	NoLog bool
 }
 
-// SetLog notes that the broker has described its log.
+// SetLog records that the broker has described its log.
 func (a *Answer) SetLog(log Log) {
 	a.log = log
 	a.described = true
@@ -128,7 +128,7 @@ const (
 	flagPartial  = 'n'
 )
 
-// Add notes whether all logs were compared for the election in a record. Records must come in their order.
+// Add records whether all logs were compared for the election in a record. Records must come in their order.
 func (all *Marks) Add(record int, complete bool) {
 	for len(*all) < record {
 		*all = append(*all, flagOther)

@@ -2,7 +2,7 @@
 // are unanswered (docs/design/broker-liveness.md#one-gate-for-all-queries-to-a-broker). Without that, each new active
 // controller would block two more request handlers.
 //
-// Package brokergate sets and clears the marks. They are configs beside the balancer's goals, which brokers, Apache's
+// Package brokergate sets and clears the suspensions. They are configs beside the balancer's goals, which brokers, Apache's
 // controller and older releases keep and ignore:
 //
 //	key     yakt.balance.policy.suspended.BROKER
@@ -19,10 +19,10 @@ import (
 	"yakt/records/collections"
 )
 
-// Epochs has the broker epoch of each stored mark, by broker id.
+// Epochs has the broker epoch of each stored suspension, by broker id.
 type Epochs map[int32]int64
 
-// Read returns the marks in an image, including those of processes that are no longer registered.
+// Read returns the suspensions in an image, including those of processes that are no longer registered.
 func Read(img *image.Image) Epochs {
 	var marks map[int32]int64
 	for key, value := range img.Configs(image.ConfigBroker, ownstate.Resource) {
@@ -39,19 +39,19 @@ func Read(img *image.Image) Epochs {
 	return marks
 }
 
-// Covers reports whether the registered process of a broker is marked.
+// Covers reports whether the registered process of a broker is suspended.
 func (m Epochs) Covers(b *image.Broker) bool {
 	epoch, marked := m[b.ID]
 	return marked && epoch == b.Epoch
 }
 
-// Suspend returns the record that marks the registered process of a broker.
+// Suspend returns the record that suspends the registered process of a broker.
 func Suspend(b *image.Broker) *records.Config {
 	return record(b.ID, new(strconv.FormatInt(b.Epoch, 10)))
 }
 
-// Unmark returns the record that clears the mark of a broker.
-func Unmark(broker int32) *records.Config { return record(broker, nil) }
+// Resume returns the record that clears the suspension of a broker.
+func Resume(broker int32) *records.Config { return record(broker, nil) }
 
 func record(broker int32, value *string) *records.Config {
 	return ownstate.Record(ownstate.SuspensionPrefix+strconv.Itoa(int(broker)), value)

@@ -96,7 +96,7 @@ type Reply struct {
 	Truncate *Position
 }
 
-// Fetch takes the Fetch of a voter that knows this term, and whose log ends at a position. It notes the voter's
+// Fetch takes the Fetch of a voter that knows this term, and whose log ends at a position. It records the voter's
 // progress, and returns the answer.
 func (t *Term) Fetch(id int32, at Position) Reply {
 	v := t.voters[id]
@@ -156,7 +156,7 @@ func (t *Term) NextConfirmationOffset() int64 {
 	return t.confirmBeyond
 }
 
-// BrokerCalled notes a request of a voter's broker. A broker finds the controller among the voters of its
+// BrokerCalled records a request of a voter's broker. A broker finds the controller among the voters of its
 // log, so that shows that the node obeys the retirement. A call before the voter has fetched from this term
 // shows nothing.
 func (t *Term) BrokerCalled(id int32) {
@@ -165,7 +165,7 @@ func (t *Term) BrokerCalled(id int32) {
 	}
 }
 
-// Overdue notes that each broker has had the time to call. If one has not, the term asks for another
+// Overdue records that each broker has had the time to call. If one has not, the term asks for another
 // confirmation. A voter that does not fetch that falls behind a majority, and can no longer be elected.
 func (t *Term) Overdue() {
 	confirmationStored := t.NextConfirmationOffset() == 0 && t.Stored()

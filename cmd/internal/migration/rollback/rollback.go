@@ -1,10 +1,10 @@
-// Package handback hands a running quorum back to Apache's controllers.
+// Package rollback hands a running quorum back to Apache's controllers.
 //
 // The leader first rehearses on all nodes. It then commits one last entry, which names Apache's voters, and after which
 // YAKt commits nothing. Each node that learns of that entry closes its log, and writes a directory on which Apache's
 // controller can start. See docs/design/migration.md#a-last-entry-starts-the-rollback.
 //
-//	question.go  what the command and the nodes ask each other
+//	rpc.go       what the command and the nodes ask each other
 //	command.go   the command: it finds the leader, and asks it to rehearse and to commit
 //	await.go     the command then waits for each node
 //	running.go   a node with a log: it answers, and the leader commits the last entry
@@ -15,7 +15,7 @@
 //
 // Combined nodes get no directories, but the entry's batch; see package combined. raftlog commits the entry,
 // and raftlog/migrate has the steps on disk.
-package handback
+package rollback
 
 import (
 	"errors"
@@ -32,7 +32,7 @@ import (
 // even of a node that is down.
 const Feature = "yakt.hand.back"
 
-// Begun returns the hand-back that has begun on a node, or nil.
+// Begun returns the rollback that has begun on a node, or nil.
 func Begun(s config.Settings) (*migrate.Rollback, error) {
 	steps, err := migrate.ReadRollback(s.DataDir, apacheDir(s))
 	if steps != nil && steps.Node != s.NodeID {
@@ -42,7 +42,7 @@ func Begun(s config.Settings) (*migrate.Rollback, error) {
 	return steps, err
 }
 
-// Retire clears the sealed data directory of a hand-back after which Apache has run, so that the node may take over
+// Retire clears the sealed data directory of a rollback after which Apache has run, so that the node may take over
 // again. It leaves any other directory as it is.
 func Retire(dataDir, apacheDir string) error {
 	steps, err := migrate.ReadRollback(dataDir, apacheDir)

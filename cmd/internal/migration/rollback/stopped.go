@@ -1,4 +1,4 @@
-package handback
+package rollback
 
 // Once a quorum has committed its last entry, each node closes its log. This file has what the process does from then
 // on. It writes the directory for Apache's controller, and retries if that fails. It keeps running and reports its
@@ -40,15 +40,15 @@ type Stopped struct {
 	logger    *slog.Logger
 	// state is what the node reports to others. It is never nil after NewStopped.
 	state atomic.Pointer[Node]
-	// leftToDo has the steps that remain for the operator after a hand-back to combined nodes.
+	// leftToDo has the steps that remain for the operator after a rollback to combined nodes.
 	leftToDo []string
 }
 
-// NewStopped makes a first attempt to finish a hand-back.
+// NewStopped makes a first attempt to finish a rollback.
 func NewStopped(steps *migrate.Rollback, logger *slog.Logger) *Stopped {
 	s := &Stopped{steps: steps, lastEntry: records.ParseRollback(steps.Entry), logger: logger}
 
-	// Combined nodes get the end of the log over the network, so that hand-back finishes in Run, once they lead.
+	// Combined nodes get the end of the log over the network, so that rollback finishes in Run, once they lead.
 	if steps.Combined && !steps.Done {
 		s.state.Store(&Node{ID: steps.Node, State: Unfinished})
 		return s
@@ -107,7 +107,7 @@ func (closedError) Unwrap() error { return net.ErrClosed }
 // belong to it.
 func (s *Stopped) ApacheHasRun() bool { return s.steps.ApacheHasRun() }
 
-// Run finishes the hand-back. It returns when Apache's controller needs this node's ports, or ctx ends.
+// Run finishes the rollback. It returns when Apache's controller needs this node's ports, or ctx ends.
 // courier brings the end of the log to combined nodes, and is nil unless the entry is for them.
 func (s *Stopped) Run(ctx context.Context, courier *combined.Courier) {
 	toCombinedNodes := courier != nil
@@ -145,7 +145,7 @@ func (s *Stopped) recordNoLeader(err error) {
 // Voters returns Apache's controllers.
 func (s *Stopped) Voters() []records.Voter { return s.lastEntry.Last.KRaftVoters().Voters }
 
-// Answerer returns the handler of Kind, which answers each question with the node's state and the last entry. Call it
+// Answerer returns the handler of Kind, which answers each request with the node's state and the last entry. Call it
 // before Run, which changes the steps that it reads.
 func (s *Stopped) Answerer() raftlog.Answerer {
 	entry := s.steps.Entry

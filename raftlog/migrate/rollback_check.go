@@ -1,6 +1,6 @@
 package migrate
 
-// This file rehearses a hand-back (see Rollback) on a running node. Once the quorum has committed its last entry, YAKt
+// This file rehearses a rollback (see Rollback) on a running node. Once the quorum has committed its last entry, YAKt
 // commits nothing more, and there is no undo. So all that could keep the node from writing the directory of Apache's
 // controller is checked before: whose log is there, the permissions, the lock and the free space.
 
@@ -12,7 +12,7 @@ import (
 	"yakt/raftlog/store"
 )
 
-// Beside the size of the log, a hand-back asks for a reserve of free space, which has two parts.
+// Beside the size of the log, a rollback asks for a reserve of free space, which has two parts.
 const (
 	// spareFraction divides the size of the log, and gives the part of the reserve that grows with it.
 	spareFraction = 8
@@ -111,7 +111,7 @@ func (h *Rollback) nearestExistingDir() string {
 	}
 }
 
-// checkApacheDir refuses a directory whose log may not be replaced. A hand-back deletes that log, so it must be one of
+// checkApacheDir refuses a directory whose log may not be replaced. A rollback deletes that log, so it must be one of
 // Apache Kafka with this cluster id and node id. It returns the epoch of that log, or 0 if there is none.
 //
 // Finish calls it too, because a node that was down has missed the rehearsal.
@@ -161,7 +161,7 @@ func (h *Rollback) apacheEpoch() (int32, error) {
 	}
 
 	// Strimzi deletes that file before each start. A damaged log counts as far as it is intact. But a failed read may hide
-	// a newer epoch, and the hand-back would then delete records that exist nowhere else.
+	// a newer epoch, and the rollback would then delete records that exist nowhere else.
 	if err := existing.scanLog(); isIOError(err) && !isMissing(err) {
 		return 0, err
 	}

@@ -1,4 +1,4 @@
-package handback
+package rollback
 
 // Before a quorum hands its log back to Apache's controllers, each node checks that it could write Apache's directory,
 // and that Apache's controller would start as this node with the same properties. This file has that check. It also
@@ -27,11 +27,11 @@ const (
 	// readBytes is how much of the log one read asks for.
 	readBytes = 1 << 20
 	// firstWithVoters is the first metadata.version of Kafka 3.9. Older releases know no voters in the log (KIP-853),
-	// which each hand-back writes.
+	// which each rollback writes.
 	firstWithVoters records.MetadataVersion = 21
 )
 
-// checkSelf rehearses the hand-back on this node.
+// checkSelf rehearses the rollback on this node.
 func (m *Member) checkSelf(ctx context.Context) Node {
 	m.checking.Lock()
 	defer m.checking.Unlock()

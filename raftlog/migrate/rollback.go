@@ -1,10 +1,10 @@
 package migrate
 
-// In a hand-back, a running quorum of YAKt gives its log back to Apache's controllers
+// In a rollback, a running quorum of YAKt gives its log back to Apache's controllers
 // (docs/design/migration.md#a-last-entry-starts-the-rollback). It commits one last entry, which names the new voters
 // and their first epoch. Each node then writes its own log into the directory of the Apache controller that replaces
-// it. This file has the state of that work on one node, its beginning and its end. handbackfinish.go has the steps on
-// disk, and handbackcheck.go rehearses them.
+// it. This file has the state of that work on one node, its beginning and its end. rollback_finish.go has the steps on
+// disk, and rollback_check.go rehearses them.
 
 import (
 	"crypto/sha256"
@@ -27,21 +27,21 @@ const (
 	// stageFolder is the folder in Apache's directory that has its new files, until they have moved up.
 	stageFolder = ".yakt-back"
 
-	// TakeOverFile is the note of --take-over in Apache's directory.
+	// TakeOverFile is the state file of --take-over in Apache's directory.
 	TakeOverFile = "take-over.json"
 	// InnerFolder has YAKt's files inside Apache's directory, which is the only place that is sure to
 	// be writable and on the same volume.
 	InnerFolder = "yakt"
 )
 
-// Rollback is the part of one node in the hand-back of a running quorum. It is stored as a note (see notes.go) in
+// Rollback is the part of one node in the rollback of a running quorum. It is stored as a state file (see statefile.go) in
 // the data directory, and each step can be interrupted and repeated:
 //
-//  1. Begin writes the note. No node starts on the data directory from then on.
-//  2. Finish writes the log into a folder inside Apache's directory, and notes that.
+//  1. Begin writes the state file. No node starts on the data directory from then on.
+//  2. Finish writes the log into a folder inside Apache's directory, and records that.
 //  3. It seals the data directory.
-//  4. It replaces Apache's old log, meta.properties last, and notes that.
-//  5. Clear removes the data directory's files after Apache has run, the note last.
+//  4. It replaces Apache's old log, meta.properties last, and records that.
+//  5. Clear removes the data directory's files after Apache has run, the state file last.
 //
 // Combined nodes, which are broker and controller in one process, have the log already. So for them Finish only seals.
 // The caller waits with that until Apache leads.
@@ -56,7 +56,7 @@ type Rollback struct {
 	Entry []byte `json:"entry"`
 	// ApacheDir is the directory on which Apache's controller will start.
 	ApacheDir string `json:"apacheDir"`
-	// InPlace says that ApacheDir was also the data directory. The note is then in its InnerFolder, and YAKt's files
+	// InPlace says that ApacheDir was also the data directory. The state file is then in its InnerFolder, and YAKt's files
 	// move there.
 	InPlace bool `json:"inPlace"`
 	// Staged says that step 2 is done: Apache's new files are complete, or it needs none.
@@ -76,11 +76,11 @@ type Rollback struct {
 	EpochInLog bool `json:"epochInLog,omitempty"`
 
 	fs vfs.FS
-	// stateDir is the directory with the note: the data directory, or its InnerFolder if InPlace is set.
+	// stateDir is the directory with the state file: the data directory, or its InnerFolder if InPlace is set.
 	stateDir string
 }
 
-// NewRollback returns the hand-back of a running node, and changes nothing. Without apacheDir, the
+// NewRollback returns the rollback of a running node, and changes nothing. Without apacheDir, the
 // data directory becomes Apache's.
 func NewRollback(dataDir, apacheDir string, id store.Identity) *Rollback {
 	return newRollback(vfs.Default, absolute(dataDir), absoluteOrEmpty(apacheDir), id)
@@ -113,7 +113,7 @@ func absoluteOrEmpty(dir string) string {
 	return absolute(dir)
 }
 
-// ReadRollback returns the hand-back that has begun in a data directory, or nil. apacheDir is where
+// ReadRollback returns the rollback that has begun in a data directory, or nil. apacheDir is where
 // the settings expect Apache's directory at present, or empty.
 func ReadRollback(dataDir, apacheDir string) (*Rollback, error) {
 	return readRollback(vfs.Default, absolute(dataDir), absoluteOrEmpty(apacheDir))
@@ -129,13 +129,13 @@ func readRollback(fs vfs.FS, dataDir, apacheDir string) (*Rollback, error) {
 		return nil, err
 	}
 
-	// The note has the path of Apache's directory from the time when it was written. The present path is better.
+	// The state file has the path of Apache's directory from the time when it was written. The present path is better.
 	inInnerFolder := stateDir != dataDir
 	switch {
 	case h.InPlace:
 		h.ApacheDir = fs.PathDir(stateDir)
 	case inInnerFolder && resolved(h.ApacheDir) != resolved(dataDir):
-		// The folder is the data directory of another node, whose hand-back has nothing to do with dataDir.
+		// The folder is the data directory of another node, whose rollback has nothing to do with dataDir.
 		return nil, nil
 	case apacheDir != "":
 		h.ApacheDir = apacheDir
@@ -143,16 +143,16 @@ func readRollback(fs vfs.FS, dataDir, apacheDir string) (*Rollback, error) {
 	return h, nil
 }
 
-// findRollbackFile returns the directory with the note of a hand-back: the data directory, or else its InnerFolder.
+// findRollbackFile returns the directory with the state file of a rollback: the data directory, or else its InnerFolder.
 func findRollbackFile(fs vfs.FS, dataDir string) (stateDir string, found bool) {
-	// In the data directory itself, only a note that is certainly missing counts as none. After any other error, the
+	// In the data directory itself, only a state file that is certainly missing counts as none. After any other error, the
 	// attempt to read it reports the problem.
 	if _, err := fs.Stat(fs.PathJoin(dataDir, rollbackFile)); !isMissing(err) {
 		return dataDir, true
 	}
 
 	// The inner folder's name may also be that of an unrelated file, or of another user's folder. Any other error may
-	// hide a note, and must not let the node start on a log that it has handed back.
+	// hide a state file, and must not let the node start on a log that it has handed back.
 	inner := fs.PathJoin(dataDir, InnerFolder)
 	_, err := fs.Stat(fs.PathJoin(inner, rollbackFile))
 	isUnrelated := errors.Is(err, syscall.ENOTDIR) || errors.Is(err, os.ErrPermission)
@@ -162,7 +162,7 @@ func findRollbackFile(fs vfs.FS, dataDir string) (stateDir string, found bool) {
 	return inner, true
 }
 
-// readRollbackFile reads the note in a directory. It checks the directory id and the last entry, so that other methods
+// readRollbackFile reads the state file in a directory. It checks the directory id and the last entry, so that other methods
 // can parse them without a check.
 func readRollbackFile(fs vfs.FS, stateDir string) (*Rollback, error) {
 	path := fs.PathJoin(stateDir, rollbackFile)
@@ -192,7 +192,7 @@ func ApacheDirectoryID(of records.UUID) records.UUID {
 
 // apacheIdentity returns the content of Apache's new meta.properties.
 func (h *Rollback) apacheIdentity() store.Identity {
-	own, _ := records.ParseUUID(h.Directory) // It comes from a valid id, or from a note that has been checked.
+	own, _ := records.ParseUUID(h.Directory) // It comes from a valid id, or from a state file that has been checked.
 	return store.Identity{Cluster: h.Cluster, Node: h.Node, Directory: ApacheDirectoryID(own)}
 }
 
@@ -204,7 +204,7 @@ func (h *Rollback) dataDir() string {
 	return h.stateDir
 }
 
-// updateStateFile stores a change in the note, and only then makes it in h. So after a failed write, a retry in the same
+// updateStateFile stores a change in the state file, and only then makes it in h. So after a failed write, a retry in the same
 // process does not skip a step that the disk knows nothing of.
 func (h *Rollback) updateStateFile(change func(next *Rollback)) error {
 	next := *h
@@ -216,7 +216,7 @@ func (h *Rollback) updateStateFile(change func(next *Rollback)) error {
 	return nil
 }
 
-// Begin notes that the quorum has committed its last entry. The node may still run.
+// Begin records that the quorum has committed its last entry. The node may still run.
 func (h *Rollback) Begin(last *records.Rollback) error {
 	// Combined nodes have directories of their own. So none is written here, and the data directory stays as it is.
 	if h.Combined {
@@ -234,7 +234,7 @@ func (h *Rollback) Begin(last *records.Rollback) error {
 // Log reads Apache's directory without a lock, so that its controller can start at any moment.
 func (h *Rollback) Log() (*Apache, error) { return readApache(h.fs, h.ApacheDir) }
 
-// ApacheHasRun reports whether Apache's controller has started on its directory since the hand-back.
+// ApacheHasRun reports whether Apache's controller has started on its directory since the rollback.
 // It takes no lock, so it cannot disturb such a start.
 func (h *Rollback) ApacheHasRun() bool {
 	// With combined nodes, the caller only finishes once they lead.
@@ -253,7 +253,7 @@ func (h *Rollback) ApacheHasRun() bool {
 	}
 
 	// Those files may be from before the migration. They are newer if the directory has been given to another cluster
-	// after the hand-back, or if it has reached the epoch in which Apache's new quorum starts.
+	// after the rollback, or if it has reached the epoch in which Apache's new quorum starts.
 	epoch, _ := h.apacheEpoch() // It is 0 after an error.
 	reused := h.Done && id.Cluster != h.Cluster
 	return reused || epoch >= records.ParseRollback(h.Entry).Epoch
@@ -278,7 +278,7 @@ func (h *Rollback) Clear() error {
 	return errors.Join(err, lock.Close())
 }
 
-// removeNodeFiles removes all that the node has written, and leaves the files of the operator. The note goes last, so
+// removeNodeFiles removes all that the node has written, and leaves the files of the operator. The state file goes last, so
 // that no node starts on the rest after an interruption, and Clear can be repeated.
 func (h *Rollback) removeNodeFiles() error {
 	names, err := h.fs.List(h.stateDir)
@@ -293,7 +293,7 @@ func (h *Rollback) removeNodeFiles() error {
 	return removeNames(h.fs, h.stateDir, []string{rollbackFile + tmpSuffix, rollbackFile})
 }
 
-// nodeFileNames has the fixed names in a data directory, apart from the note of the hand-back. docs/design/formats.md
+// nodeFileNames has the fixed names in a data directory, apart from the state file of the rollback. docs/design/formats.md
 // describes them under "A node's directory" and "The seal".
 var nodeFileNames = []string{
 	store.MetaFile, store.DatabaseDir, store.MetadataDir,

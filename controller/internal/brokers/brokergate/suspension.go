@@ -13,13 +13,13 @@ import (
 	"yakt/records"
 )
 
-// suspensionCache keeps the marks of the latest image, because reading them scans all of the controller's own configs.
+// suspensionCache keeps the suspensions of the latest image, because reading them scans all of the controller's own configs.
 type suspensionCache struct {
 	img    *image.Image
 	epochs suspension.Epochs
 }
 
-// read returns the marks of an image. The caller must not change them.
+// read returns the suspensions of an image. The caller must not change them.
 func (c *suspensionCache) read(img *image.Image) suspension.Epochs {
 	if c.img != img {
 		*c = suspensionCache{img: img, epochs: suspension.Read(img)}
@@ -27,13 +27,13 @@ func (c *suspensionCache) read(img *image.Image) suspension.Epochs {
 	return c.epochs
 }
 
-// suspensionState is what the gate knows about the mark of one process.
+// suspensionState is what the gate knows about the suspension of one process.
 type suspensionState struct {
-	// stored says that the metadata has the mark.
+	// stored says that the metadata has the suspension.
 	stored bool
-	// hangEnded says that there has been such a sign. It can come before the mark is committed.
+	// hangEnded says that there has been such a sign. It can come before the suspension is committed.
 	hangEnded bool
-	// stalledAt is the metadata offset at which the marked broker was seen to stall, or nil.
+	// stalledAt is the metadata offset at which the suspended broker was seen to stall, or nil.
 	stalledAt *int64
 }
 
@@ -41,7 +41,7 @@ func (p *process) isSuspended() bool {
 	return p.suspension.stored || p.anyRepeatingLane((*lane).isExhausted)
 }
 
-// observeSuspension records whether the metadata has the mark.
+// observeSuspension records whether the metadata has the suspension.
 func (p *process) observeSuspension(stored, active bool) {
 	switch {
 	case stored:
@@ -53,14 +53,14 @@ func (p *process) observeSuspension(stored, active bool) {
 		// The operator may be wrong, so the broker counts as healthy only after another probe.
 		p.contact = contact{awaitsProbe: true, answers: p.contact.answers}
 	case !active:
-		p.suspension = suspensionState{} // The next mark is another controller's, and is about a later hang.
+		p.suspension = suspensionState{} // The next suspension is another controller's, and is about a later hang.
 	}
 }
 
 // MetadataProgress returns the last offset that a broker has applied, and whether it is stalled there.
 type MetadataProgress func(*image.Broker) (offset int64, stalled bool)
 
-// SuspensionChanges returns the records that set and clear marks, so that an image matches the gate's evidence. The active controller
+// SuspensionChanges returns the records that set and clear suspensions, so that an image matches the gate's evidence. The active controller
 // calls it at each tick, unless it is still writing the last result.
 func (g *Gate) SuspensionChanges(img *image.Image, progress MetadataProgress) (recs []records.Record) {
 	g.mu.Lock()
@@ -71,7 +71,7 @@ func (g *Gate) SuspensionChanges(img *image.Image, progress MetadataProgress) (r
 		b, registered := img.Broker(id)
 		if !registered || !marks.Covers(b) || g.hasRecovered(b, progress) {
 			g.cfg.Logger.Info("resuming the queries to a broker", "broker", id)
-			recs = append(recs, suspension.Unmark(id))
+			recs = append(recs, suspension.Resume(id))
 		}
 	}
 
@@ -87,7 +87,7 @@ func (g *Gate) SuspensionChanges(img *image.Image, progress MetadataProgress) (r
 	return recs
 }
 
-// hasRecovered follows the metadata of a marked broker, and reports whether its hang has ended.
+// hasRecovered follows the metadata of a suspended broker, and reports whether its hang has ended.
 func (g *Gate) hasRecovered(b *image.Broker, progress MetadataProgress) bool {
 	offset, stalled := progress(b) // It may call Evidence, so mu must not be held.
 

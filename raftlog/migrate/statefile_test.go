@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Without its note of a take-over or a rollback, a node could form a second quorum.
+// Without its state file of a take-over or a rollback, a node could form a second quorum.
 func TestOnlyADamagedNoteWithoutPromisesMayBeMovedAway(t *testing.T) {
 	for name, want := range map[string]string{
 		TakeOverFile:  "do not remove it",

@@ -49,7 +49,7 @@ func (h *Rollback) Finish() error {
 
 // finishForCombined is Finish after the combined nodes have got the log over the network. It only seals.
 func (h *Rollback) finishForCombined() error {
-	// The note comes first. Until it says Done, a restarted node must open its log to bring it to the combined nodes,
+	// The state file comes first. Until it says Done, a restarted node must open its log to bring it to the combined nodes,
 	// which a seal would prevent.
 	if !h.Done {
 		if err := h.recordDone(); err != nil {
@@ -89,7 +89,7 @@ func (h *Rollback) finishLocked(kafkaUser owner) error {
 	return h.recordDone()
 }
 
-// recordDone sets Done, in the note and in h.
+// recordDone sets Done, in the state file and in h.
 func (h *Rollback) recordDone() error {
 	return h.updateStateFile(func(next *Rollback) { next.Done = true })
 }
@@ -97,7 +97,7 @@ func (h *Rollback) recordDone() error {
 // stageDir returns the path of the folder with Apache's new files.
 func (h *Rollback) stageDir() string { return h.fs.PathJoin(h.ApacheDir, stageFolder) }
 
-// stage writes Apache's new files into stageDir, and notes that they are complete.
+// stage writes Apache's new files into stageDir, and records that they are complete.
 func (h *Rollback) stage(kafkaUser owner) (err error) {
 	last := records.ParseRollback(h.Entry)
 	existingEpoch, err := h.checkApacheDir()
@@ -232,7 +232,7 @@ func (h *Rollback) sealDataDir() error {
 	return h.moveNodeFilesToInnerFolder()
 }
 
-// moveNodeFilesToInnerFolder moves the files of a sealed data directory into the folder with the note. The marker of
+// moveNodeFilesToInnerFolder moves the files of a sealed data directory into the folder with the state file. The marker of
 // the seal stays where it is, and the folder gets one of its own, so nothing can start on either level.
 func (h *Rollback) moveNodeFilesToInnerFolder() error {
 	if err := writeText(h.fs, h.fs.PathJoin(h.stateDir, store.MetaFile), sealMarker); err != nil {
@@ -269,7 +269,7 @@ func (h *Rollback) install() error {
 		}
 	}
 
-	// The staged files are also missing if the volume is not mounted. That must not count as a finished hand-back.
+	// The staged files are also missing if the volume is not mounted. That must not count as a finished rollback.
 	id, err := store.ReadIdentity(h.fs, h.ApacheDir)
 	isInstalled := err == nil && id.Cluster == h.Cluster && id.Node == h.Node
 	if !isInstalled {

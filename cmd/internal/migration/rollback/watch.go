@@ -1,4 +1,4 @@
-package handback
+package rollback
 
 // A quorum hands its log back to Apache's controllers by committing one last entry. The nodes that know of that entry
 // stop raft, so a node that was down or cut off may never get it by replication. Such a node cannot commit anything
@@ -29,7 +29,7 @@ import (
 )
 
 const (
-	// watchInterval is the time without a leader after which a node asks, and between its questions.
+	// watchInterval is the time without a leader after which a node asks, and between its requests.
 	watchInterval = time.Second
 	// preVoteVersion is the first version of Vote with a pre-vote (KIP-996).
 	preVoteVersion = 2
@@ -44,7 +44,7 @@ func (m *Member) watch(ctx context.Context) bool {
 	defer asking.Wait()
 	defer cancel()
 
-	// inFlight has the addresses that are being asked. A slow peer gets no second question, and delays no other.
+	// inFlight has the addresses that are being asked. A slow peer gets no second request, and delays no other.
 	var inFlight sync.Map
 	for {
 		for _, addr := range m.peersToAsk() {
@@ -68,7 +68,7 @@ func (m *Member) watch(ctx context.Context) bool {
 	}
 }
 
-// peersToAsk returns the addresses that may know of a hand-back. There are none while this node has a leader.
+// peersToAsk returns the addresses that may know of a rollback. There are none while this node has a leader.
 func (m *Member) peersToAsk() []string {
 	addrs := m.log.Load().MissedPeers(watchInterval)
 	if len(addrs) == 0 {
@@ -78,7 +78,7 @@ func (m *Member) peersToAsk() []string {
 	addrs = append(addrs, m.settings.ControllerAddrs()...) // Those in the log may be old.
 
 	// Beside is set if this node runs beside combined nodes, which are both broker and controller. They lead after a
-	// hand-back.
+	// rollback.
 	if m.settings.Beside != nil {
 		addrs = append(addrs, m.settings.Beside.Servers...)
 	}
@@ -95,7 +95,7 @@ func (m *Member) askPeer(ctx context.Context, addr string) {
 		return
 	}
 
-	// The peer may be left from an earlier hand-back. Such an entry must not end the log of this quorum.
+	// The peer may be left from an earlier rollback. Such an entry must not end the log of this quorum.
 	if !m.isVoterIn(last) && !m.isForCombined(last) {
 		m.logger.Warn("a peer belongs to a quorum of Apache's controllers that does not include this node", "peer", addr,
 			"advice", "if the cluster was rolled back to Apache, stop this node and run `yakt migrate seal DIR`")
@@ -135,7 +135,7 @@ func (m *Member) isForCombined(last *records.Rollback) bool {
 	_, epoch := log.Leader()
 	isListed := func(v records.Voter) bool { return last.Lists(v.ID) }
 	listsNodeOfYAKt := slices.ContainsFunc(log.LatestVoters(), isListed)
-	// Each migration lets the epoch jump, so an entry from an earlier hand-back is not this far above the node's epoch.
+	// Each migration lets the epoch jump, so an entry from an earlier rollback is not this far above the node's epoch.
 	isLaterMigration := last.Epoch-epoch >= records.RestoredGap
 	return !listsNodeOfYAKt && isLaterMigration
 }

@@ -55,7 +55,7 @@ func TestLateAnswerAtAStandbyDoesNotClearALaterMark(t *testing.T) {
 func TestOnlyASignOfRecoveryClearsTheMark(t *testing.T) {
 	for name, sign := range map[string]func(*world){
 		"a new epoch":  func(w *world) { w.register(1) },
-		"the operator": func(w *world) { w.write(suspension.Unmark(1)) },
+		"the operator": func(w *world) { w.write(suspension.Resume(1)) },
 		"metadata resumes": func(w *world) {
 			w.stalled = true
 			w.wantStates(time.Minute, "suspended+marked")
@@ -92,7 +92,7 @@ func TestMistakenOperatorDoesNotMakeAHungBrokerHealthy(t *testing.T) {
 			w.ask(w.gate().Routine(), onSickDisk)
 			w.wantStateAfter(time.Minute, "hung+marked")
 
-			w.write(suspension.Unmark(1))
+			w.write(suspension.Resume(1))
 			w.wantStates(time.Minute, "hung pending hung hung+marked")
 			w.wantBlocked(4)
 		})

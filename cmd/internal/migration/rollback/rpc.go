@@ -1,6 +1,6 @@
-package handback
+package rollback
 
-// This file has the one RPC of a hand-back to Apache's controllers. The command `yakt migrate out` sends it to the
+// This file has the one RPC of a rollback to Apache's controllers. The command `yakt migrate out` sends it to the
 // leader, and the leader to the other voters. It is part of YAKt's own protocol between controllers. Both ends may run
 // different releases, so its number, its strings and its JSON names must stay.
 
@@ -15,27 +15,27 @@ import (
 	"yakt/records"
 )
 
-// Kind is the RPC that carries all questions about a hand-back.
+// Kind is the RPC that carries all requests about a rollback.
 const Kind peers.RPC[Operation, Answer] = peers.KindRollback
 
 // A Operation is what the caller wants.
 type Operation string
 
-// The questions. A node that knows of the last entry answers each one like State.
+// The requests. A node that knows of the last entry answers each one like State.
 const (
 	// State asks how far a node is. Any authenticated caller may ask that.
 	State Operation = "state"
 	// checkNode is the leader's question whether a voter could hand back.
 	checkNode Operation = "check"
-	// checkNodeBeside is checkNode for a hand-back to combined nodes, in which the voter writes no directory.
+	// checkNodeBeside is checkNode for a rollback to combined nodes, in which the voter writes no directory.
 	checkNodeBeside Operation = "beside"
-	// Rehearse is an operator's question to the leader whether all nodes could hand back.
+	// Rehearse is an operator's request to the leader whether all nodes could hand back.
 	Rehearse Operation = "rehearse"
 	// Commit is Rehearse, with the order to commit the last entry if all nodes are ready.
 	Commit Operation = "commit"
 )
 
-// Answer answers a Question.
+// Answer answers an Operation.
 type Answer struct {
 	// Self is the node that answers.
 	Self Node `json:"self"`
@@ -61,7 +61,7 @@ type Plan struct {
 	Nodes []Node `json:"nodes"`
 	// Combined are the combined nodes, if they take the log instead of controllers on the hosts of YAKt's voters.
 	Combined []Node `json:"combinedNodes,omitempty"`
-	// Problems are the reasons against a hand-back that concern the whole cluster. Each Node has its own.
+	// Problems are the reasons against a rollback that concern the whole cluster. Each Node has its own.
 	Problems []string `json:"problems,omitempty"`
 	// Notes are for the operator to read, and prevent nothing.
 	Notes []string `json:"notes,omitempty"`
@@ -69,7 +69,7 @@ type Plan struct {
 	MayLoseRecords bool `json:"mayLoseRecords,omitempty"`
 }
 
-// Ready reports whether nothing prevents the hand-back.
+// Ready reports whether nothing prevents the rollback.
 func (p *Plan) Ready() bool {
 	for _, node := range slices.Concat(p.Nodes, p.Combined) {
 		if len(node.Problems) > 0 {
@@ -104,11 +104,11 @@ func (n Node) Address() string {
 
 // The states of a Node.
 const (
-	// Running means that the node knows of no hand-back, and has not checked itself.
+	// Running means that the node knows of no rollback, and has not checked itself.
 	Running = "running"
 	// Ready means that the node could hand back.
 	Ready = "ready"
-	// NotReady means that the node has problems that prevent a hand-back.
+	// NotReady means that the node has problems that prevent a rollback.
 	NotReady = "not ready"
 	// Down means that the node does not answer.
 	Down = "down"
@@ -120,7 +120,7 @@ const (
 	Apache = "Apache"
 )
 
-// errOlder means that a node does not know the question.
+// errOlder means that a node does not know the request.
 var errOlder = errors.New("the node does not accept rollback requests, because it runs an older release of YAKt, " +
 	"is shutting down, or has not finished its take-over; check its release and its log")
 

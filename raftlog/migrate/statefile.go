@@ -1,7 +1,7 @@
 package migrate
 
-// A note is a small JSON file in which a node or a command keeps some state for a later process, such as how far a
-// migration has got. This file reads and writes the frame that all notes share. docs/design/formats.md lists the notes.
+// A state file is a small JSON file in which a node or a command keeps some state for a later process, such as how far a
+// migration has got. This file reads and writes the frame that all state files share. docs/design/formats.md lists the state files.
 
 import (
 	"encoding/json"
@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// stateFileVersion is the version of all notes.
+	// stateFileVersion is the version of all state files.
 	stateFileVersion = 1
-	// maxStateFileBytes limits how much of a note is read into memory.
+	// maxStateFileBytes limits how much of a state file is read into memory.
 	maxStateFileBytes = 1 << 20
 )
 
@@ -52,7 +52,7 @@ func readStateFile(fs vfs.FS, path string, value any) error {
 	decoder := json.NewDecoder(io.LimitReader(file, maxStateFileBytes))
 	err = decoder.Decode(&stored)
 	if isIOError(err) {
-		return err // The note may be intact, so the operator must not be told to remove it.
+		return err // The state file may be intact, so the operator must not be told to remove it.
 	}
 	if err != nil {
 		return fmt.Errorf("%s is damaged: %w; %s", path, err, adviceOnDamagedStateFile(fs.PathBase(path)))
@@ -64,9 +64,9 @@ func readStateFile(fs vfs.FS, path string, value any) error {
 	return nil
 }
 
-// adviceOnDamagedStateFile says what to do about the damaged note with a file name. No backup of YAKt contains a note.
+// adviceOnDamagedStateFile says what to do about the damaged state file with a file name. No backup of YAKt contains a state file.
 //
-// The notes of a take-over and a rollback record what the node has promised to the other controllers. Without the note,
+// The state files of a take-over and a rollback record what the node has promised to the other controllers. Without the state file,
 // or with an older one, the node could break that promise, and a second quorum could form.
 func adviceOnDamagedStateFile(name string) string {
 	switch name {

@@ -1,7 +1,7 @@
-package handback
+package rollback
 
-// This file has the part of a running node in a hand-back to Apache's controllers. Each node answers questions about
-// it. The leader commits the last entry, after which YAKt commits nothing. A node that learns of that commit notes it
+// This file has the part of a running node in a rollback to Apache's controllers. Each node answers requests about
+// it. The leader commits the last entry, after which YAKt commits nothing. A node that learns of that commit records it
 // in its data directory, and stops serving.
 
 import (
@@ -33,14 +33,14 @@ const dialTimeout = 4 * time.Second
 // majorityAdvice ends each message about a missing leader.
 const majorityAdvice = "check that a majority of the controllers is running"
 
-// Member is the part of a running node in a hand-back.
+// Member is the part of a running node in a rollback.
 type Member struct {
 	settings   config.Settings
 	security   *security.Node
 	controller *controller.Controller
 	logger     *slog.Logger
 
-	// log is the node's log. It is nil until Run, but questions can arrive earlier.
+	// log is the node's log. It is nil until Run, but requests can arrive earlier.
 	log atomic.Pointer[raftlog.Log]
 	// lastEntry is the quorum's last entry. It is nil until that is known to be committed.
 	lastEntry atomic.Pointer[records.Rollback]
@@ -65,7 +65,7 @@ func (m *Member) Committed(last *records.Rollback) {
 	}
 }
 
-// Run returns true once the quorum has handed back, and the data directory has a note of that. The
+// Run returns true once the quorum has handed back, and the data directory has a state file of that. The
 // node must then stop, and continue as Stopped. It returns false if ctx ends first.
 func (m *Member) Run(ctx context.Context, log *raftlog.Log) bool {
 	m.log.Store(log)
@@ -107,7 +107,7 @@ func (m *Member) diskSteps() *migrate.Rollback {
 // Answerer returns the handler of Kind.
 func (m *Member) Answerer() raftlog.Answerer { return Kind.Handler(m.answer) }
 
-// answer checks the caller's permission, and does what a question asks.
+// answer checks the caller's permission, and does what a request asks.
 func (m *Member) answer(ctx context.Context, q Operation, from raftlog.Sender) *Answer {
 	a := &Answer{Self: Node{ID: m.settings.NodeID, State: Running}}
 	if last := m.lastEntry.Load(); last != nil {
@@ -132,7 +132,7 @@ func (m *Member) answer(ctx context.Context, q Operation, from raftlog.Sender) *
 	case q == checkNode:
 		a.Self = m.checkSelf(ctx)
 	case q == checkNodeBeside:
-		a.Self.State = Ready // The node writes no directory, so it is enough that its release knows the question.
+		a.Self.State = Ready // The node writes no directory, so it is enough that its release knows the request.
 	case q == Rehearse || q == Commit:
 		m.lead(ctx, q, a)
 	default:
@@ -218,7 +218,7 @@ func apacheVoters(voters []records.Voter, img *image.Image) (all []records.Voter
 	return all
 }
 
-// ask asks a peer as a member of this quorum. The dial has a shorter timeout than the whole question.
+// ask asks a peer as a member of this quorum. The dial has a shorter timeout than the whole request.
 func (m *Member) ask(ctx context.Context, addr string, q Operation) (Answer, error) {
 	ctx, cancel := minrate.WithTimeout(ctx, peers.Timeout)
 	defer cancel()

@@ -1,8 +1,8 @@
-package handback
+package rollback
 
-// A hand-back to Apache's controllers cannot be undone, so the leader rehearses it first. This file has that rehearsal.
+// A rollback to Apache's controllers cannot be undone, so the leader rehearses it first. This file has that rehearsal.
 // It lets each voter check itself, and adds what concerns the whole cluster. The result is a Plan, in which a problem
-// prevents the hand-back, and a note only informs the operator.
+// prevents the rollback, and a note only informs the operator.
 
 import (
 	"context"

@@ -4,7 +4,7 @@ package migration
 // rehearses that on all nodes. With --yes it then commits a last entry, after which the log takes no more changes
 // (docs/design/migration.md#a-last-entry-starts-the-rollback). Each node then writes the directory on which Apache's
 // controller will start. If the cluster has come from combined nodes, which are broker and controller in one process,
-// those get the log back instead. Package handback does the work. This file starts it, waits, and prints the outcome.
+// those get the log back instead. Package rollback does the work. This file starts it, waits, and prints the outcome.
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/connect/client"
-	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/migration/rollback"
 	"yakt/records"
 )
 
@@ -43,7 +43,7 @@ func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error
 
 // askQuorum lets the quorum rehearse, and with --yes hand back.
 func (c *Out) askQuorum(ctx context.Context, cluster *client.Client, screen io.Writer) (cli.Result, error) {
-	answer, err := handback.Start(ctx, cluster, c.Yes)
+	answer, err := rollback.Start(ctx, cluster, c.Yes)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (c *Out) hasFlagsForStoppedNode() bool {
 }
 
 // awaitRollback waits until the nodes have done their part. answer has the quorum's last entry, and may lack a plan.
-func awaitRollback(ctx context.Context, cluster *client.Client, answer handback.Answer) (cli.Result, error) {
+func awaitRollback(ctx context.Context, cluster *client.Client, answer rollback.Answer) (cli.Result, error) {
 	lastEntry := records.ParseRollback(answer.Entry)
 	result := handedBackLive{Epoch: lastEntry.Epoch, End: lastEntry.Last.EndOffset()}
 	if answer.Plan != nil {
@@ -80,7 +80,7 @@ func awaitRollback(ctx context.Context, cluster *client.Client, answer handback.
 	// The entry lists the next voters. If the node that has answered is not among them, they are the combined nodes.
 	result.Combined = !lastEntry.Lists(answer.Self.ID)
 	if result.Combined {
-		notes, err := handback.AwaitCombined(ctx, cluster)
+		notes, err := rollback.AwaitCombined(ctx, cluster)
 		if err != nil {
 			return nil, err
 		}
@@ -88,16 +88,16 @@ func awaitRollback(ctx context.Context, cluster *client.Client, answer handback.
 		return result, nil
 	}
 
-	nodes, err := handback.Await(ctx, cluster, lastEntry, answer.Plan)
+	nodes, err := rollback.Await(ctx, cluster, lastEntry, answer.Plan)
 	result.Nodes = nodes
 	return result, err
 }
 
 // rehearsedOut is the result of Out with --server, if nothing has changed.
 type rehearsedOut struct {
-	// Ready says that nothing prevents the hand-back.
+	// Ready says that nothing prevents the rollback.
 	Ready bool `json:"ready"`
-	*handback.Plan
+	*rollback.Plan
 }
 
 func (r rehearsedOut) Text(w io.Writer) {
@@ -136,7 +136,7 @@ type handedBackLive struct {
 	// Kafka is the oldest release that can read the log. It is empty if this run has seen no rehearsal.
 	Kafka string `json:"oldestKafka,omitempty"`
 	// Nodes says how far each of YAKt's nodes has come. It is empty if Combined is set.
-	Nodes []handback.Node `json:"nodes"`
+	Nodes []rollback.Node `json:"nodes"`
 	// Notes has the rehearsal's remarks about the whole cluster.
 	Notes []string `json:"notes,omitempty"`
 	// Combined says that the combined nodes have the log, and lead.
@@ -159,7 +159,7 @@ func (h handedBackLive) Text(w io.Writer) {
 
 // printNextStep says how to start Apache's controller on the nodes that have handed back.
 func (h handedBackLive) printNextStep(w io.Writer) {
-	done := slices.DeleteFunc(slices.Clone(h.Nodes), func(n handback.Node) bool { return n.State != handback.HandedBack })
+	done := slices.DeleteFunc(slices.Clone(h.Nodes), func(n rollback.Node) bool { return n.State != rollback.HandedBack })
 	if len(done) == 0 {
 		return
 	}
@@ -188,7 +188,7 @@ func (h handedBackLive) printNextStep(w io.Writer) {
 }
 
 // strimziPods returns the pods of those nodes that Strimzi runs.
-func strimziPods(nodes []handback.Node) []config.Pod {
+func strimziPods(nodes []rollback.Node) []config.Pod {
 	var pods []config.Pod
 	for _, n := range nodes {
 		if pod, isPod := config.StrimziPod(n.Address()); isPod {
@@ -199,7 +199,7 @@ func strimziPods(nodes []handback.Node) []config.Pod {
 }
 
 // writeNodes prints a table of nodes, and below it their problems and notes.
-func writeNodes(w io.Writer, nodes []handback.Node) {
+func writeNodes(w io.Writer, nodes []rollback.Node) {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "ID\tENDPOINT\tSTATE\tAPACHE'S DIRECTORY")
 	for _, n := range nodes {

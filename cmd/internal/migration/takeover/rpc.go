@@ -87,7 +87,7 @@ func (c *Combined) Addresses() []string {
 	return addrs
 }
 
-// Answer returns the handler of Question. It calls changed if the caller has news. An unauthenticated caller gets
+// Answer returns the handler of StatusRPC. It calls changed if the caller has news. An unauthenticated caller gets
 // no answer.
 func Answer(status func() Status, changed func()) raftlog.Answerer {
 	return StatusRPC.Handler(func(_ context.Context, hasNews bool, from raftlog.Sender) *Status {

@@ -1,4 +1,4 @@
-package handback
+package rollback
 
 // This file has the second half of `yakt migrate out` for a running quorum. The quorum has committed its last entry, and
 // each node now hands back by itself. The command only watches, and tells the operator when Apache can go on.
@@ -98,7 +98,7 @@ func pollNode(ctx context.Context, cluster *client.Client, voter records.Voter, 
 	case err == nil && answer.Self.ID == voter.ID:
 		return answer.Self
 	case previous.State != "" && ctx.Err() != nil:
-		// The command's own timeout has ended the question, which says nothing about the node.
+		// The command's own timeout has ended the request, which says nothing about the node.
 		return previous
 	}
 	return Node{State: Down, Notes: []string{

@@ -196,7 +196,7 @@ func TestFailedHandBackCanBeRetried(t *testing.T) {
 	}
 }
 
-// TestFailedSealBesideCombinedNodesIsRepeated has a disk that fills up between the note and the seal.
+// TestFailedSealBesideCombinedNodesIsRepeated has a disk that fills up between the state file and the seal.
 func TestFailedSealBesideCombinedNodesIsRepeated(t *testing.T) {
 	l := layouts()["beside"]
 	disk := l.prepare(t)

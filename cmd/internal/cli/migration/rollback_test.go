@@ -5,18 +5,18 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/migration/rollback"
 )
 
 func TestHandBackNamesTheNextStepOfItsPlatform(t *testing.T) {
 	// Node 2 has not handed back yet, so Apache's controller would refuse its directory.
 	pages := func(host string) string {
-		var nodes []handback.Node
-		for i, state := range []string{handback.HandedBack, "", handback.HandedBack} {
-			nodes = append(nodes, handback.Node{Endpoint: fmt.Sprintf("CONTROLLER://pool-%d.%s:9090", i+1, host), State: state})
+		var nodes []rollback.Node
+		for i, state := range []string{rollback.HandedBack, "", rollback.HandedBack} {
+			nodes = append(nodes, rollback.Node{Endpoint: fmt.Sprintf("CONTROLLER://pool-%d.%s:9090", i+1, host), State: state})
 		}
 		var text strings.Builder
-		rehearsedOut{Ready: true, Plan: &handback.Plan{Nodes: nodes}}.Text(&text)
+		rehearsedOut{Ready: true, Plan: &rollback.Plan{Nodes: nodes}}.Text(&text)
 		handedBackLive{Kafka: "4.2", Nodes: nodes}.Text(&text)
 		return text.String()
 	}
@@ -37,7 +37,7 @@ func TestHandBackNamesTheNextStepOfItsPlatform(t *testing.T) {
 func TestRehearsalEndsWithTheWarningIfRecordsMayBeLost(t *testing.T) {
 	for _, mayLose := range []bool{false, true} {
 		var page strings.Builder
-		rehearsedOut{Ready: true, Plan: &handback.Plan{MayLoseRecords: mayLose}}.Text(&page)
+		rehearsedOut{Ready: true, Plan: &rollback.Plan{MayLoseRecords: mayLose}}.Text(&page)
 
 		lines := strings.Split(strings.TrimSpace(page.String()), "\n")
 		if strings.HasPrefix(lines[len(lines)-1], "WARNING") != mayLose {

@@ -1,8 +1,8 @@
-package handback
+package rollback
 
 // This file has the first half of `yakt migrate out` for a running quorum. The command finds the leader, and asks it to
-// rehearse a hand-back to Apache's controllers. With --yes it then asks it to commit the last entry of YAKt's log.
-// Both questions are safe to repeat, because a node that knows of that entry only shows it.
+// rehearse a rollback to Apache's controllers. With --yes it then asks it to commit the last entry of YAKt's log.
+// Both requests are safe to repeat, because a node that knows of that entry only shows it.
 
 import (
 	"cmp"
@@ -25,13 +25,13 @@ const (
 	// downTimeout is how long a node may not answer before it counts as down. Each node closes its port
 	// for a moment when it hands back.
 	downTimeout = 5 * time.Second
-	// rehearsalTimeout limits one question to the leader, which waits for its slowest peer.
+	// rehearsalTimeout limits one request to the leader, which waits for its slowest peer.
 	rehearsalTimeout = 15 * time.Second
 )
 
 var errApache = errors.New("this is one of Apache's controllers; specify a YAKt node")
 
-// Start rehearses a hand-back at the leader, and with commit ends the log if all nodes are ready. The
+// Start rehearses a rollback at the leader, and with commit ends the log if all nodes are ready. The
 // answer has the last entry, or else a plan.
 func Start(ctx context.Context, cluster *client.Client, commit bool) (Answer, error) {
 	answer, err := askLeader(ctx, cluster, Rehearse)
@@ -47,7 +47,7 @@ func Start(ctx context.Context, cluster *client.Client, commit bool) (Answer, er
 	return answer, nil
 }
 
-// withAdvice names the flag that can end an error of the first question, if there is one.
+// withAdvice names the flag that can end an error of the first request, if there is one.
 func withAdvice(err error, cluster *client.Client) error {
 	handshakeRefused := errors.Is(err, os.ErrInvalid)
 	if handshakeRefused && !cluster.HasConfig {
@@ -75,8 +75,8 @@ func commitPlan(ctx context.Context, cluster *client.Client, rehearsed *Plan) (A
 	return answer, err
 }
 
-// checkNoLaterQuorum refuses the answer of a node that is left from an earlier hand-back, while YAKt has taken over again.
-// The command would otherwise report a hand-back although YAKt leads. After a last entry that is current, none of the
+// checkNoLaterQuorum refuses the answer of a node that is left from an earlier rollback, while YAKt has taken over again.
+// The command would otherwise report a rollback although YAKt leads. After a last entry that is current, none of the
 // voters in it can rehearse as a leader.
 func checkNoLaterQuorum(ctx context.Context, cluster *client.Client, answer Answer) error {
 	ctx, cancel := context.WithTimeout(ctx, downTimeout)
