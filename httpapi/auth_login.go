@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/access"
+	"yakt/records/sleep"
 )
 
 // Logins checks the credentials of the requests on one connection. A function is nil if the
@@ -152,10 +153,7 @@ func (s *Server) authenticate(r *http.Request, logins *Logins) (string, error) {
 	}
 
 	s.config.Logger.Warn("authentication failed", "peer", r.RemoteAddr, "err", wrong.Err)
-	select {
-	case <-time.After(refusalDelay):
-	case <-ctx.Done():
-	}
+	sleep.For(ctx, refusalDelay)
 	reason := strings.TrimPrefix(wrong.Error(), "authentication failed: ")
 	return "", unauthorized("Authentication failed: " + reason + ". " + logins.advice())
 }

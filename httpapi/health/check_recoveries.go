@@ -8,9 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/records/text/printed"
 )
 
 // startupTimeoutKey is the controller's setting that limits the wait for required replicas.
@@ -111,7 +114,7 @@ func (c *cluster) explainRecovery(p *partition, r recovery) string {
 	}
 
 	text := fmt.Sprintf("No replica is known to have all acknowledged records. Unclean recovery %s, to compare the logs: %s.",
-		describeWait(r), joined(clauses, "and"))
+		describeWait(r), english.WordSeries(clauses, "and"))
 	if len(r.Required) > 0 {
 		text += " The controller tracks restarts and departures from ISRs by broker, so it cannot tell whether " + nameAny(kindBroker, r.Required) +
 			" was last in sync in this partition. If so, it may have the only copy of some records."
@@ -234,7 +237,7 @@ func (c *cluster) explainDueElection() string {
 	report := c.active.Recoveries
 	if report != nil && report.Total > len(report.Partitions) {
 		return "An eligible leader is running. Unclean recovery is comparing the replicas' logs of " +
-			counted(report.Total, "partition") + " (too many to list)."
+			printed.Amount(report.Total, "partition") + " (too many to list)."
 	}
 	return "An eligible leader is running, but has not been elected yet."
 }
@@ -311,7 +314,7 @@ func (c *cluster) checkLogsUnchecked(checks *checkList) {
 		for id, reason := range byNode(c.unaskableBrokers()) {
 			found.addNode(kindBroker, id, fmt.Sprintf("%.500s", reason))
 		}
-		summary := "The logs of " + counted(found.total, "broker") + " cannot be compared" + effect
+		summary := "The logs of " + printed.Amount(found.total, "broker") + " cannot be compared" + effect
 		checks.add(code, Note, found, summary, newRemedy(AllowSizes, noNode))
 	}
 }

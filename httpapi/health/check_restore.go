@@ -7,8 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/records/text/printed"
 )
 
 const (
@@ -95,7 +98,7 @@ func (c *cluster) checkRestoreWaits(checks *checkList) {
 		return true
 	})
 
-	summary := "After a restore, " + counted(found.total, "partition") + " " + plural(found.total, "is", "are") +
+	summary := "After a restore, " + printed.Amount(found.total, "partition") + " " + english.PluralWord(found.total, "is", "are") +
 		" offline until the logs of the replicas show which one has all records."
 	checks.add("RESTORE_AWAITS_LOGS", Failure, found, summary, fix.withHint(c.restoreHint(fix)))
 }
@@ -111,7 +114,7 @@ func (c *cluster) restoreHint(fix remedy) string {
 			`with Describe and Read on all topics; see "Connect the controllers to the brokers" in docs/operate/security.md.`)
 	}
 	if waits.MayHaveMoved > 0 {
-		sentences = append(sentences, "Empty logs suggest that "+counted(waits.MayHaveMoved, "partition")+" may have moved. "+
+		sentences = append(sentences, "Empty logs suggest that "+printed.Amount(waits.MayHaveMoved, "partition")+" may have moved. "+
 			"If any broker has a folder *-stray of such a partition, copy that folder as in "+restoreGuide+". "+
 			"For the others, `yakt elect --restored --include-empty` previews the election.")
 	}

@@ -8,7 +8,11 @@ package health
 //     new replica may be empty. If it were elected, the other replicas would truncate their logs to match it, so no
 //     election relies on it. See docs/design/elections.md#a-replica-in-a-new-directory-cannot-lead.
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/dustin/go-humanize/english"
+)
 
 // inMissingDirectory reports whether a replica is in a directory that its broker no longer has. It is false if the
 // broker is not registered.
@@ -53,7 +57,7 @@ func (c *cluster) describeNewReplicas(p *partition) string {
 		oldDir, _ := p.Directory(broker)
 		text += fmt.Sprintf(" Broker %d no longer has log directory %v, and its replica in the new directory %s may be empty. "+
 			"If the old disk still exists, restart the broker with it.",
-			broker, oldDir, joined(newDirs, "or"))
+			broker, oldDir, english.WordSeries(newDirs, "or"))
 	}
 	return text
 }

@@ -9,23 +9,10 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize/english"
-
-	"yakt/records/text/printed"
 )
 
 // maxNamed limits the items that one sentence lists, so that it stays readable in a large cluster.
 const maxNamed = 10
-
-// counted returns a number with a noun, such as "1 broker" or "2 brokers".
-func counted(n int, noun string) string { return printed.Amount(n, noun) }
-
-// plural chooses between the two forms of a word, for n things.
-func plural(n int, singularForm, pluralForm string) string {
-	if n == 1 {
-		return singularForm
-	}
-	return pluralForm
-}
 
 // nameAll names some nodes together, as in "broker 1" or "brokers 1, 2 and 3".
 func nameAll(noun string, ids []int32) string {
@@ -56,15 +43,6 @@ func series(words []string, conjunction string) string {
 
 // atMost returns the first n elements of a list, or all of them if it has fewer.
 func atMost[T any](n int, list []T) []T { return list[:min(len(list), n)] }
-
-// joined returns a list such as "a, b and c".
-func joined(words []string, conjunction string) string {
-	if len(words) <= 1 {
-		return strings.Join(words, "")
-	}
-	last := len(words) - 1
-	return strings.Join(words[:last], ", ") + " " + conjunction + " " + words[last]
-}
 
 // capitalized returns a text with its first letter in upper case. The text must not be empty.
 func capitalized(text string) string { return strings.ToUpper(text[:1]) + text[1:] }

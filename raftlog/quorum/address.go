@@ -25,6 +25,7 @@ import (
 
 	"yakt/raftlog/internal/protocol/phrases"
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 // announceInterval is how often a member without a leader tells the others its address.
@@ -80,7 +81,7 @@ func (q *Quorum) announceLoop() {
 			clear(warned)
 		}
 
-		if !q.sleep(announceInterval) {
+		if !sleep.For(q.ctx, announceInterval) {
 			return
 		}
 	}

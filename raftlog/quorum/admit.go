@@ -14,6 +14,7 @@ import (
 
 	"yakt/raftlog/internal/protocol/phrases"
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 // Answer answers a request of another controller or a tool. A tool has node id -1.
@@ -228,7 +229,7 @@ func (q *Quorum) awaitResponse(ctx context.Context, server records.ReplicaKey) (
 		if progress.Followed.After(began) {
 			return true, true
 		}
-		if ctx.Err() != nil || !q.sleep(progressPollInterval) {
+		if ctx.Err() != nil || !sleep.For(q.ctx, progressPollInterval) {
 			return false, false
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 // Add makes a running node a non-voter and returns when that is committed. The node votes once it
@@ -109,7 +110,7 @@ func (q *Quorum) awaitRemovable(members []Member, server records.ReplicaKey) err
 
 	began := time.Now()
 	for errors.Is(err, errNoMajorityLeft) && time.Since(began) < recentResponse {
-		if !q.sleep(shortPollInterval) {
+		if !sleep.For(q.ctx, shortPollInterval) {
 			break
 		}
 		err = q.checkRemovable(members, server)

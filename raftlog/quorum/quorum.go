@@ -275,13 +275,3 @@ func (q *Quorum) reportWait(reason string) {
 		q.config.Awaits(reason)
 	}
 }
-
-// sleep waits for a duration. It returns false if the end of the log cuts the wait short.
-func (q *Quorum) sleep(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-q.ctx.Done():
-		return false
-	}
-}

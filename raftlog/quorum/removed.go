@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"yakt/raftlog/internal/protocol/phrases"
+	"yakt/records/sleep"
 )
 
 const (
@@ -27,7 +28,7 @@ func (q *Quorum) watchRemoval() {
 	wasMember := q.IsMember(q.ownKey())
 	lastEvidence := time.Now() // This is when the node has last heard a leader, or asked.
 
-	for q.sleep(removalCheckInterval) {
+	for sleep.For(q.ctx, removalCheckInterval) {
 		if q.hearsLeader() {
 			// A leader sends nothing to a removed node, so this one is a member, or has been added again.
 			q.removed.Store(false)

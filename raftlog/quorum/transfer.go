@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 const (
@@ -80,7 +81,7 @@ func (q *Quorum) awaitLeaderAfter(epoch int32, timeout time.Duration) (known boo
 		if leaderID >= 0 && leaderEpoch > epoch {
 			return true
 		}
-		if !q.sleep(shortPollInterval) {
+		if !sleep.For(q.ctx, shortPollInterval) {
 			return false
 		}
 	}

@@ -10,9 +10,6 @@ import (
 	"os"
 	"reflect"
 	"strings"
-	"unicode"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"yakt/records/text/escape"
 )
@@ -64,29 +61,12 @@ func WriteJSON(w io.Writer, value any, indent string) error {
 	return Completer(Verbatim).WriteJSON(w, value, indent)
 }
 
-// SafeJSON is a writer for encoded JSON. It escapes the same characters as escape.Text, in JSON's notation, so a
-// parser still reads the same value. Each write must have whole characters.
+// SafeJSON is a writer for encoded JSON. It applies escape.JSON, so each write must have whole characters.
 type SafeJSON struct{ To io.Writer }
 
 // Write implements io.Writer.
 func (s SafeJSON) Write(text []byte) (int, error) {
-	safe := make([]byte, 0, len(text))
-	for _, r := range string(text) {
-		// In strings, the encoder has escaped ASCII's control characters already, except for DEL, which is MaxASCII.
-		// Those that remain lay out the JSON, as line breaks do.
-		harmless := r < unicode.MaxASCII || unicode.IsGraphic(r)
-		if harmless {
-			safe = utf8.AppendRune(safe, r)
-			continue
-		}
-
-		// An escape of JSON stands for one unit of UTF-16, so some characters need two.
-		for _, unit := range utf16.AppendRune(nil, r) {
-			safe = fmt.Appendf(safe, `\u%04x`, unit)
-		}
-	}
-
-	if _, err := s.To.Write(safe); err != nil {
+	if _, err := s.To.Write(escape.JSON(text)); err != nil {
 		return 0, err
 	}
 	return len(text), nil

@@ -14,11 +14,11 @@ package contact
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"yakt/raftlog/quorum"
+	"yakt/records/sleep"
 )
 
 // RestoreRank orders restored nodes. Nodes exchange it, so its JSON names must stay.
@@ -68,9 +68,7 @@ func (m *Monitor) ResolveRestoreConflict(ctx context.Context) error {
 			return nil
 		}
 
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
+		if !sleep.For(ctx, pollInterval) {
 			return fmt.Errorf("raftlog: stopped before the restored controllers had agreed which of them leads; "+
 				"they decide that at the next start: %w", context.Cause(ctx))
 		}
@@ -121,9 +119,7 @@ func (m *Monitor) WatchRivals(ctx context.Context) {
 			}
 		}
 
-		select {
-		case <-time.After(callInterval):
-		case <-ctx.Done():
+		if !sleep.For(ctx, callInterval) {
 			return
 		}
 	}

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"yakt/cmd/internal/connect/client"
-	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/connect/security"
+	"yakt/records/sleep"
 	"yakt/wire"
 )
 
@@ -43,7 +43,7 @@ func (f *follower) watch(ctx context.Context, voters *prober) error {
 	shownStep := ""
 	start := time.Now()
 
-	for peers.Pause(ctx, watchInterval) {
+	for sleep.For(ctx, watchInterval) {
 		f.mu.Lock()
 		quorum := f.observed.Quorum
 		sawLeader := f.sawLeader

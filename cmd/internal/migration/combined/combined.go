@@ -36,7 +36,6 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/connect/client"
-	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/samelog"
@@ -46,6 +45,7 @@ import (
 	"yakt/raftlog/link"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
+	"yakt/records/sleep"
 )
 
 const (
@@ -276,7 +276,7 @@ func (n *Node) follow(ctx context.Context) (won bool) {
 			n.logger.Warn("cannot follow the metadata log of the combined nodes", "err", err)
 			loggedReason = reason
 		}
-		peers.Pause(ctx, pollInterval)
+		sleep.For(ctx, pollInterval)
 	}
 	return false
 }

@@ -23,6 +23,7 @@ import (
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/records"
+	"yakt/records/sleep"
 )
 
 const (
@@ -192,7 +193,7 @@ func (c *Courier) Run(ctx context.Context, failed func(error)) bool {
 	began := time.Now()
 	var pause time.Duration
 	var lastErr error
-	for peers.Pause(ctx, pause) {
+	for sleep.For(ctx, pause) {
 		// Another node may have delivered the log meanwhile, and an election would only depose Apache's new leader.
 		mayTry := c.tail != nil && turns.due()
 		if mayTry && !c.findApacheLeader(ctx) {
