@@ -1,7 +1,8 @@
 package balance
 
-// This file decides when the automatic preferred leader elections run for a broker (decision 42). That period is the broker's
-// return. The timer begins one for all brokers, and a broker that has rejoined the cluster gets an early one once it is ready.
+// This file decides when the automatic preferred leader elections run for a broker
+// (docs/design/goals-and-balancer.md#leaders-return-when-a-broker-is-ready). That period is the broker's return. The
+// timer begins one for all brokers, and a broker that has rejoined the cluster gets an early one once it is ready.
 // returnbatches.go has the elections of a return.
 
 import (
@@ -54,7 +55,7 @@ type LeaderReturner struct {
 
 	// handovers has the partitions whose turn it is. It is not the balancer's queue, because those rounds run at the same time.
 	handovers *handover.Queue
-	// brokers has those that are active, and lack some of their leaders or have offline partitions.
+	// brokers has those that are active, and lack some of their leaders or have offline partitions or replicas.
 	brokers map[int32]*returningBroker
 	// lastEarly has the start of each broker's latest early return.
 	lastEarly map[int32]time.Time
@@ -180,7 +181,7 @@ func (r *LeaderReturner) Round(c Cluster, collector *brokerinfo.Collector) func(
 			b.noteTimer(&c)
 		}
 		if b.away == 0 {
-			continue // It only waits for its offline partitions.
+			continue // It only waits for its offline partitions or replicas.
 		}
 		wait := r.advance(&c, b, stopping)
 		if wait == "" {
@@ -198,7 +199,7 @@ func (r *LeaderReturner) Round(c Cluster, collector *brokerinfo.Collector) func(
 // survey finds the brokers that lack leaders, and how far they have caught up. In a balanced cluster it visits no partition.
 func (r *LeaderReturner) survey(c *Cluster, timerFires bool) {
 	r.surveyedAt = c.Now
-	away := leadersAway(c.Image)
+	away, awaitsDisk := leadersAway(c)
 	var behind map[int32]int
 	if len(away) > 0 {
 		behind = replicasBehind(c)
@@ -213,7 +214,8 @@ func (r *LeaderReturner) survey(c *Cluster, timerFires bool) {
 		id := broker.ID
 		rejoined := r.takeRejoined(id, c.Image)
 		// After a restart of all brokers, the first ones find their partitions offline. Those go to another leader later.
-		if len(away[id]) == 0 && c.Image.NumLeaderlessOfBroker(id) == 0 {
+		// A broker with a new disk likewise keeps its early return until the partitions name that disk.
+		if len(away[id]) == 0 && !awaitsDisk[id] && c.Image.NumLeaderlessOfBroker(id) == 0 {
 			continue
 		}
 
@@ -289,18 +291,25 @@ func (b *returningBroker) isOverdue(c *Cluster) bool {
 }
 
 // leadersAway returns the partitions that another broker leads, by their preferred leader, if that is active and not demoted.
-func leadersAway(img *image.Image) map[int32][]image.PartitionKey {
-	away := map[int32][]image.PartitionKey{}
-	demoted := goals.Demoted(img)
-	img.EachUnpreferred(image.Place{}, func(t *image.Topic, id int32, p *image.Partition) bool {
-		b, registered := img.Broker(p.Preferred())
+// It leaves out those whose preferred replica is on a failed disk, since no election can bring them back. awaitsDisk has their brokers.
+func leadersAway(c *Cluster) (away map[int32][]image.PartitionKey, awaitsDisk map[int32]bool) {
+	away, awaitsDisk = map[int32][]image.PartitionKey{}, map[int32]bool{}
+	demoted := goals.Demoted(c.Image)
+	c.Image.EachUnpreferred(image.Place{}, func(t *image.Topic, id int32, p *image.Partition) bool {
+		b, registered := c.Image.Broker(p.Preferred())
 		isBeingCopied := slices.Contains(p.Adding, p.Preferred()) && !p.InISR(p.Preferred()) // It has never led.
-		if p.HasLeader() && !isBeingCopied && registered && b.Active() && !demoted[b.ID] {
+		if !p.HasLeader() || isBeingCopied || !registered || !b.Active() || demoted[b.ID] {
+			return true
+		}
+
+		if c.DirectoryOnline(p, b.ID) {
 			away[b.ID] = append(away[b.ID], image.PartitionKey{Topic: t.ID, ID: id})
+		} else {
+			awaitsDisk[b.ID] = true
 		}
 		return true
 	})
-	return away
+	return away, awaitsDisk
 }
 
 // replicasBehind counts the replicas with which each broker has to catch up. It leaves out the new ones of reassignments,

@@ -204,7 +204,9 @@ func TestReplicasOnAFailedDiskDelayNoReturn(t *testing.T) {
 		w.failDirectory("orders", id, 1)
 	}
 	w.wantAwayAfter(brokerSettleTime+10*time.Second, 50)
-	w.wantReason("out of sync or offline")
+	if returns := w.returner.Report(); len(returns) > 0 {
+		t.Errorf("the leaders on the failed disk are expected back: %+v", returns)
+	}
 }
 
 func TestTimerWaitsOnlyWhileABrokerMakesProgress(t *testing.T) {
@@ -416,4 +418,26 @@ func TestReplicaThatIsBeingCopiedIsNoAbsentLeader(t *testing.T) {
 	if report := w.returner.Report(); len(report) > 0 {
 		t.Errorf("the report is %+v, expected none", report)
 	}
+}
+
+func TestLeadersOnAFailedDiskAreNotExpectedBackUntilItIsReplaced(t *testing.T) {
+	w := newReturnWorld(t, 2)
+	w.topic("orders", 0, []int32{1, 2})
+	w.wait(time.Second)
+	moveReplicaTo := func(dir records.UUID) {
+		topic, _ := w.img.TopicByName("orders")
+		change := records.NewPartitionChange(topic.ID, 0)
+		change.Directories = []records.UUID{dir, {}}
+		w.write(change)
+	}
+
+	moveReplicaTo(records.DirectoryLost)
+	w.restart(1)
+	w.wantAwayAfter(time.Minute, 1)
+	if returns := w.returner.Report(); len(returns) > 0 {
+		t.Errorf("the leader on the failed disk is expected back: %+v", returns)
+	}
+
+	moveReplicaTo(records.UUID{'a'})
+	w.wantAwayAfter(2*brokerSettleTime, 0) // That is long before the timer.
 }
