@@ -9,7 +9,9 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokergate"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/records"
 )
 
 // configsWatchInterval is the time between two looks at the stored min.insync.replicas and the age of the brokers' answers.
@@ -42,7 +44,7 @@ func (cfg *Config) configsRequest(gate *brokergate.Gate) func(context.Context, *
 	}
 	names := brokerinfo.ConfigNames()
 	return func(ctx context.Context, b *image.Broker) (brokerinfo.Configs, error) {
-		entries, err := gate.DescribeConfigs(ctx, b, names)
+		entries, err := gate.DescribeConfigs(ctx, b, nil) // All are needed, since any may be stored for the broker.
 		return brokerinfo.ReadConfigs(entries, names), err
 	}
 }
@@ -79,6 +81,23 @@ func (c *Controller) BrokerMinISRs() map[int32]report.BrokerMinISR {
 		return nil
 	}
 	return c.brokerConfigs.cache.MinISRs(c.Image())
+}
+
+// ConfigsNotApplied returns the names of the stored configs for which a broker reports another value, by broker id. It is as
+// current as BrokerMinISRs.
+func (c *Controller) ConfigsNotApplied() map[int32][]string {
+	return c.brokerConfigs.cache.NotApplied(c.Image())
+}
+
+// cordonsTask returns the task that removes the directories which a broker no longer has from its cordon.
+func (c *Controller) cordonsTask() *periodicTask {
+	revise := func(img *image.Image) []records.Record { return plan.ReviseCordons(img, c.brokerConfigs.cache.LogDirs) }
+	return &periodicTask{
+		name:     "ReviseCordons",
+		interval: configsWatchInterval,
+		plan:     func(v *plan.View) plan.Result { return plan.Result{Records: revise(v.Image)} },
+		needed:   func(time.Time) bool { return len(revise(c.writer.Head())) > 0 },
+	}
 }
 
 // AuthorizingBrokers returns the brokers that have an authorizer, each with the evidence. Only the active controller keeps

@@ -145,6 +145,7 @@ func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
 	}
 
 	tasks := []*periodicTask{writeNoOp, expireTokens, pruneDeferred, locateReplicas, locateAfterFailure, restoreLastLeaders}
+	tasks = append(tasks, c.cordonsTask())
 	tasks = append(tasks, c.minISRTasks()...)
 	tasks = append(tasks, c.restoreTasks()...)
 	if c.dummyHost.catchUp != nil {

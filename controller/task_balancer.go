@@ -1,9 +1,9 @@
 package controller
 
 // This file connects the balancer, which moves replicas and leaders towards stored goals, to the rest of the
-// controller (decision 33). A round of the balancer may plan for seconds, so it runs beside the writer, on the
-// published image. The writer then checks the round's step against its head, and writes it. admin_goals.go has the
-// operators' side, and admin_elections.go their elections.
+// controller (docs/design/goals-and-balancer.md#the-balancer-stores-goals-not-plans). A round of the balancer may plan
+// for seconds, so it runs beside the writer, on the published image. The writer then checks the round's step against
+// its head, and writes it. admin_goals.go has the operators' side, and admin_elections.go their elections.
 
 import (
 	"context"
@@ -182,6 +182,7 @@ func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {
 	v.Inquiry = c.recovering.inquiry(now)
 	v.Continuity = c.continuity(head, now)
 	v.StaticMinISR = c.brokerConfigs.staticMinISRs(head)
+	v.RevisesCordons = true
 	if balancer := c.balancing.balancer.Load(); balancer != nil {
 		v.Filling = balancer.Filling()
 		v.FreePercent = balancer.FreePercent()

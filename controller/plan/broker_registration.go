@@ -77,11 +77,17 @@ func registerBroker(v *View, req *kmsg.BrokerRegistrationRequest, from image.Pla
 		v = v.afterCrash(old)
 	}
 	recs, next := v.removeIncarnation(req.BrokerID, clean, from)
+	suspension := v.suspendCordon(old, registration.LogDirs)
+	if next == nil && len(recs)+len(suspension) >= maxRecords {
+		next = &from // There is no room for the suspension and the registration, so they take one more step.
+	}
 	if next != nil {
 		rest := func(v *View) Result { return registerBroker(v, req, *next) }
 		return Result{Records: recs, Rest: rest}
 	}
 
+	// The suspension comes first, because a broker starts as soon as it has read its registration.
+	recs = append(recs, suspension...)
 	resp.BrokerEpoch = registration.BrokerEpoch
 	return Result{Response: resp, Records: append(recs, registration), Session: session}
 }

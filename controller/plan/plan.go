@@ -107,6 +107,9 @@ type View struct {
 	LeaderUnreachable func(head *image.Image, leader int32, followers []int32) bool
 	// StaticMinISR returns the min.insync.replicas in a broker's file, or 0 if that is unknown. It may be nil.
 	StaticMinISR func(broker int32) int
+	// RevisesCordons says that ReviseCordons runs periodically, so that a registration may suspend a cordon. A shadow leaves it
+	// unset, because it predicts Apache's records.
+	RevisesCordons bool
 	// ShutdownsWait reports whether a broker has outlasted its session, and must be fenced before another one begins to
 	// shut down. It may be nil.
 	ShutdownsWait func() bool

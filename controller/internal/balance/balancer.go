@@ -1,6 +1,7 @@
 // Package balance moves replicas and leaders until the goals of an operator or a policy are reached.
 //
-// Only the goals are stored, never a plan, so a new active controller plans again and continues (decision 33).
+// Only the goals are stored, never a plan, so a new active controller plans again and continues
+// (docs/design/goals-and-balancer.md#the-balancer-stores-goals-not-plans).
 // No decision is made on the writer: each is made on a published image, and the writer drops it if that is out of date.
 //
 // Package brokerinfo asks the brokers, package workplan turns goals into tasks, package policies sets goals without an

@@ -13,6 +13,7 @@
 //	sample.go     how far a new replica is behind its leader
 //	configs.go    reads a broker's configs; configcache.go asks for them, and keeps the answers
 //	minisr.go     what they say about min.insync.replicas
+//	applied.go    whether a broker applies the configs that are stored for it
 //	configreader.go asks for all configs, for people
 //	offsets.go    asks where logs start and end; poller.go does so without waiting for slow brokers
 //	logs.go       asks what an election must know about a log; epochs.go finds the epoch of its last record

@@ -61,6 +61,8 @@ type configsEntry struct {
 	configs *Configs
 	// readAt is when the request for that answer was sent.
 	readAt time.Time
+	// differingSince says since when that answer, or an earlier one, has had another value than each of some stored configs.
+	differingSince map[storedConfig]time.Time
 
 	// askedAt is when the latest request was sent, and asking says that it is still in flight.
 	askedAt time.Time

@@ -24,9 +24,13 @@ type Configs struct {
 	HasAuthorizer bool
 	// LacksAuthorizer says that it is known not to. Neither is set if the answer omits or hides that config.
 	LacksAuthorizer bool
+	// Applied has the value in effect of each config that can change at run time, and is not sensitive. Nil is no value.
+	Applied map[string]*string
+	// LogDirs has the entries of log.dirs, or else of log.dir. It is nil if the answer lacks them.
+	LogDirs []string
 }
 
-// ConfigNames returns the broker configs to ask for: those from which topics and groups inherit, the thread counts, the
+// ConfigNames returns the broker configs whose static values matter: those from which topics and groups inherit, the thread counts, the
 // authorizer, and those for automatic topics.
 func ConfigNames() []string {
 	definitions := slices.Collect(configs.Groups())
@@ -43,9 +47,9 @@ func ConfigNames() []string {
 	return names
 }
 
-// ReadConfigs reads a broker's answer to DescribeConfigs, which must include synonyms. It ignores keys outside names.
+// ReadConfigs reads a broker's answer to DescribeConfigs, which must include synonyms. Static gets no keys outside names.
 func ReadConfigs(entries []kmsg.DescribeConfigsResponseResourceConfig, names []string) Configs {
-	result := Configs{Static: map[string]string{}}
+	result := Configs{Static: map[string]string{}, Applied: readApplied(entries), LogDirs: readLogDirs(entries)}
 	for _, entry := range entries {
 		if entry.Name == authorizerKey {
 			result.HasAuthorizer = entry.Value != nil && *entry.Value != ""

@@ -27,7 +27,7 @@ const (
 	settleTime = 10 * time.Second
 	// refreshInterval is the time between two requests to a broker that applies the stored value.
 	refreshInterval = time.Minute
-	// recheckInterval replaces it while the broker's latest answer is lower than the stored value.
+	// recheckInterval replaces it while the broker's latest answer differs from a stored value.
 	recheckInterval = 5 * time.Second
 )
 
@@ -72,8 +72,10 @@ func (c *ConfigCache) Refresh(img *image.Image, now time.Time) {
 			continue
 		}
 
-		switch latest := c.entryOf(b).configs; {
-		case latest != nil && latest.appliesLessThan(stored):
+		e := c.entryOf(b)
+		e.noteDifferences(img, b.ID, now)
+		switch latest := e.configs; {
+		case len(e.differingSince) > 0 || (latest != nil && latest.appliesLessThan(stored)):
 			c.askIfOlder(b, now, recheckInterval)
 		case latest == nil || !c.ReadsOnce:
 			c.askIfOlder(b, now, refreshInterval)
