@@ -131,8 +131,7 @@ func TestCommandForAControllerRecognizesAShadow(t *testing.T) {
 		}
 	}
 
-	// A shadow validates nothing, but it can still tell whether a topic exists.
-	cmdtest.CheckRefused(t, runAt(follow.Addr, "topics", "delete", "gone", "--dry-run"), "does not exist")
+	cmdtest.CheckRefused(t, runAt(follow.Addr, "topics", "delete", "gone", "--dry-run"), "This is a shadow")
 
 	// A controller with TLS also closes the connection of a client without it.
 	withTLS := cmdtest.Settings(t, cmdtest.SecureFile(t, harness.NewCA(t)))

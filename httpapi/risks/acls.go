@@ -52,11 +52,9 @@ const (
 type ACLChange struct {
 	// Created has the ACLs that do not exist yet, and Deleted has stored ones.
 	Created, Deleted []*records.AccessControlEntry
-	// Before has at least the stored ACLs that apply to the resources of Created. It is nil if they are unknown.
-	Before *image.Image
-	// After is the metadata with the change. Only the rules that need Security read it.
-	After *image.Image
-	// Security is nil if it is unknown. Otherwise both images must have all metadata.
+	// Before and After are the metadata without and with the change.
+	Before, After *image.Image
+	// Security is nil if the caller may not see the stored ACLs. The images are then not read.
 	Security *Security
 }
 
@@ -77,11 +75,8 @@ func (c ACLChange) Risks() []Risk {
 			found = append(found, c.Security.bypassWarnings(search.find(acl), acl)...)
 		}
 	}
-	if c.Before != nil {
-		found = append(found, c.firstACLRisks()...)
-	}
 	if c.Security != nil {
-		found = slices.Concat(found, c.lockouts(), c.lastACLRisks(), c.overrides(), c.newBypasses(search))
+		found = slices.Concat(found, c.firstACLRisks(), c.lockouts(), c.lastACLRisks(), c.overrides(), c.newBypasses(search))
 		found = append(found, c.Security.generalWarnings(search)...)
 	}
 	return firstOfEachCode(found, maxACLRisks)

@@ -1,7 +1,6 @@
 // Package risks judges what a change would do to a cluster. Its rules are pure functions of the state before and after.
 //
-// The active controller applies them to each request with validateOnly, and the commands print the result. Only for a
-// controller that is too old for that does a command gather the facts itself, and call the same functions.
+// The active controller applies them to each request with validateOnly, and the commands print the result.
 //
 // A risk never refuses a request. It is the commands that ask for --yes.
 package risks

@@ -6,7 +6,7 @@ import "errors"
 
 // DryRunFlag gives the flag --dry-run to each command that embeds it.
 type DryRunFlag struct {
-	DryRun bool `aliases:"dry" help:"Only show the preview, even with --yes."`
+	DryRun bool `help:"Only show the preview, even with --yes."`
 }
 
 // Confirms reports whether a command may make its change, given its flag --yes.

@@ -4,7 +4,6 @@ package resources
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,7 +19,6 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/access"
-	"yakt/controller/image"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -83,13 +81,6 @@ func enumNumber[E interface {
 	}
 	number, _ := strconv.ParseInt(name, 10, 8) // The API shows an unknown value as its number.
 	return int8(number)
-}
-
-func aclRecords(acls []acl) (all []*records.AccessControlEntry) {
-	for _, a := range acls {
-		all = append(all, a.record())
-	}
-	return all
 }
 
 // query returns the parameters of a filter.
@@ -223,32 +214,13 @@ func (c *CreateACLs) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	missing := slices.DeleteFunc(wanted, func(a acl) bool { return slices.Contains(existing, a) })
 
 	if len(missing) == 0 {
-		return c.carryOut(emptyChange(nil))
+		return c.unchanged(nil), nil
 	}
 
 	// After the first of several requests, the caller or the brokers could be locked out.
 	ch := requestChange(ctx, cluster, "POST", aclsPath+"/batch", map[string]any{"acls": missing})
 	ch.actions = describeACLs("create", missing)
-	ch.previewsAlone = true
-	ch.localRisks = func() ([]risks.Risk, error) {
-		return risks.ACLChange{Created: aclRecords(missing), Before: imageWithACLs(existing)}.Risks(), nil
-	}
 	return c.carryOut(ch)
-}
-
-// emptyChange returns a change that sends nothing, and has a fixed response.
-func emptyChange(original json.RawMessage) change {
-	return change{apply: func() (response, error) { return response{original: original}, nil }}
-}
-
-// imageWithACLs returns metadata that consists of some ACLs.
-func imageWithACLs(acls []acl) *image.Image {
-	edit := new(image.Image).Edit()
-	for i, record := range aclRecords(acls) {
-		record.ID = records.RandomUUID(rand.Reader)
-		edit.Replay(record, int64(i))
-	}
-	return edit.Image()
 }
 
 var errNoResource = errors.New("no resource is given; add a flag such as --topic, --group or --cluster")
@@ -320,7 +292,7 @@ func (c *DeleteACLs) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	}
 	if len(matches.entries) == 0 {
 		// An ACL that appears from now on has not been shown, and must stay.
-		return c.carryOut(emptyChange(json.RawMessage(`{"deleted":[]}`)))
+		return c.unchanged(json.RawMessage(`{"deleted":[]}`)), nil
 	}
 	return c.carryOut(aclDeletion(ctx, cluster, filters, matches.fields()))
 }
@@ -332,38 +304,35 @@ const (
 	maxACLFilterBytes = 512 << 10
 )
 
-// aclDeletion returns the change that deletes the matches of some filters. It is one request, unless the controller is too
-// old or the change too large for that. After the first of several, the caller could be locked out.
+// aclDeletion returns the change that deletes the matches of some filters. It is one request, unless it is too large for that.
+// After the first of several, the caller could be locked out.
 func aclDeletion(ctx context.Context, cluster *client.Client, filters, matches []acl) change {
 	var queries []string
 	for _, filter := range filters {
 		queries = append(queries, filter.query().Encode())
 	}
-	atOnce := requestChange(ctx, cluster, "DELETE", aclsPath, map[string]any{"filters": queries})
-	isTooLarge := len(matches) > maxDeletedACLs || len(strings.Join(queries, "")) > maxACLFilterBytes
-	local := risks.ACLChange{Deleted: aclRecords(matches)}
+	ch := requestChange(ctx, cluster, "DELETE", aclsPath, map[string]any{"filters": queries})
+	ch.actions = describeACLs("delete", matches)
 
-	isValidated := false
-	return change{
-		actions:       describeACLs("delete", matches),
-		previewsAlone: true,
-		localRisks:    func() ([]risks.Risk, error) { return local.Risks(), nil },
-		validate: func() (r response, err error) {
-			if isTooLarge && len(filters) > 1 {
-				r.fields.Risks = append(local.Risks(), risks.Unchecked("the effect on other users", "the deletion needs several requests"))
-				return r, nil
-			}
-			r, err = atOnce.validate()
-			isValidated = err == nil
-			return r, err
-		},
-		apply: func() (response, error) {
-			if isValidated {
-				return atOnce.apply()
-			}
-			return deleteACLs(ctx, cluster, filters)
-		},
+	isTooLarge := len(matches) > maxDeletedACLs || len(strings.Join(queries, "")) > maxACLFilterBytes
+	if isTooLarge && len(filters) > 1 {
+		ch.validate = func() (response, error) { return previewEachFilter(ctx, cluster, filters) }
+		ch.apply = func() (response, error) { return deleteACLs(ctx, cluster, filters) }
 	}
+	return ch
+}
+
+// previewEachFilter returns the risks that the controller finds for each filter by itself.
+func previewEachFilter(ctx context.Context, cluster *client.Client, filters []acl) (response, error) {
+	found := []risks.Risk{risks.Unchecked("the joint effect of the filters", "the deletion needs several requests")}
+	for _, filter := range filters {
+		var judgement responseFields
+		if err := validateOnly(ctx, cluster, "DELETE", withQuery(aclsPath, filter.query()), nil, &judgement); err != nil {
+			return response{}, err
+		}
+		found = append(found, judgement.Risks...)
+	}
+	return response{fields: responseFields{Risks: risks.Distinct(found)}}, nil
 }
 
 // deleteACLs deletes the matches of one filter after the other, and stops at the first failure.

@@ -1,9 +1,6 @@
 package resources
 
 import (
-	"net/http"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"regexp"
 	"strings"
@@ -135,9 +132,21 @@ func TestFiltersAreJudgedAndDeletedTogether(t *testing.T) {
 	c.wantRisk("acls delete --cluster --operation alter,create", "you cannot undo")
 	c.wantACLs("--principal ANONYMOUS", 1)
 	c.wantRefusal("acls delete --topic orders --yes", "permission ALTER")
-	c.wantDeniedPreview("acls delete --topic orders", "permission ALTER")
-	c.wantDeniedPreview("acls create --allow-principal bob --operation read --topic orders", "permission ALTER")
-	c.wantDeniedPreview("users create bob", "permission ALTER")
+	c.wantRefusal("acls delete --topic orders --dry-run", "permission ALTER")
+	c.wantRefusal("acls create --allow-principal bob --operation read --topic orders --dry-run", "permission ALTER")
+	c.wantRefusal("users create bob --dry-run", "permission ALTER")
+}
+
+func TestDeletionTooLargeForOneRequestIsJudgedFilterByFilter(t *testing.T) {
+	c := newClusterWithAuthorizer(t)
+	c.wantRows("acls create --allow-principal alice --operation read --topic orders --yes")
+	filters := "acls delete --principal alice"
+	for i := range 20 {
+		filters += " --principal " + strings.Repeat("x", maxACLFilterBytes/20+i)
+	}
+	c.wantPreview(filters, "NOT_CHECKED GRANT_REMOVED LAST_ACL")
+	c.wantRisk(filters, "User:alice")
+	c.wantACLs("", 0)
 }
 
 func TestCheckNamesWhatDecides(t *testing.T) {
@@ -169,31 +178,4 @@ func TestOnboardingATenantPrintsNoWarning(t *testing.T) {
 			t.Errorf("%s: %q", line, result.Warnings)
 		}
 	}
-}
-
-func TestOlderControllerNeedsTheSameConsentForACLsAndUsers(t *testing.T) {
-	c := newClusterWithAuthorizer(t)
-	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.addr})
-	node.Transport = &http.Transport{DisableKeepAlives: true}
-	c.flags = []string{"--server", serve(t, func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case r.URL.Query().Has("validateOnly"):
-			http.Error(w, `{"detail": "Unknown parameter \"validateOnly\"."}`, http.StatusBadRequest)
-		case r.Method == http.MethodDelete && r.ContentLength > 0:
-			http.Error(w, `{"detail": "Unknown field."}`, http.StatusBadRequest)
-		default:
-			node.ServeHTTP(w, r)
-		}
-	})}
-
-	c.wantRisk("acls create --allow-principal alice --producer --topic shop. --pattern-type prefixed", "first ACL")
-	c.wantHarmless("acls create --allow-principal bob --producer --topic shop.orders")
-	c.wantPreview("acls create --deny-principal team:app --producer --topic shop.orders", "AMBIGUOUS_NAME DENIAL_ADDED NOT_CHECKED")
-	c.wantRisk("acls delete --principal alice --principal bob", "User:bob can lose access")
-	c.wantACLs("", 0)
-
-	bob := "bob --password-file " + fileWith(t, "secret")
-	c.wantHarmless("users create " + bob)
-	c.wantRefusal("users update "+bob, "--yes")
-	c.wantRisk("users delete bob", "locked out")
 }

@@ -13,7 +13,6 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
-	"yakt/httpapi/risks"
 )
 
 const clusterConfigsPath = "/v1/cluster/configs"
@@ -118,6 +117,5 @@ func (c *AlterBrokers) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 	}
 	ch := requestChange(ctx, cluster, "PATCH", pathOfConfigs(c.ID), map[string]any{"configs": edits})
 	ch.actions = edits.actions(image.ConfigBroker, ownerOfConfigs(c.ID), stored.Configs)
-	ch.localRisks = func() ([]risks.Risk, error) { return c.localRisks(ctx, cluster, edits) }
 	return c.carryOut(ch)
 }

@@ -87,8 +87,6 @@ type broker struct {
 		Host string
 		Port int
 	}
-	// Draining is nil if the controller runs an older release, which does not tell.
-	Draining   *bool
 	DrainingBy []string
 	DemotedBy  []string
 	DiskBytes  *int64
@@ -130,10 +128,6 @@ func (b broker) stateCell() string {
 
 // maintenance returns a cell such as draining,demoted(demote.after). It is empty if the broker is neither.
 func (b broker) maintenance() string {
-	if b.Draining == nil {
-		return "unknown"
-	}
-
 	var words []string
 	add := func(word string, authors []string) {
 		for _, author := range authors {

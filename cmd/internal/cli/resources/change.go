@@ -35,11 +35,11 @@ func parseKeyValues(flag string, args []string, example string) (map[string]stri
 // Consent gives the flags --yes and --dry-run to each command that embeds it.
 type Consent struct {
 	Yes    bool `help:"Apply a change that can delete messages, stop writes or lock users out, or that cannot be undone. Other changes need no confirmation."`
-	DryRun bool `aliases:"dry" help:"Show the change and its risks, and apply nothing, even with --yes."`
+	DryRun bool `help:"Show the change and its risks, and apply nothing, even with --yes."`
 }
 
-// clientForChange returns the client for a command that reads the cluster to find the risks of its change. It reads from the
-// active controller: a standby that lags could show an old retention, next to which a shorter one looks harmless.
+// clientForChange returns the client for a command that reads the cluster to work out its change. It reads from the active
+// controller: a standby that lags could show an ACL that has been deleted, and the command would not create it again.
 func clientForChange(flags client.Flags) (*client.Client, error) {
 	cluster, err := flags.HTTPClient()
 	if err != nil {
@@ -53,15 +53,8 @@ func clientForChange(flags client.Flags) (*client.Client, error) {
 type change struct {
 	// actions say what it does, in the imperative: "set retention.ms of topic orders to 1000".
 	actions []string
-	// warnings say what else the user should know. They need no consent.
-	warnings []string
-	// validate has the controller check the change without storing it. It is nil if the route cannot do that.
+	// validate has the controller check the change and find its risks, without storing it.
 	validate func() (response, error)
-	// previewsAlone lets --dry-run go on, with a warning, if the controller does not validate the change for this caller.
-	// Scripts that may only read rely on that for ACLs, users, deletions and cancellations.
-	previewsAlone bool
-	// localRisks finds the risks if the controller is too old for that. It is nil if there can be none.
-	localRisks func() ([]risks.Risk, error)
 	// apply sends the change, and returns the controller's response.
 	apply func() (response, error)
 }
@@ -72,7 +65,7 @@ type response = object[responseFields]
 type responseFields struct {
 	// Warnings say why a stored change has no effect.
 	Warnings []string
-	// Risks is nil unless the controller has judged the change.
+	// Risks is only in the response to a validation.
 	Risks []risks.Risk
 }
 
@@ -84,7 +77,7 @@ func send(ctx context.Context, cluster *client.Client, method, path string, body
 }
 
 // requestChange returns a change that consists of one request to a route with the parameter validateOnly. The caller adds
-// the actions and localRisks.
+// the actions.
 func requestChange(ctx context.Context, cluster *client.Client, method, path string, body any) change {
 	return change{
 		validate: func() (r response, err error) {
@@ -95,38 +88,13 @@ func requestChange(ctx context.Context, cluster *client.Client, method, path str
 	}
 }
 
-// errCannotValidate is the error of a controller that does not know the parameter validateOnly.
-var errCannotValidate = errors.New("the controller is too old to validate a change without applying it; " +
-	"upgrade all controllers, or leave out --dry-run")
-
-// validateOnly has the controller check a request without storing it. An older controller refuses the unknown
-// parameter, so it cannot apply the request by mistake.
+// validateOnly has the controller check a request without storing it.
 func validateOnly(ctx context.Context, cluster *client.Client, method, path string, body, result any) error {
 	separator := "?"
 	if strings.Contains(path, "?") {
 		separator = "&"
 	}
-	err := cluster.Change(ctx, method, path+separator+"validateOnly=true", body, result)
-	if lacksParameter(err, "validateOnly") {
-		return errCannotValidate
-	}
-	return err
-}
-
-// takesNoChanges reports whether a server refuses even to validate a change. A shadow does that, and so does an early
-// release with --http=read.
-func takesNoChanges(err error) bool {
-	problem, isRefusal := errors.AsType[*client.Problem](err)
-	if !isRefusal || problem.Status != forbidden || problem.Name != "" {
-		return false
-	}
-	return strings.HasPrefix(problem.Detail, "This is a shadow") || strings.Contains(problem.Detail, "--http=read")
-}
-
-// isDenial reports whether the authorizer has refused a request.
-func isDenial(err error) bool {
-	problem, isRefusal := errors.AsType[*client.Problem](err)
-	return isRefusal && strings.HasSuffix(problem.Name, "_AUTHORIZATION_FAILED")
+	return cluster.Change(ctx, method, path+separator+"validateOnly=true", body, result)
 }
 
 // errNotConfirmed is the error of a change that has risks, and lacks --yes.
@@ -135,16 +103,15 @@ var errNotConfirmed = errors.New("nothing has changed; add --yes to accept the r
 // carryOut applies a change, or only shows it: with --dry-run, or if it has risks and --yes is missing. The latter is an
 // error, so that a script does not go on as if the change had been made.
 func (c Consent) carryOut(ch change) (cli.Result, error) {
-	judgement, err := c.judge(ch)
+	preview, err := ch.validate()
 	if err != nil {
-		return nil, err
+		return nil, err // Nobody should be asked to confirm a change that the controller refuses.
 	}
-	result := newOutcome(ch.actions, judgement.Risks)
-	result.addWarnings(ch.warnings)
+	result := newOutcome(ch.actions, preview.fields.Risks)
 
 	isConfirmed := c.Yes || len(result.Risks) == 0
 	if c.DryRun || !isConfirmed {
-		result.addWarnings(judgement.Warnings)
+		result.addWarnings(preview.fields.Warnings)
 		if c.DryRun {
 			return result, nil
 		}
@@ -161,39 +128,14 @@ func (c Consent) carryOut(ch change) (cli.Result, error) {
 	return result, nil
 }
 
-// judge asks the controller for the risks of a change. Its refusal is an error: nobody should be asked to confirm such a change.
-func (c Consent) judge(ch change) (responseFields, error) {
-	if ch.validate == nil {
-		return responseFields{}, nil
+// unchanged returns the outcome of a command that finds nothing to send. original stands in for the controller's response.
+func (c Consent) unchanged(original json.RawMessage) outcome {
+	result := newOutcome(nil, nil)
+	if !c.DryRun {
+		result.Applied = true
+		result.Response = original
 	}
-	r, err := ch.validate()
-	reason := "the controller runs an older release"
-	isTooOld := errors.Is(err, errCannotValidate)
-	mayPreviewAlone := c.DryRun && ch.previewsAlone
-	switch {
-	case isTooOld && !c.DryRun: // The controller checks the change when it gets it.
-	case isTooOld && mayPreviewAlone:
-		reason += ", which checks your permission only with the change itself"
-	case takesNoChanges(err) && mayPreviewAlone:
-		reason = "this server is read-only"
-	case isDenial(err) && mayPreviewAlone:
-		reason = "the controller would refuse you this change: " + err.Error()
-	case err != nil:
-		return responseFields{}, err
-	}
-	judgement := r.fields
-	if judgement.Risks != nil {
-		return judgement, nil
-	}
-
-	if ch.localRisks != nil {
-		if judgement.Risks, err = ch.localRisks(); err != nil {
-			return responseFields{}, err
-		}
-	}
-	fewerChecked := risks.Risk{Code: risks.NotChecked, Message: "fewer risks were checked, because " + reason}
-	judgement.Risks = risks.Distinct(judgement.Risks, []risks.Risk{fewerChecked})
-	return judgement, nil
+	return result
 }
 
 // outcome is the result of a command that changes something, or that shows a change.

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/http/httputil"
-	"net/url"
 	"strings"
 	"testing"
 
@@ -61,47 +59,6 @@ func (c *cluster) wantRefusal(line string, fragments ...string) {
 	cmdtest.CheckRefused(c.t, err, fragments...)
 }
 
-// wantDeniedPreview expects --dry-run to succeed for a caller who may only read, and to name the missing permission.
-func (c *cluster) wantDeniedPreview(line, permission string) {
-	c.t.Helper()
-	out := c.wantRows(line+" --dry-run", "Not applied. The command would:")
-	if !strings.Contains(out, "would refuse you") || !strings.Contains(out, permission) {
-		c.t.Errorf("%s: want a warning that names %s, got\n%s", line, permission, out)
-	}
-}
-
-// asOlderRelease sends further commands through a proxy that lists no risks, and cannot validate the deletion of a topic.
-func (c *cluster) asOlderRelease() {
-	target, err := url.Parse("http://" + c.addr)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	proxy := httputil.NewSingleHostReverseProxy(target)
-	proxy.ModifyResponse = func(r *http.Response) error {
-		defer r.Body.Close()
-		body, err := io.ReadAll(r.Body)
-		r.Body = io.NopCloser(strings.NewReader(strings.Replace(string(body), `"risks":`, `"other":`, 1)))
-		return err
-	}
-	c.flags = []string{"--server", serve(c.t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodDelete && r.URL.Query().Has("validateOnly") {
-			http.Error(w, `{"detail": "Unknown parameter \"validateOnly\"."}`, http.StatusBadRequest)
-			return
-		}
-		proxy.ServeHTTP(w, r)
-	})}
-}
-
-// withBothReleases runs a test against a controller that judges changes, and against one that leaves that to the commands.
-func withBothReleases(t *testing.T, test func(*testing.T, *cluster)) {
-	t.Run("current", func(t *testing.T) { test(t, newCluster(t, config.Default())) })
-	t.Run("older", func(t *testing.T) {
-		c := newCluster(t, config.Default())
-		c.asOlderRelease()
-		test(t, c)
-	})
-}
-
 func TestCommandsPrintWhatTheControllerFinds(t *testing.T) {
 	addr := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		listsAllQuotas := r.URL.Path == quotasPath && !r.URL.Query().Has("user")
@@ -127,7 +84,7 @@ func TestCommandsPrintWhatTheControllerFinds(t *testing.T) {
 	}
 }
 
-func TestOnlyAnOlderControllerChecksFewerRisks(t *testing.T) {
+func TestOrdinaryChangesHaveNoWarnings(t *testing.T) {
 	c := newCluster(t, config.Default())
 	c.wantRows("topics create orders")
 	lines := []string{
@@ -139,14 +96,6 @@ func TestOnlyAnOlderControllerChecksFewerRisks(t *testing.T) {
 		if c.decode(line+" --dry-run", &result); len(result.Warnings) > 0 {
 			t.Errorf("%s: want no warnings, got %q", line, result.Warnings)
 		}
-	}
-	c.asOlderRelease()
-	for _, line := range lines {
-		warning := "Warning: fewer risks were checked, because the controller runs an older release"
-		if strings.HasPrefix(line, "topics delete") {
-			warning += ", which checks your permission only with the change itself"
-		}
-		c.wantRows(line+" --dry-run", warning+".")
 	}
 }
 
@@ -162,30 +111,7 @@ func TestCreationCanBeValidatedAndRepeated(t *testing.T) {
 	c.wantRefusal("topics create a/b --if-not-exists", "topic a/b:")
 }
 
-func TestOlderControllerNeverAppliesAPreview(t *testing.T) {
-	changes := make(chan string, 10)
-	addr := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		for name := range r.URL.Query() {
-			http.Error(w, `{"detail": "Unknown parameter \"`+name+`\"; this route accepts no parameters."}`, http.StatusBadRequest)
-			return
-		}
-		if r.Method != http.MethodGet {
-			changes <- r.Method
-		}
-		io.WriteString(w, `{"configs": {}, "partitions": [{"replicas": [1], "isr": [1]}]}`)
-	})
-	c := &cluster{t: t, flags: []string{"--server", addr}}
-
-	c.wantRefusal("topics create orders --dry-run", "too old")
-	c.wantRefusal("topics alter orders --set retention.ms=1 --dry-run", "too old")
-	c.wantRefusal("topics alter orders --set retention.ms=1", "add --yes")
-	if len(changes) > 0 {
-		t.Fatalf("a preview has sent a %s", <-changes)
-	}
-	c.wantRows("topics alter orders --set retention.ms=1 --yes", "Applied:")
-}
-
-func TestRisksNeverFollowFromAStandbyThatLags(t *testing.T) {
+func TestChangesNeverFollowFromAStandbyThatLags(t *testing.T) {
 	addr := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet && r.Header.Get("Yakt-Read-From") != "leader" {
 			t.Errorf("a standby may answer GET %s", r.URL)

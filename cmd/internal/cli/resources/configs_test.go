@@ -15,10 +15,7 @@ import (
 )
 
 func TestOnlyRiskyChangesOfATopicNeedYes(t *testing.T) {
-	withBothReleases(t, testOnlyRiskyChangesOfATopicNeedYes)
-}
-
-func testOnlyRiskyChangesOfATopicNeedYes(_ *testing.T, c *cluster) {
+	c := newCluster(t, config.Default())
 	c.wantRows("topics create orders -p 2 -r 2 -c retention.ms=1000 -c cleanup.policy=delete -c min.insync.replicas=1")
 	const alter = "topics alter orders "
 
@@ -90,10 +87,7 @@ func TestNewTopicThatCannotWorkIsCreatedWithAWarning(t *testing.T) {
 }
 
 func TestOnlyRiskyChangesOfBrokersNeedYes(t *testing.T) {
-	withBothReleases(t, testOnlyRiskyChangesOfBrokersNeedYes)
-}
-
-func testOnlyRiskyChangesOfBrokersNeedYes(t *testing.T, c *cluster) {
+	c := newCluster(t, config.Default())
 	c.wantRows("topics create orders -r 2")
 
 	c.wantRisk("brokers alter --all --set message.max.bytes=10", "to 10 bytes")
@@ -121,43 +115,10 @@ func testOnlyRiskyChangesOfBrokersNeedYes(t *testing.T, c *cluster) {
 	c.wantRefusal("brokers alter 101 --all --set message.max.bytes=1", "either")
 }
 
-func TestRiskFollowsFromWhatTheBrokersReport(t *testing.T) {
-	const day = `{"name": "retention.ms", "value": "86400000", "source": "STATIC_BROKER_CONFIG", "brokers": [1]`
-	const storedDay = `"whyConfigsUnknown": "Fenced.", "effectiveConfigs": [
-		{"name": "retention.ms", "value": "86400000", "source": "DYNAMIC_DEFAULT_BROKER_CONFIG"`
-	const inHours = `"effectiveConfigs": [{"name": "log.retention.ms", "source": "DEFAULT_CONFIG"},
-		{"name": "log.retention.hours", "value": "24", "source": "STATIC_BROKER_CONFIG"}]`
-	for _, test := range []struct {
-		line, stored, reported string
-		isRisky                bool
-	}{
-		{"topics alter t -s retention.ms=86400000", "", `"effectiveConfigs": [` + day + `}]`, false},
-		{"topics alter t -s retention.ms=86399999", "", `"effectiveConfigs": [` + day + `}]`, true},
-		{"topics alter t -s retention.ms=86400000", "", `"effectiveConfigs": [` + day + `, "otherValues": [{"value": "-1"}]}]`, true},
-		{"topics alter t -s retention.ms=86400000", "", `"effectiveConfigs": [` + day + `}], "whyConfigsUnknown": "Fenced."`, true},
-		{"topics alter t -s retention.ms=86400000", "", storedDay + `, "brokers": [1]}]`, true},
-		{"topics alter t -s retention.ms=86400000", "", storedDay + `, "brokers": []}]`, false},
-		{"topics alter t -d retention.ms", `"retention.ms": "86400000"`, inHours, false},
-		{"topics alter t -d retention.ms", `"retention.ms": "86400001"`, inHours, true},
-		{"topics alter t -s remote.storage.enable=false", `"remote.storage.enable": "true"`, inHours, true},
-		{"topics alter t -d remote.storage.enable", `"remote.storage.enable": "true"`, inHours, true},
-		{"brokers alter 1 -s log.retention.ms=86400000", "", inHours, false},
-		{"brokers alter 1 -s log.retention.ms=86399999", "", inHours, true},
-		{"brokers alter 1 -s ssl.client.auth=required", "", inHours, true},
-	} {
-		addr := serve(t, func(w http.ResponseWriter, _ *http.Request) {
-			io.WriteString(w, `{"configs": {`+test.stored+`}, "partitions": [{"replicas": [1], "isr": [1]}], `+test.reported+`}`)
-		})
-		c := &cluster{t: t, flags: []string{"--server", addr}}
-		out, err := c.run(strings.Fields(test.line)...)
-		if errors.Is(err, errNotConfirmed) != test.isRisky || err != nil && !test.isRisky {
-			t.Errorf("%+v: got %v and\n%s", test, err, out)
-		}
-	}
-}
-
-func TestRiskShowsNoSecret(t *testing.T) {
-	addr := serve(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"configs": {}}`) })
+func TestPreviewShowsNoSecret(t *testing.T) {
+	addr := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"configs": {}, "risks": [{"message": "grave", "needsConsent": true}]}`)
+	})
 	c := &cluster{t: t, flags: []string{"--server", addr}}
 
 	for _, name := range []string{"ssl.key.password", "listener.name.a.plain.sasl.jaas.config", "sasl.plugin.token"} {
@@ -166,18 +127,6 @@ func TestRiskShowsNoSecret(t *testing.T) {
 			t.Errorf("%s: want a risk without the value, got %v and\n%s", name, err, out)
 		}
 	}
-}
-
-func TestFailedLookUpOfALayerAppliesNothing(t *testing.T) {
-	addr := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/v1/brokers/1/configs" {
-			http.Error(w, `{"detail": "Try again."}`, http.StatusInternalServerError)
-			return
-		}
-		io.WriteString(w, `{"configs": {"retention.ms": "-1", "log.retention.ms": "-1"}, "partitions": [{"replicas": [1]}]}`)
-	})
-	c := &cluster{t: t, flags: []string{"--server", addr}}
-	c.wantRefusal("topics alter t --delete retention.ms", "Try again.")
 }
 
 func TestUnknownBrokerConfigGetsAWarning(t *testing.T) {

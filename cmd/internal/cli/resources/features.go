@@ -12,7 +12,6 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/httpapi/risks"
 	"yakt/records"
 )
 
@@ -107,7 +106,6 @@ func (c *SetFeatures) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 	changed := map[string]int16{}
 	body := map[string]any{"features": changed}
 	ch := requestChange(ctx, cluster, "PATCH", featuresPath, body)
-	ch.localRisks = func() ([]risks.Risk, error) { return risks.OfFeatures(present, changed), nil }
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		from, isKnown := present[name]
 		to := wanted[name]

@@ -2,13 +2,12 @@ package resources
 
 import (
 	"testing"
+
+	"yakt/cmd/internal/config"
 )
 
 func TestOnlyIrreversibleOrUnsafeLevelsNeedConsent(t *testing.T) {
-	withBothReleases(t, testOnlyIrreversibleOrUnsafeLevelsNeedConsent)
-}
-
-func testOnlyIrreversibleOrUnsafeLevelsNeedConsent(_ *testing.T, c *cluster) {
+	c := newCluster(t, config.Default())
 	c.wantRows("features", "group.version 1 - 0 1")
 	c.wantRows("features set group.version=1", "There is nothing to change.")
 	c.wantRefusal("features set group.versoin=0", "no feature")

@@ -5,7 +5,6 @@ package resources
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -25,9 +24,6 @@ const (
 	includeConfigs   = "effectiveConfigs"
 )
 
-// errNoInclude is the reason why a controller of an older release shows neither.
-var errNoInclude = errors.New("this controller runs an older release without sizes and effective configs; upgrade it")
-
 // omissions says why a description lacks its sizes or its effective configs. A field is empty if that part is there.
 type omissions struct{ sizes, configs string }
 
@@ -39,13 +35,9 @@ func readDescription(ctx context.Context, cluster *client.Client, path, configsO
 	readWith := func(parts ...string) error {
 		return read(ctx, cluster, withQuery(path, url.Values{includeParameter: {strings.Join(parts, ",")}}), response)
 	}
-	const forbidden = 403
 	isDenied := func(err error) bool { return client.Status(err) == forbidden }
 
 	err := readWith(includeSizes, includeConfigs)
-	if lacksParameter(err, includeParameter) {
-		return omissions{sizes: errNoInclude.Error(), configs: errNoInclude.Error()}, read(ctx, cluster, path, response)
-	}
 	if !isDenied(err) {
 		return omissions{}, err
 	}
@@ -114,9 +106,6 @@ func readSizedList[Fields any](
 		filter.Set(includeParameter, includeSizes)
 	}
 	all, err := readList[Fields](ctx, cluster, path, name, filter)
-	if lacksParameter(err, includeParameter) {
-		return sizedList[Fields]{}, errNoInclude
-	}
 	if err != nil || !withSizes {
 		return sizedList[Fields]{list: all}, err
 	}

@@ -26,19 +26,16 @@ func TestDummyBrokersHaveUnknownSizesAndDefaults(t *testing.T) {
 	cmdtest.CheckRefused(t, err, "is not a state")
 }
 
-// mock returns a cluster whose controller answers by a function of the request. A body that begins with Unknown or Denied
-// is the detail of a refusal.
+// mock returns a cluster whose controller answers by a function of the request. A body that begins with Denied is the
+// detail of a refusal.
 func mock(t *testing.T, respond func(*http.Request) string) *cluster {
 	addr := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		body := respond(r)
-		switch {
-		case strings.HasPrefix(body, "Unknown"):
-			http.Error(w, `{"detail": "`+body+`"}`, http.StatusBadRequest)
-		case strings.HasPrefix(body, "Denied"):
+		if strings.HasPrefix(body, "Denied") {
 			http.Error(w, `{"detail": "`+body+`"}`, http.StatusForbidden)
-		default:
-			io.WriteString(w, body)
+			return
 		}
+		io.WriteString(w, body)
 	})
 	return &cluster{t: t, flags: []string{"--server", addr}}
 }
@@ -94,22 +91,6 @@ func TestDescriptionSaysWhatItMayNotShow(t *testing.T) {
 
 	_, err := mock(t, func(*http.Request) string { return "Denied." }).run("topics", "describe", "t")
 	cmdtest.CheckRefused(t, err, "Denied.")
-}
-
-func TestOlderControllerStillListsAndDescribes(t *testing.T) {
-	c := mock(t, func(r *http.Request) string {
-		for _, name := range []string{"totals", "include"} {
-			if r.URL.Query().Has(name) {
-				return `Unknown parameter \"` + name + `\"; use another.`
-			}
-		}
-		return `{"name": "t", "next": null, "topics": [{"name": "t", "state": "ok"}], "brokers": [{"brokerId": 1, "state": "active"}]}`
-	})
-	c.wantRows("topics --state=ok", "t 0 0 ok")
-	c.wantRows("topics describe t", "NAME t", "Not shown: "+errNoInclude.Error()+".")
-	c.wantRows("brokers", "1 active - 0 0 - unknown")
-	_, err := c.run("topics", "--sort=size")
-	cmdtest.CheckRefused(t, err, "older release")
 }
 
 func TestBrokersShowWhoDrainsOrDemotesThem(t *testing.T) {

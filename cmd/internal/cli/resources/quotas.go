@@ -187,7 +187,6 @@ func (c *SetQuotas) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	for _, key := range slices.Sorted(maps.Keys(quotas)) {
 		ch.actions = append(ch.actions, fmt.Sprintf("set %s of %s to %s", key, c.describe(), echoQuota(key, quotas[key])))
 	}
-	ch.localRisks = func() ([]risks.Risk, error) { return risks.OfQuotas(c.inKafka(), quotas), nil }
 	return c.carryOut(ch)
 }
 
@@ -276,24 +275,5 @@ func (c *DeleteQuotas) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 			return nil, fmt.Errorf("%.60q is not a quota; use one of %s", key, cli.List(quotaKeys))
 		}
 	}
-	ch.localRisks = func() ([]risks.Risk, error) { return c.localRisks(ctx, cluster, slices.Sorted(maps.Keys(removals))) }
 	return c.carryOut(ch)
-}
-
-// localRisks has to read the quotas of all entities, since many can apply in the place of the removed ones.
-func (c *DeleteQuotas) localRisks(ctx context.Context, cluster *client.Client, removed []string) ([]risks.Risk, error) {
-	entities, err := readList[entityQuotas](ctx, cluster, quotasPath, "entities", nil)
-	if err != nil {
-		return nil, err
-	}
-
-	var all []*image.Quota
-	for _, e := range entities.fields() {
-		quota := &image.Quota{Entity: e.inKafka()}
-		for _, key := range slices.Sorted(maps.Keys(e.Quotas)) {
-			quota.Values = append(quota.Values, image.QuotaValue{Key: key, Value: e.Quotas[key]})
-		}
-		all = append(all, quota)
-	}
-	return risks.OfQuotaRemoval(c.inKafka(), removed, slices.Values(all)), nil
 }

@@ -29,10 +29,7 @@ func TestQuotasAreSetListedAndDeleted(t *testing.T) {
 }
 
 func TestQuotaThatLocksClientsOutNeedsYes(t *testing.T) {
-	withBothReleases(t, testQuotaThatLocksClientsOutNeedsYes)
-}
-
-func testQuotaThatLocksClientsOutNeedsYes(_ *testing.T, c *cluster) {
+	c := newCluster(t, config.Default())
 	c.wantRisk("quotas set --default-client-id producer_byte_rate=10", "only 10 bytes per second")
 
 	// Without its own quota, an entity gets the next one in Kafka's order.

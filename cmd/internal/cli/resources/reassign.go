@@ -74,12 +74,7 @@ func readReassignments(ctx context.Context, cluster *client.Client, topic *strin
 	if topic != nil {
 		filter.Set("topic", *topic)
 	}
-	running, err := readList[reassignment](ctx, cluster, reassignmentsPath, "reassignments", filter)
-	if lacksParameter(err, "totals") {
-		filter.Del("totals")
-		return readList[reassignment](ctx, cluster, reassignmentsPath, "reassignments", filter)
-	}
-	return running, err
+	return readList[reassignment](ctx, cluster, reassignmentsPath, "reassignments", filter)
 }
 
 // reassignmentList is the result of ListReassignments.

@@ -99,35 +99,3 @@ func TestFactorThatRisesDuringThePreviewIsNotLowered(t *testing.T) {
 	c := &cluster{t: t, flags: []string{"--server", addr}}
 	c.wantRefusal("reassign start t 0 1,4", "has risen")
 }
-
-func TestOlderControllerGetsCancellationsOneByOne(t *testing.T) {
-	t.Run("directly", func(t *testing.T) { cancelAtOlderController(t, http.NotFound) })
-	t.Run("through an upgraded standby", func(t *testing.T) {
-		cancelAtOlderController(t, func(w http.ResponseWriter, _ *http.Request) {
-			w.WriteHeader(http.StatusServiceUnavailable)
-			io.WriteString(w, `{"detail": "Node 1, the active controller, runs an older version without this route. Nothing was changed."}`)
-		})
-	})
-}
-
-func cancelAtOlderController(t *testing.T, refuseList http.HandlerFunc) {
-	deletions := make(chan string, 2)
-	addr := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		switch r.Method {
-		case http.MethodPost:
-			refuseList(w, r)
-			return
-		case http.MethodDelete:
-			deletions <- r.URL.RawQuery
-		}
-		io.WriteString(w, `{"next": null, "reassignments": [{"topic": "t", "replicas": [1, 2, 3], "addingReplicas": [2, 3], "isr": [1, 2]}]}`)
-	})
-	c := &cluster{t: t, flags: []string{"--server", addr}}
-	if out, err := c.run("reassign", "cancel", "--all"); err == nil || !strings.Contains(out, "loses its in-sync replicas on 2") {
-		t.Fatalf("want the risk, got %v and\n%s", err, out)
-	}
-	c.wantRows("reassign cancel --all --yes", "Applied:")
-	if len(deletions) != 1 || <-deletions != "partition=0&topic=t" {
-		t.Error("want one request that names the partition")
-	}
-}

@@ -8,12 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/controller/image"
 	"yakt/httpapi/risks"
 	"yakt/records/text/escape"
 )
@@ -48,19 +46,9 @@ func (c *CancelReassignments) Run(ctx context.Context, _ io.Writer) (cli.Result,
 		return nil, err
 	}
 
-	// The preview chooses the route. After a failed cancellation, a second one by the other route could hit a newer move.
-	cancel := cancelAsList
 	ch := change{
-		validate: func() (response, error) {
-			judgement, err := previewCancellations(ctx, cluster, selected)
-			if errors.Is(err, errCannotValidate) {
-				cancel = cancelOneByOne
-			}
-			return judgement, err
-		},
-		previewsAlone: true,
-		localRisks:    func() ([]risks.Risk, error) { return localCancellationRisks(selected), nil },
-		apply:         func() (response, error) { return response{}, cancelAll(ctx, cluster, selected, cancel) },
+		validate: func() (response, error) { return previewCancellations(ctx, cluster, selected) },
+		apply:    func() (response, error) { return response{}, cancelAll(ctx, cluster, selected) },
 	}
 	for _, r := range selected {
 		ch.actions = append(ch.actions, fmt.Sprintf("cancel the reassignment of %s, which keeps %s", r.name(), joinIDs(r.original())))
@@ -93,28 +81,12 @@ func previewCancellations(ctx context.Context, cluster *client.Client, selected 
 	var found []risks.Risk
 	for chunk := range slices.Chunk(selected, cancellationsPerRequest) {
 		var judgement responseFields
-		err := validateOnly(ctx, cluster, "POST", cancellationsPath, cancellationsBody(chunk), &judgement)
-		if errors.Is(err, client.ErrNoRoute) || client.LeaderLacksRoute(err) {
-			return response{}, errCannotValidate
-		}
-		if err != nil {
+		if err := validateOnly(ctx, cluster, "POST", cancellationsPath, cancellationsBody(chunk), &judgement); err != nil {
 			return response{}, err
 		}
 		found = append(found, judgement.Risks...)
 	}
 	return response{fields: responseFields{Risks: risks.Distinct(found)}}, nil
-}
-
-// localCancellationRisks judges cancellations by the list of reassignments.
-func localCancellationRisks(selected []reassignment) []risks.Risk {
-	var all []risks.Cancellation
-	for _, r := range selected {
-		at := image.Place{Topic: r.Topic, Partition: r.Partition}
-		all = append(all, risks.Cancellation{
-			Place: at, Adding: r.AddingReplicas, Replicas: r.Replicas, Removing: r.RemovingReplicas, ISR: r.ISR, ByBalancer: r.ByBalancer,
-		})
-	}
-	return risks.OfCancellations(all)
 }
 
 // cancellationsBody returns the body for cancellationsPath.
@@ -136,15 +108,13 @@ type cancellationResult struct {
 	Failures  []string
 }
 
-// A cancelFunc cancels at most cancellationsPerRequest reassignments.
-type cancelFunc func(context.Context, *client.Client, []reassignment) (cancellationResult, error)
-
 // cancelAll cancels some reassignments, and goes on after the refusal of a partition.
-func cancelAll(ctx context.Context, cluster *client.Client, selected []reassignment, cancel cancelFunc) error {
+func cancelAll(ctx context.Context, cluster *client.Client, selected []reassignment) error {
 	var failures []error
 	cancelled := 0
 	for chunk := range slices.Chunk(selected, cancellationsPerRequest) {
-		result, err := cancel(ctx, cluster, chunk)
+		var result cancellationResult
+		err := cluster.ChangeOnce(ctx, "POST", cancellationsPath, cancellationsBody(chunk), &result)
 		cancelled += result.Cancelled
 		for _, reason := range result.Failures {
 			failures = append(failures, errors.New(escape.Text(reason)))
@@ -159,32 +129,4 @@ func cancelAll(ctx context.Context, cluster *client.Client, selected []reassignm
 			cancelled, cli.Amount(len(selected), "reassignment"), errors.Join(failures...))
 	}
 	return nil
-}
-
-// cancelAsList needs one request and one commit.
-func cancelAsList(ctx context.Context, cluster *client.Client, selected []reassignment) (result cancellationResult, err error) {
-	err = cluster.ChangeOnce(ctx, "POST", cancellationsPath, cancellationsBody(selected), &result)
-	return result, err
-}
-
-// cancelOneByOne is for an older controller, which takes no list. After an error, the result counts the requests before it.
-func cancelOneByOne(ctx context.Context, cluster *client.Client, selected []reassignment) (result cancellationResult, _ error) {
-	for _, r := range selected {
-		partition := url.Values{"topic": {r.Topic}, "partition": {fmt.Sprint(r.Partition)}}
-		_, err := send(ctx, cluster, "DELETE", withQuery(reassignmentsPath, partition), nil)
-		switch {
-		case err == nil:
-			result.Cancelled++
-		case concernsOnlyItsPartition(err):
-			result.Failures = append(result.Failures, err.Error())
-		default:
-			return result, err
-		}
-	}
-	return result, nil
-}
-
-// concernsOnlyItsPartition reports whether other cancellations may succeed after this error.
-func concernsOnlyItsPartition(err error) bool {
-	return slices.Contains([]int{badRequest, notFound, conflict}, client.Status(err))
 }

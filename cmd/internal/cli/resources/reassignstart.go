@@ -14,7 +14,6 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/controller/report"
 	"yakt/httpapi/risks"
 )
 
@@ -70,13 +69,10 @@ func (c *StartReassignments) Run(ctx context.Context, screen io.Writer) (cli.Res
 			"nothing has changed, so run the command again")
 	}
 	if c.RollbackFile != nil && len(preview.Rollback) != len(moves) {
-		return nil, errors.New("the controller has sent no complete rollback plan; upgrade all controllers, or leave out --rollback-file")
+		return nil, errors.New("the controller has sent no complete rollback plan; retry, or leave out --rollback-file")
 	}
 
-	ch := change{
-		validate:   func() (response, error) { return response{fields: preview.responseFields}, nil },
-		localRisks: func() ([]risks.Risk, error) { return localMoveRisks(ctx, cluster, moves) },
-	}
+	ch := change{validate: func() (response, error) { return response{fields: preview.responseFields}, nil }}
 	for _, move := range moves {
 		ch.actions = append(ch.actions, move.action())
 	}
@@ -142,7 +138,7 @@ func (m plannedMove) lowersFactor() bool { return len(m.wanted.Replicas) < len(m
 // without --yes.
 func missesLowerFactor(judged []risks.Risk, moves []plannedMove) bool {
 	isFewerReplicas := func(risk risks.Risk) bool { return risk.Code == risks.FewerReplicas }
-	return judged != nil && slices.ContainsFunc(moves, plannedMove.lowersFactor) && !slices.ContainsFunc(judged, isFewerReplicas)
+	return slices.ContainsFunc(moves, plannedMove.lowersFactor) && !slices.ContainsFunc(judged, isFewerReplicas)
 }
 
 func (m plannedMove) action() string {
@@ -171,31 +167,4 @@ func readPlannedMoves(ctx context.Context, cluster *client.Client, wanted reassi
 		moves = append(moves, plannedMove{wanted: entry, present: partitionsOf[entry.Topic][entry.Partition]})
 	}
 	return moves, nil
-}
-
-// localMoveRisks judges a plan by what an older controller shows: the replicas, and the states of the brokers.
-func localMoveRisks(ctx context.Context, cluster *client.Client, moves []plannedMove) ([]risks.Risk, error) {
-	var forecast report.Forecast
-	var receivers []int32
-	for _, m := range moves {
-		order := report.PartitionOrder{Topic: m.wanted.Topic, Partition: m.wanted.Partition, Replicas: m.wanted.Replicas}
-		forecast.Moves = append(forecast.Moves, report.MoveForecast{PartitionOrder: order, Factor: len(m.present.target())})
-		receivers = append(receivers, except(m.wanted.Replicas, m.present.original())...)
-	}
-	slices.Sort(receivers)
-	for _, id := range slices.Compact(receivers) {
-		forecast.Receivers = append(forecast.Receivers, report.ReceiverForecast{Broker: id})
-	}
-
-	registered, err := readList[broker](ctx, cluster, "/v1/brokers", "brokers", nil)
-	if ignoreRefusal(err) != nil {
-		return nil, err
-	}
-	inactive := map[int32]string{}
-	for _, b := range registered.fields() {
-		if b.State != "active" {
-			inactive[b.BrokerID] = b.State
-		}
-	}
-	return risks.OfReassignments(forecast, inactive), nil
 }

@@ -27,8 +27,8 @@ import (
 // pageSize is the largest page that the HTTP API returns.
 const pageSize = 1000
 
-// These are the statuses of HTTP that the commands tell apart.
-const badRequest, forbidden, notFound, conflict = 400, 403, 404, 409
+// forbidden is the HTTP status of a missing permission.
+const forbidden = 403
 
 // object is a JSON object from the controller. It keeps the original for --json, which therefore also has the fields that
 // no table shows.
@@ -125,12 +125,6 @@ func withQuery(path string, parameters url.Values) string {
 		return path
 	}
 	return path + "?" + parameters.Encode()
-}
-
-// lacksParameter reports whether a controller has refused a request because it is too old to know a parameter.
-func lacksParameter(err error, name string) bool {
-	problem, ok := errors.AsType[*client.Problem](err)
-	return ok && strings.HasPrefix(problem.Detail, "Unknown parameter "+strconv.Quote(name))
 }
 
 // printRow prints the cells of a row. It escapes them, and shows an empty one as a dash.

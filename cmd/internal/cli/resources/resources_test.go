@@ -248,7 +248,7 @@ func TestDeletionWithoutThePermissionIsNotOffered(t *testing.T) {
 	c.wantRows("topics create orders")
 	c.wantRows("acls create --allow-principal ANONYMOUS --operation describe --topic orders --cluster --yes")
 	c.wantRefusal("topics delete orders", "DELETE")
-	c.wantDeniedPreview("topics delete orders", "DELETE")
+	c.wantRefusal("topics delete orders --dry-run", "DELETE")
 }
 
 func TestDeletionOfTopicsIsCheckedBeforeItIsOffered(t *testing.T) {
@@ -266,9 +266,6 @@ func TestDeletionOfTopicsIsCheckedBeforeItIsOffered(t *testing.T) {
 	// The caller keeps Delete on the cluster.
 	c.wantRows("acls create --deny-principal ANONYMOUS --operation describe --topic orders --yes")
 	c.wantRows("topics delete orders --dry-run", "delete topic orders")
-	c.asOlderRelease()
-	c.wantRefusal("topics delete gone --dry-run", "topic gone:")
-	c.wantRows("topics delete orders --dry-run", "Warning: whether topic orders exists could not be checked, because you may not describe it.")
 	c.wantRefusal("topics delete orders", "add --yes to delete orders")
 	c.wantTopics(1)
 	c.wantRows("topics delete orders --yes", "orders deleted")

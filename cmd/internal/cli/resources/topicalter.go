@@ -11,7 +11,6 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
-	"yakt/httpapi/risks"
 )
 
 // AlterTopic changes the configs of a topic, and adds partitions.
@@ -36,10 +35,10 @@ type alterRequest struct {
 	Configs       configEdits `json:"configs,omitempty"`
 }
 
-// alteredTopic has the fields of GET /v1/topics/{name} that the risks of a change depend on.
+// alteredTopic has the fields of GET /v1/topics/{name} that a change replaces.
 type alteredTopic struct {
 	Configs    map[string]string
-	Partitions []struct{ Replicas, ISR []int32 }
+	Partitions []struct{}
 }
 
 // Run implements cli.Command.
@@ -68,7 +67,6 @@ func (c *AlterTopic) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	owner := "topic " + c.Topic
 	ch := requestChange(ctx, cluster, "PATCH", pathOfTopic(c.Topic), alterRequest{NumPartitions: c.Partitions, Configs: edits})
 	ch.actions = edits.actions(image.ConfigTopic, owner, current.Configs)
-	ch.localRisks = func() ([]risks.Risk, error) { return c.localRisks(ctx, cluster, current, edits) }
 	if c.Partitions != nil && int(*c.Partitions) != len(current.Partitions) {
 		ch.actions = append(ch.actions, fmt.Sprintf("change the partitions of %s from %d to %d", owner, len(current.Partitions), *c.Partitions))
 	}

@@ -25,7 +25,7 @@ type CreateTopics struct {
 	Replicas    *int32   `short:"r" aliases:"replication-factor" placeholder:"N" help:"The replication factor (default: the controller's default.replication.factor, or else up to 3)."`
 	TopicConfig []string `short:"c" aliases:"config" sep:"none" placeholder:"KEY=VALUE" help:"A topic config, such as retention.ms=7d. Can be repeated."`
 	IfNotExists bool     `help:"Succeed if a topic exists already, and leave it as it is."`
-	DryRun      bool     `aliases:"dry" help:"Have the controller check the topics, and create nothing."`
+	DryRun      bool     `help:"Have the controller check the topics, and create nothing."`
 }
 
 // createRequest is the body of POST /v1/topics.
@@ -71,21 +71,16 @@ func (c *CreateTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 // create validates a topic, and creates it unless this is a dry run. Its risks are only warnings.
 func (c *CreateTopics) create(ctx context.Context, cluster *client.Client, request createRequest) (object[topic], []risks.Risk, error) {
 	var created object[topic]
-	judgement, err := Consent{DryRun: c.DryRun}.judge(change{
-		validate: func() (r response, err error) {
-			if err := validateOnly(ctx, cluster, "POST", topicsPath, request, &r); err != nil {
-				return r, err
-			}
-			return r, created.UnmarshalJSON(r.original)
-		},
-		localRisks: func() ([]risks.Risk, error) {
-			return risks.OfNewTopic(request.Configs, created.fields.ReplicationFactor), nil
-		},
-	})
-	if err == nil && !c.DryRun {
-		err = cluster.ChangeOnce(ctx, "POST", topicsPath, request, &created)
+	var preview response
+	if err := validateOnly(ctx, cluster, "POST", topicsPath, request, &preview); err != nil {
+		return created, nil, err
 	}
-	return created, judgement.Risks, err
+	if c.DryRun {
+		err := created.UnmarshalJSON(preview.original)
+		return created, preview.fields.Risks, err
+	}
+	err := cluster.ChangeOnce(ctx, "POST", topicsPath, request, &created)
+	return created, preview.fields.Risks, err
 }
 
 // createdTopics is the result of CreateTopics.
@@ -139,7 +134,7 @@ type DeleteTopics struct {
 	Topics   []string `arg:"" sep:"none" name:"TOPIC" help:"The names of the topics."`
 	Yes      bool     `help:"Confirm the deletion. Without this flag, the command fails and deletes nothing."`
 	IfExists bool     `help:"Succeed if a topic does not exist."`
-	DryRun   bool     `aliases:"dry" help:"Have the controller check the deletion, and delete nothing, even with --yes."`
+	DryRun   bool     `help:"Have the controller check the deletion, and delete nothing, even with --yes."`
 }
 
 // Run implements cli.Command.
@@ -147,24 +142,17 @@ func (c *DeleteTopics) Run(ctx context.Context, screen io.Writer) (cli.Result, e
 	if err := checkTopicNames(c.Topics...); err != nil {
 		return nil, err
 	}
-	if c.DryRun || !c.Yes {
-		return c.preview(ctx)
-	}
 	cluster, err := c.HTTPClient()
 	if err != nil {
 		return nil, err
 	}
+	if c.DryRun || !c.Yes {
+		return c.preview(ctx, cluster)
+	}
 
 	result := deletedTopics{Topics: []object[topic]{}}
 	err = changeEach(c.Topics, func(name string) error {
-		for _, risk := range risks.OfTopicDeletion(name) {
-			if risk.Code != risks.TopicDeleted { // That one goes without saying.
-				cli.Line(screen, "Warning: %s.", risk.Message)
-			}
-		}
-
-		var deleted object[topic]
-		err := cluster.ChangeOnce(ctx, "DELETE", pathOfTopic(name), nil, &deleted)
+		deleted, err := deleteTopic(ctx, cluster, name, screen)
 		switch {
 		case err == nil:
 			result.Topics = append(result.Topics, deleted)
@@ -177,6 +165,22 @@ func (c *DeleteTopics) Run(ctx context.Context, screen io.Writer) (cli.Result, e
 	return result, err
 }
 
+// deleteTopic deletes a topic, after it has printed the controller's warnings.
+func deleteTopic(ctx context.Context, cluster *client.Client, name string, screen io.Writer) (deleted object[topic], _ error) {
+	var preview responseFields
+	if err := validateOnly(ctx, cluster, "DELETE", pathOfTopic(name), nil, &preview); err != nil {
+		return deleted, err
+	}
+	for _, risk := range preview.Risks {
+		if risk.Code != risks.TopicDeleted { // That one goes without saying.
+			cli.Line(screen, "Warning: %s.", risk.Message)
+		}
+	}
+
+	err := cluster.ChangeOnce(ctx, "DELETE", pathOfTopic(name), nil, &deleted)
+	return deleted, err
+}
+
 // maySkip reports whether --if-exists excuses the error for a topic.
 func (c *DeleteTopics) maySkip(err error) bool {
 	problem, isRefusal := errors.AsType[*client.Problem](err)
@@ -185,19 +189,12 @@ func (c *DeleteTopics) maySkip(err error) bool {
 
 // preview shows the deletions that the controller would accept, and fails for the others. Without --dry-run, it fails
 // unless --if-exists leaves nothing to delete.
-func (c *DeleteTopics) preview(ctx context.Context) (cli.Result, error) {
-	cluster, err := clientForChange(c.Flags)
-	if err != nil {
-		return nil, err
-	}
-
+func (c *DeleteTopics) preview(ctx context.Context, cluster *client.Client) (cli.Result, error) {
 	var accepted, actions, skipped []string
 	var found []risks.Risk
-	err = changeEach(c.Topics, func(name string) error {
-		ch := requestChange(ctx, cluster, "DELETE", pathOfTopic(name), nil)
-		ch.previewsAlone = true
-		ch.localRisks = func() ([]risks.Risk, error) { return localTopicDeletionRisks(ctx, cluster, name) }
-		judgement, err := Consent{DryRun: c.DryRun}.judge(ch)
+	err := changeEach(c.Topics, func(name string) error {
+		var judgement responseFields
+		err := validateOnly(ctx, cluster, "DELETE", pathOfTopic(name), nil, &judgement)
 		if c.maySkip(err) {
 			skipped = append(skipped, "topic "+name+" does not exist")
 			return nil
@@ -221,18 +218,6 @@ func (c *DeleteTopics) preview(ctx context.Context) (cli.Result, error) {
 		return result, errors.Join(offer, err)
 	}
 	return result, err
-}
-
-// localTopicDeletionRisks can only check that the topic exists.
-func localTopicDeletionRisks(ctx context.Context, cluster *client.Client, name string) ([]risks.Risk, error) {
-	unchecked := risks.Unchecked("the protection of topics", "the controller has not validated the deletion")
-	found := append(risks.OfTopicDeletion(name), unchecked)
-
-	err := read(ctx, cluster, pathOfTopic(name), new(topic))
-	if client.Status(err) == forbidden { // Delete on the cluster allows a deletion without Describe.
-		return append(found, risks.Unchecked("whether topic "+name+" exists", "you may not describe it")), nil
-	}
-	return found, err
 }
 
 // changeEach sends the request for each topic. It returns the errors of those that have failed.

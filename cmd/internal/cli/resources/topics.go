@@ -70,10 +70,6 @@ func (c *ListTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 
 	withSizes := c.Sizes || column == "size"
 	topics, err := readSizedList[topic](ctx, cluster, topicsPath, "topics", filter, withSizes)
-	if lacksParameter(err, "totals") {
-		filter.Del("totals")
-		topics, err = readSizedList[topic](ctx, cluster, topicsPath, "topics", filter, withSizes)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +200,7 @@ type topicDetails struct {
 	effectiveConfigs
 	// Configs is nil if the caller may not describe them.
 	Configs map[string]string
-	// Guarantee is nil in that case too, and if the controller runs an earlier release.
+	// Guarantee is nil in that case too.
 	Guarantee  *struct{ Status, Summary string }
 	Partitions []struct {
 		PartitionID            int32

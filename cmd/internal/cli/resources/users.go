@@ -19,7 +19,6 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/httpapi/risks"
 	"yakt/records/text/shell"
 )
 
@@ -167,7 +166,6 @@ func (c *PasswordChange) setPassword(ctx context.Context, cluster *client.Client
 		return requestChange(ctx, cluster, "PUT", path, body), err
 	}
 	return change{
-		previewsAlone: true,
 		validate: func() (response, error) {
 			// The controller gets only a hash, so any password is as valid as the real one.
 			request, err := withPassword(rand.Text())
@@ -205,11 +203,6 @@ func (c iterationsByMechanism) salted(password string) (map[string]any, error) {
 	return map[string]any{"salted": credentials}, nil
 }
 
-// localUserRisks returns the value of change.localRisks.
-func localUserRisks(c risks.UserChange) func() ([]risks.Risk, error) {
-	return func() ([]risks.Risk, error) { return c.Risks(), nil }
-}
-
 // CreateUser creates a user.
 type CreateUser struct {
 	PasswordChange
@@ -233,7 +226,6 @@ func (c *CreateUser) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	// With createOnly, a user that somebody else has created meanwhile keeps its password too.
 	ch := c.setPassword(ctx, cluster, c.path()+"?createOnly=true", wanted)
 	ch.actions = []string{fmt.Sprintf("create user %q with %s", c.Name, wanted.names())}
-	ch.localRisks = localUserRisks(risks.UserChange{Name: c.Name, Creates: true})
 	result, err := c.carryOut(ch)
 	if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Name == kerr.DuplicateResource.Message {
 		return c.keepExisting()
@@ -244,7 +236,7 @@ func (c *CreateUser) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 // keepExisting ends the command for a user that exists.
 func (c *CreateUser) keepExisting() (cli.Result, error) {
 	if c.IfNotExists {
-		return c.carryOut(emptyChange(nil))
+		return c.unchanged(nil), nil
 	}
 	return nil, fmt.Errorf("user %q already exists, and keeps its password; to replace that, use `%s`",
 		c.Name, shell.Command("users update", []string{c.Name}))
@@ -270,7 +262,6 @@ func (c *UpdateUser) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 
 	ch := c.setPassword(ctx, cluster, c.path(), wanted)
 	ch.actions = []string{fmt.Sprintf("set the password of user %q for %s", c.Name, wanted.names())}
-	ch.localRisks = localUserRisks(risks.UserChange{Name: c.Name, Replaces: len(c.selected(stored)) > 0})
 	return c.carryOut(ch)
 }
 
@@ -294,7 +285,5 @@ func (c *DeleteUser) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	}
 	ch := requestChange(ctx, cluster, "DELETE", path, nil)
 	ch.actions = []string{fmt.Sprintf("delete the password of user %q for %s", c.Name, deleted.names())}
-	ch.previewsAlone = true
-	ch.localRisks = localUserRisks(risks.UserChange{Name: c.Name, Deletes: true})
 	return c.carryOut(ch)
 }
