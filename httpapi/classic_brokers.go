@@ -167,15 +167,10 @@ func (s *Server) deleteBroker(r *changeRequest, _ noBody) (deletedBrokerJSON, er
 
 // registrationChangeBody is the body of PUT /broker_registration_change. What it omits stays as it is.
 type registrationChangeBody struct {
-	BrokerID             int32    `json:"brokerId"`
-	Fenced               *bool    `json:"fenced" doc:"True fences the broker. False unfences it, which only a dummy broker allows."`
-	InControlledShutdown *bool    `json:"inControlledShutdown" doc:"True puts the broker into controlled shutdown until it registers again."`
-	LogDirs              uuidList `json:"logDirs" doc:"The ids of all its log directories. They can be set only for a dummy broker."`
-}
-
-// refine says in /openapi.json that the body must ask for some change.
-func (registrationChangeBody) refine(s *schema) {
-	s.needOneOf("fenced", "inControlledShutdown", "logDirs")
+	BrokerID             int32          `json:"brokerId"`
+	Fenced               *bool          `json:"fenced" doc:"True fences the broker. False unfences it, which only a dummy broker allows."`
+	InControlledShutdown *bool          `json:"inControlledShutdown" doc:"True puts the broker into controlled shutdown until it registers again."`
+	LogDirs              []records.UUID `json:"logDirs" doc:"The ids of all its log directories. They can be set only for a dummy broker."`
 }
 
 // changeRegistration fences or unfences a broker, starts its controlled shutdown, or sets its log
@@ -199,33 +194,15 @@ func (s *Server) changeRegistration(r *changeRequest, body registrationChangeBod
 // plan.SecurityProtocols. A body may contain the number or the name.
 type securityProtocol int16
 
-// expected tells a client that has sent another value what the field must be.
-func (*securityProtocol) expected() string {
-	return "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, or its number from 0 to 3"
-}
-
-// schema describes the type in /openapi.json.
-func (*securityProtocol) schema() schema {
-	names := plan.SecurityProtocols[:]
-	byName := schema{Type: jsonTypes{"string"}, Enum: names}
-	byNumber := integerIn(0, int64(len(names)-1))
-	return schema{AnyOf: []schema{byName, byNumber}}
-}
-
 // UnmarshalJSON implements json.Unmarshaler.
 func (p *securityProtocol) UnmarshalJSON(text []byte) error {
 	var name string
 	isName := json.Unmarshal(text, &name) == nil
 
-	var number int
-	if isName {
-		number = slices.Index(plan.SecurityProtocols[:], name) // It is -1 for an unknown name.
-	} else if err := json.Unmarshal(text, &number); err != nil {
-		return err
-	}
-
-	if number < 0 || number >= len(plan.SecurityProtocols) {
-		return fmt.Errorf("unknown security protocol %s", text)
+	number := slices.Index(plan.SecurityProtocols[:], name) // It is -1 for an unknown name.
+	isNumber := json.Unmarshal(text, &number) == nil
+	if !isName && !isNumber || number < 0 || number >= len(plan.SecurityProtocols) {
+		return mustBe("PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, or its number from 0 to 3")
 	}
 	*p = securityProtocol(number)
 	return nil

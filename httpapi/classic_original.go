@@ -5,7 +5,6 @@ package httpapi
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,20 +33,14 @@ const (
 	statusClosed brokerStatus = "CLOSED"
 )
 
-// expected tells a client that has sent another value what the field must be.
-func (*brokerStatus) expected() string { return "ALIVE, INIT or CLOSED" }
-
 // UnmarshalJSON implements json.Unmarshaler. It ignores case and surrounding white space. It refuses any other word,
 // because one such as DEAD would otherwise unfence the broker.
 func (s *brokerStatus) UnmarshalJSON(text []byte) error {
 	var word string
-	if err := json.Unmarshal(text, &word); err != nil {
-		return err
-	}
-
+	err := json.Unmarshal(text, &word)
 	*s = brokerStatus(strings.ToUpper(strings.TrimSpace(word)))
-	if !slices.Contains([]brokerStatus{statusInit, statusAlive, statusClosed}, *s) {
-		return errors.New("unknown status")
+	if err != nil || !slices.Contains([]brokerStatus{statusInit, statusAlive, statusClosed}, *s) {
+		return mustBe("ALIVE, INIT or CLOSED")
 	}
 	return nil
 }
@@ -171,7 +164,7 @@ func forBrokerInPath[Result any](
 type partitionRecord struct {
 	TopicUUID   records.UUID `json:"topicUUID"`
 	PartitionID *int32       `json:"partitionId"`
-	Replicas    idList       `json:"replicas"`
+	Replicas    []int32      `json:"replicas"`
 }
 
 // createPartitionByRecord adds the next partition to a topic. The original's topics start without partitions, so its clients

@@ -5,10 +5,7 @@ package httpapi
 
 import (
 	"cmp"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"math"
 	"net/http"
 	"reflect"
 
@@ -29,63 +26,24 @@ type registerBrokerBody struct {
 	RackID           *string           `json:"rackId" doc:"The broker's rack. By default it has none."`
 
 	// These are the fields of brokerJSON, and of a RegisterBrokerRecord in the changes.
-	EndPoints            endpointList  `json:"endPoints" doc:"Instead of brokerHost, brokerPort and securityProtocol. A dummy broker has one listener, so only the first counts."`
-	Rack                 *string       `json:"rack" doc:"Instead of rackId."`
-	Fenced               *bool         `json:"fenced" doc:"True fences the broker after its registration."`
-	InControlledShutdown *bool         `json:"inControlledShutdown" doc:"True puts the broker into controlled shutdown after its registration."`
-	IncarnationID        *records.UUID `json:"incarnationId" doc:"It is not stored. With that of a real broker, the request does not replace a real broker."`
-	BrokerEpoch          ignoredValue  `json:"brokerEpoch" doc:"It is ignored."`
-	Features             ignoredValue  `json:"features" doc:"It is ignored."`
-	LogDirs              ignoredValue  `json:"logDirs" doc:"It is ignored. /broker_registration_change sets them."`
-	CordonedLogDirs      ignoredValue  `json:"cordonedLogDirs" doc:"It is ignored."`
-	IsMigratingZkBroker  ignoredValue  `json:"isMigratingZkBroker" doc:"It is ignored."`
-}
-
-// refine says in /openapi.json that the body needs an address, in one of its forms.
-func (registerBrokerBody) refine(s *schema) {
-	s.needOneOf("brokerHost", "endPoints")
-	withHost := &s.AnyOf[0]
-	withHost.Properties["brokerPort"] = integerIn(0, math.MaxUint16)
-	withHost.need("brokerPort")
+	EndPoints            []endpointBody `json:"endPoints" doc:"Instead of brokerHost, brokerPort and securityProtocol. A dummy broker has one listener, so only the first counts."`
+	Rack                 *string        `json:"rack" doc:"Instead of rackId."`
+	Fenced               *bool          `json:"fenced" doc:"True fences the broker after its registration."`
+	InControlledShutdown *bool          `json:"inControlledShutdown" doc:"True puts the broker into controlled shutdown after its registration."`
+	IncarnationID        *records.UUID  `json:"incarnationId" doc:"It is not stored. With that of a real broker, the request does not replace a real broker."`
+	BrokerEpoch          any            `json:"brokerEpoch" doc:"It is ignored."`
+	Features             any            `json:"features" doc:"It is ignored."`
+	LogDirs              any            `json:"logDirs" doc:"It is ignored. /broker_registration_change sets them."`
+	CordonedLogDirs      any            `json:"cordonedLogDirs" doc:"It is ignored."`
+	IsMigratingZkBroker  any            `json:"isMigratingZkBroker" doc:"It is ignored."`
 }
 
 // endpointBody is an endpointJSON in the body of a request.
 type endpointBody struct {
-	Name             ignoredValue      `json:"name" doc:"It is ignored. The listener is named after its security protocol."`
+	Name             any               `json:"name" doc:"It is ignored. The listener is named after its security protocol."`
 	Host             string            `json:"host"`
 	Port             uint16            `json:"port"`
 	SecurityProtocol *securityProtocol `json:"securityProtocol" doc:"The default is PLAINTEXT."`
-}
-
-// endpointList has at least one listener.
-type endpointList []endpointBody
-
-func (*endpointList) expected() string {
-	return `a list of listeners, such as [{"host": "127.0.0.1", "port": 5010}]`
-}
-
-func (*endpointList) schema() schema {
-	item := new(schemaBuilder).ofBody(reflect.TypeFor[endpointBody]())
-	return schema{Type: jsonTypes{"array"}, Items: &item, MinItems: 1}
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (l *endpointList) UnmarshalJSON(text []byte) error {
-	var items []json.RawMessage
-	if err := unmarshalList(text, &items); err != nil {
-		return err
-	}
-	if len(items) == 0 {
-		return errors.New("no listener")
-	}
-
-	*l = make(endpointList, len(items))
-	for i, item := range items {
-		if p := parseBody(item, &(*l)[i]); p != nil {
-			return p
-		}
-	}
-	return nil
 }
 
 // listener returns the broker's address, from either form of the body.
@@ -94,6 +52,8 @@ func (body registerBrokerBody) listener() (endpointBody, *problem) {
 	switch {
 	case body.EndPoints != nil && hasShortForm:
 		return endpointBody{}, badRequest("The field endPoints excludes brokerHost, brokerPort and securityProtocol; give the address once.")
+	case body.EndPoints != nil && len(body.EndPoints) == 0:
+		return endpointBody{}, badRequest("The field endPoints is empty; add a listener.")
 	case body.EndPoints != nil:
 		return body.EndPoints[0], nil
 	case body.BrokerHost == nil:

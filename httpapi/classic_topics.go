@@ -178,17 +178,10 @@ const (
 
 // createTopicBody is the body of POST /create_topic.
 type createTopicBody struct {
-	Name              string    `json:"name"`
-	NumPartitions     *int32    `json:"numPartitions" doc:"The default, also for -1, is the controller's num.partitions."`
-	ReplicationFactor *int16    `json:"replicationFactor" doc:"The default, also for -1, is the controller's default.replication.factor."`
-	Configs           stringMap `json:"configs" doc:"The topic's own configs, such as retention.ms."`
-}
-
-// refine says in /openapi.json which names and numbers are valid.
-func (createTopicBody) refine(s *schema) {
-	s.Properties["name"] = topicNameSchema()
-	s.setMinimum("numPartitions", useDefault)
-	s.setMinimum("replicationFactor", useDefault)
+	Name              string            `json:"name"`
+	NumPartitions     *int32            `json:"numPartitions" doc:"The default, also for -1, is the controller's num.partitions."`
+	ReplicationFactor *int16            `json:"replicationFactor" doc:"The default, also for -1, is the controller's default.replication.factor."`
+	Configs           map[string]string `json:"configs" doc:"The topic's own configs, such as retention.ms."`
 }
 
 // createdTopicJSON is the response to the creation of a topic.
@@ -256,23 +249,20 @@ type createPartitionBody struct {
 	TopicName   *string       `json:"topicName"`
 	TopicID     *records.UUID `json:"topicId"`
 	PartitionID *int32        `json:"partitionId" doc:"The id that the new partition is expected to get. It makes a retry safe."`
-	Replicas    idList        `json:"replicas" doc:"The brokers of the new partition, the preferred leader first. By default the controller chooses them."`
+	Replicas    []int32       `json:"replicas" doc:"The brokers of the new partition, the preferred leader first. By default the controller chooses them."`
 
 	// The other fields of partitionJSON are the controller's decisions.
-	ISR                    ignoredValue `json:"isr" doc:"Its value is ignored. With this field, the request also succeeds if the partition exists with these replicas."`
-	Leader                 ignoredValue `json:"leader" doc:"It is ignored. The first active replica leads."`
-	LeaderEpoch            ignoredValue `json:"leaderEpoch" doc:"It is ignored."`
-	PartitionEpoch         ignoredValue `json:"partitionEpoch" doc:"It is ignored."`
-	AddingReplicas         ignoredValue `json:"addingReplicas" doc:"It is ignored."`
-	RemovingReplicas       ignoredValue `json:"removingReplicas" doc:"It is ignored."`
-	LeaderRecoveryState    ignoredValue `json:"leaderRecoveryState" doc:"It is ignored."`
-	Directories            ignoredValue `json:"directories" doc:"It is ignored."`
-	EligibleLeaderReplicas ignoredValue `json:"eligibleLeaderReplicas" doc:"It is ignored."`
-	LastKnownELR           ignoredValue `json:"lastKnownElr" doc:"It is ignored."`
+	ISR                    any `json:"isr" doc:"Its value is ignored. With this field, the request also succeeds if the partition exists with these replicas."`
+	Leader                 any `json:"leader" doc:"It is ignored. The first active replica leads."`
+	LeaderEpoch            any `json:"leaderEpoch" doc:"It is ignored."`
+	PartitionEpoch         any `json:"partitionEpoch" doc:"It is ignored."`
+	AddingReplicas         any `json:"addingReplicas" doc:"It is ignored."`
+	RemovingReplicas       any `json:"removingReplicas" doc:"It is ignored."`
+	LeaderRecoveryState    any `json:"leaderRecoveryState" doc:"It is ignored."`
+	Directories            any `json:"directories" doc:"It is ignored."`
+	EligibleLeaderReplicas any `json:"eligibleLeaderReplicas" doc:"It is ignored."`
+	LastKnownELR           any `json:"lastKnownElr" doc:"It is ignored."`
 }
-
-// refine says in /openapi.json that the body must name a topic.
-func (createPartitionBody) refine(s *schema) { s.needOneOf("topicName", "topicId") }
 
 // createdPartitionJSON is the response to POST /create_partition.
 type createdPartitionJSON struct {

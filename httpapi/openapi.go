@@ -105,7 +105,7 @@ func (s *Server) openAPIRoutes() []route {
 
 // openAPI returns the document that describes a table of routes.
 func openAPI(table []route) openAPIDocument {
-	builder := &schemaBuilder{components: map[string]schema{}, names: map[reflect.Type]string{}}
+	builder := newSchemaBuilder()
 	document := emptyOpenAPIDocument()
 	problemContent := builder.ofContents([]content{
 		{mediaType: "application/problem+json", goType: reflect.TypeFor[problem]()},
@@ -186,8 +186,7 @@ func (r route) operation(builder *schemaBuilder) openAPIOperation {
 	takesBody := r.isChange() && r.change.body.NumField() > 0
 	if takesBody {
 		media := openAPIMedia{Schema: builder.ofBody(r.change.body)}
-		required := !r.change.body.Implements(reflect.TypeFor[optionalBody]())
-		op.Body = &openAPIBody{Required: required, Content: map[string]openAPIMedia{"application/json": media}}
+		op.Body = &openAPIBody{Required: !isBodyOptional(r.method), Content: map[string]openAPIMedia{"application/json": media}}
 	}
 
 	responses := r.responses

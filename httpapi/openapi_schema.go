@@ -7,9 +7,8 @@ package httpapi
 //	enum:"a,b"       all values of a string
 //	nullable:"true"  a list or a map of a response may be null
 //
-// A type with its own encoding has a method schema, and a struct with further rules a method refine.
-// Libraries for this job know neither the rules of parseBody nor unexported methods, and adapting
-// one takes as much code as this file has.
+// openapi_rules.go has all further rules. Libraries for this job do not know those of parseBody, and adapting one takes
+// as much code as this file has.
 //
 // The Go name of a struct in a response becomes the name of its schema, so renaming it changes the document.
 
@@ -172,9 +171,7 @@ func (s schema) described(description string) schema {
 
 // need makes the schema of an object require a field, with another value than null.
 func (s *schema) need(name string) {
-	field := s.Properties[name]
-	field.Nullable = false
-	s.Properties[name] = field
+	s.edit(name, func(field *schema) { field.Nullable = false })
 	s.Required = append(s.Required, name)
 }
 
@@ -188,29 +185,33 @@ func (s *schema) needOneOf(fields ...string) {
 	}
 }
 
+// edit changes the schema of one field in that of an object.
+func (s *schema) edit(name string, change func(field *schema)) {
+	field := s.Properties[name]
+	change(&field)
+	s.Properties[name] = field
+}
+
 // setMinimum gives a field in the schema of an object a least value.
 func (s *schema) setMinimum(name string, least int64) {
-	field := s.Properties[name]
-	field.Minimum = &least
-	s.Properties[name] = field
+	s.edit(name, func(field *schema) { field.Minimum = &least })
+}
+
+// needEntry makes a list in the schema of an object require at least one entry.
+func (s *schema) needEntry(name string) {
+	s.edit(name, func(list *schema) { list.MinItems = 1 })
+}
+
+// setEntries replaces the schema of the entries in some lists of an object.
+func (s *schema) setEntries(entry schema, lists ...string) {
+	for _, name := range lists {
+		s.edit(name, func(list *schema) { list.Items = &entry })
+	}
 }
 
 // setRange gives a field in the schema of an object a least and a greatest value.
 func (s *schema) setRange(name string, least, most int64) {
-	field := s.Properties[name]
-	field.Minimum, field.Maximum = &least, &most
-	s.Properties[name] = field
-}
-
-// hasOwnSchema is a type whose JSON does not follow from its Go type.
-type hasOwnSchema interface {
-	schema() schema
-}
-
-// refinedStruct is a struct with rules that do not follow from the types of its fields.
-type refinedStruct interface {
-	// refine adds those rules to the struct's schema. That only describes them, and enforces nothing.
-	refine(*schema)
+	s.edit(name, func(field *schema) { field.Minimum, field.Maximum = &least, &most })
 }
 
 // schemaBuilder makes the schemas of one document. Each struct with a name that it meets becomes a *component*: a
@@ -222,22 +223,28 @@ type schemaBuilder struct {
 	names map[reflect.Type]string
 }
 
-// ofBody returns the schema of a struct that parseBody reads. It allows no further fields.
+func newSchemaBuilder() *schemaBuilder {
+	return &schemaBuilder{components: map[string]schema{}, names: map[reflect.Type]string{}}
+}
+
+// ofBody returns the schema of a struct that parseBody reads, and of those in its lists. It allows no further fields.
 func (b *schemaBuilder) ofBody(t reflect.Type) schema {
 	s := emptyObjectSchema()
 	s.AdditionalProperties = new(forbiddenSchema())
 	for field := range t.Fields() {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-		optional := isOptional(field.Type)
-		s.Properties[name] = b.ofField(field, optional)
-		if !optional {
+		if field.Type.Kind() == reflect.Slice && field.Type.Elem().Kind() == reflect.Struct {
+			list := schema{Type: jsonTypes{"array"}, Items: new(b.ofBody(field.Type.Elem()))}
+			s.Properties[name] = list.orNull().described(field.Tag.Get("doc"))
+			continue
+		}
+
+		s.Properties[name] = b.ofField(field, canBeNil(field.Type))
+		if !isOptional(field) {
 			s.Required = append(s.Required, name)
 		}
 	}
-
-	if body, ok := reflect.New(t).Interface().(refinedStruct); ok {
-		body.refine(&s)
-	}
+	addRules(t, &s)
 	return s
 }
 
@@ -271,7 +278,7 @@ func (b *schemaBuilder) of(t reflect.Type) schema {
 		return schema{Type: jsonTypes{"integer"}, Format: "int64"}
 	case reflect.Float32, reflect.Float64:
 		return schema{Type: jsonTypes{"number"}}
-	case reflect.Slice, reflect.Array: // This does not suit a []byte, which encoding/json writes as base64.
+	case reflect.Slice, reflect.Array:
 		return schema{Type: jsonTypes{"array"}, Items: new(b.of(t.Elem()))}
 	case reflect.Map:
 		return schema{Type: jsonTypes{"object"}, AdditionalProperties: new(b.of(t.Elem()))}
@@ -284,9 +291,17 @@ func (b *schemaBuilder) of(t reflect.Type) schema {
 // specialSchema returns the schema of a type for which its kind does not tell enough. ok is false for any other type.
 func specialSchema(t reflect.Type) (s schema, ok bool) {
 	// A pointer has the methods of both kinds of receivers. The first case that fits counts.
-	switch pointer := reflect.New(t).Interface().(type) {
-	case hasOwnSchema:
-		return pointer.schema(), true
+	switch reflect.New(t).Interface().(type) {
+	case *any:
+		return schema{}, true
+	case *[]byte:
+		return schema{Type: jsonTypes{"string"}, Format: "byte"}, true
+	case *configValues:
+		return configValuesSchema(), true
+	case *requestedLevels:
+		return requestedLevelsSchema(), true
+	case *securityProtocol:
+		return securityProtocolSchema(), true
 	case *records.UUID:
 		return schema{Type: jsonTypes{"string"}, Pattern: "^[a-zA-Z0-9_-]{22}(==)?$"}, true
 	case *health.State:
@@ -336,9 +351,7 @@ func (b *schemaBuilder) componentName(t reflect.Type) string {
 func (b *schemaBuilder) ofFields(t reflect.Type) schema {
 	object := emptyObjectSchema()
 	b.addFields(&object, t)
-	if refined, ok := reflect.New(t).Interface().(refinedStruct); ok {
-		refined.refine(&object)
-	}
+	addRules(t, &object)
 	return object
 }
 

@@ -102,10 +102,10 @@ func TestSchemasFollowTheTypes(t *testing.T) {
 		Raw      *json.RawMessage `json:"raw"`
 	}
 	type body struct {
-		Name string `json:"name"`
-		IDs  idList `json:"ids"`
+		Name string  `json:"name"`
+		IDs  []int32 `json:"ids"`
 	}
-	c := &schemaBuilder{components: map[string]schema{}, names: map[reflect.Type]string{}}
+	c := newSchemaBuilder()
 	w := httptest.NewRecorder()
 	writeJSON(w, 200, []any{c.of(reflect.TypeFor[node]()), c.components, c.ofBody(reflect.TypeFor[body]())})
 	checkJSON(t, w, 200, `[{"$ref":"#/components/schemas/Node"},

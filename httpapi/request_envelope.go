@@ -64,7 +64,7 @@ func parseEnvelope(body []byte, into any, ignored []string) *problem {
 	}
 
 	fields := newBodyFields(into)
-	return fields.fill(outer.Fields, func(name string, value json.RawMessage) error {
+	return fields.fill(outer.Fields, func(name string, value json.RawMessage) *problem {
 		// The original adds a timestamp to each record, so a client that sends a record back has one.
 		if name == "timestamp" || slices.Contains(ignored, name) {
 			return nil
@@ -79,7 +79,7 @@ func parseEnvelope(body []byte, into any, ignored []string) *problem {
 // normalized returns a value from an envelope as a flat body would have it, for a field of the given type. It leaves a
 // value that does not fit unchanged, so that the refusal quotes what the client has sent.
 func normalized(value json.RawMessage, fieldType reflect.Type) json.RawMessage {
-	if isOptional(fieldType) && string(value) == `""` {
+	if canBeNil(fieldType) && string(value) == `""` {
 		return json.RawMessage("null")
 	}
 

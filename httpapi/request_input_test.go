@@ -60,18 +60,18 @@ func TestInvalidBodiesAreExplained(t *testing.T) {
 			{`{"fenced":true}`, 400, "brokerId is missing"},
 			{`{"brokerId":1,"fenced":1}`, 400, "fenced must be true or false"},
 			{`{"brokerId":1,"fenced":"true"}`, 400, "fenced must be true or false"},
-			{`{"brokerId":1,"logDirs":"x"}`, 400, "list of directory ids"},
-			{`{"brokerId":1,"logDirs":["x"]}`, 400, "list of directory ids"},
-			{`{"brokerId":1,"logDirs":[null]}`, 400, "list of directory ids"},
+			{`{"brokerId":1,"logDirs":"x"}`, 400, "logDirs must be a list in which each entry is an id"},
+			{`{"brokerId":1,"logDirs":["x"]}`, 400, "Entry 1 of logDirs must be an id"},
+			{`{"brokerId":1,"logDirs":[null]}`, 400, "Entry 1 of logDirs must be an id"},
 			{`{"brokerId":1,"unfenced":true}`, 400, `"unfenced"`},
 		},
 		"POST /create_topic": {
 			{`{"numPartitions":1}`, 400, "name is missing"},
 			{`{"name":"t","numPartitions":"3"}`, 400, "numPartitions must be an integer"},
 			{`{"name":"t","replicationFactor":32768}`, 400, "16 bits"},
-			{`{"name":"t","configs":[]}`, 400, "an object with string values"},
-			{`{"name":"t","configs":{"retention.ms":1000}}`, 400, "an object with string values"},
-			{`{"name":"t","configs":{"a":null}}`, 400, "an object with string values"},
+			{`{"name":"t","configs":[]}`, 400, "configs must be an object"},
+			{`{"name":"t","configs":{"retention.ms":1000}}`, 400, `"retention.ms" in configs must be a string`},
+			{`{"name":"t","configs":{"a":null}}`, 400, `"a" in configs must be a string`},
 			{`{"name":"t","configs":{"a":"1","a":"2"}}`, 400, "each name once"},
 			{`{"name":"t","partitions":1}`, 400, "name, numPartitions, replicationFactor, configs"},
 		},
@@ -80,8 +80,8 @@ func TestInvalidBodiesAreExplained(t *testing.T) {
 			{`{"topicId":"short"}`, 400, "22 characters"},
 			{`{"topicName":"t","topicId":"AAAAAAAAAAAAAAAAAAAAAA"}`, 400, "topicId is zero"},
 			{`{"topicName":"t","partitionId":"1"}`, 400, "partitionId must be an integer"},
-			{`{"topicName":"t","replicas":101}`, 400, "list of broker ids"},
-			{`{"topicName":"t","replicas":[101,null]}`, 400, "list of broker ids"},
+			{`{"topicName":"t","replicas":101}`, 400, "replicas must be a list"},
+			{`{"topicName":"t","replicas":[101,null]}`, 400, "Entry 2 of replicas must be an integer"},
 			{`{"topicName":"t","brokers":[101]}`, 400, `"brokers"`},
 		},
 		"POST /register_producer/1": {{`{"length":5000}`, 400, "accepts no fields"}},
@@ -132,6 +132,51 @@ func TestInvalidPathsAreExplained(t *testing.T) {
 		"PUT /client_mgmt/0":                    {"", 405, "GET"},
 	} {
 		checkInvalid(t, route, test)
+	}
+}
+
+func TestErrorInABatchNamesTheEntryAndTheField(t *testing.T) {
+	const acl = `{"resourceType":"TOPIC","resourceName":"t","principal":"User:a","operation":"READ","permissionType":"ALLOW"}`
+	secondACL := func(old, replacement string) string {
+		return `{"acls":[` + acl + "," + strings.Replace(acl, old, replacement, 1) + "]}"
+	}
+	for route, messages := range map[string]map[string]string{
+		"POST /v1/acls/batch": {
+			secondACL("permissionType", "permission"): `Entry 2 of acls is invalid. Unknown field "permission"`,
+			secondACL(`"operation":"READ",`, ""):      "Entry 2 of acls is invalid. The field operation is missing",
+			secondACL(`"t"`, "7"):                     "Entry 2 of acls is invalid. The field resourceName must be a string",
+			secondACL("READ", "REED"):                 `Entry 2 of acls is invalid. The operation cannot be "REED"`,
+			secondACL(acl, "null"):                    "Entry 2 of acls must be an object with resourceType",
+		},
+		"DELETE /v1/acls": {
+			`{"filters":["principal=User:a","principal=User:a&operation=REED"]}`: "Entry 2 of filters is invalid. The operation cannot be",
+			`{"filters":["principal=User:a","operation=READ"]}`:                  "Entry 2 of filters is invalid. A deletion of ACLs needs",
+			`{"filters":["principal=User:a",null]}`:                              "Entry 2 of filters must be a string",
+		},
+		"POST /v1/reassignments": {
+			`{"partitions":[{"topic":"t","partition":0,"replicas":[1,"2"]}]}`: "Entry 1 of partitions is invalid. Entry 2 of replicas must be",
+		},
+		"POST /v1/goals": {
+			`{"add":[{"kind":"rebalance"},{"kind":"drain","brokers":1}]}`:   `Entry 2 of add is invalid. Unknown field "brokers"`,
+			`{"undo":[{"kind":"rebalance"},{"kind":"drain","broker":"1"}]}`: "Entry 2 of undo is invalid. The field broker must be an integer",
+			`{"add":[{"kind":"drain","broker":1,"broker":2}]}`:              "Entry 1 of add is invalid. The field broker occurs twice",
+		},
+		"POST /v1/policies": {`{"protect":["a",1]}`: "Entry 2 of protect must be a string"},
+		"PATCH /v1/quotas?user=a": {
+			`{"quotas":{"producer_byte_rate":1,"consumer_byte_rate":"1"}}`: `"consumer_byte_rate" in quotas must be a number`,
+		},
+		"PATCH /v1/features": {
+			`{"features":{"group.version":1,"share.version":"1"}}`: `"share.version" in features must be an integer`,
+			`{"features":{"metadata.version":"9.9"}}`:              `"metadata.version" in features must be a level or a known release`,
+		},
+		"POST /register_broker": {
+			`{"brokerId":1,"endPoints":[{"host":"h","port":1},{"host":"h"}]}`: "Entry 2 of endPoints is invalid. The field port is missing",
+			`{"brokerId":1,"endPoints":[]}`:                                   "endPoints is empty",
+		},
+	} {
+		for body, message := range messages {
+			checkInvalid(t, route, invalid{body, http.StatusBadRequest, message})
+		}
 	}
 }
 

@@ -6,25 +6,21 @@ package httpapi
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"reflect"
 	"strings"
 	"unicode/utf8"
-
-	"yakt/records"
 )
 
 // parseBody reads a JSON object into the struct that into points to, by the struct's json tags. It refuses unknown and
-// repeated fields, because the sender expects an effect from them. Only pointers, slices and maps
-// are optional, and may be null. If the struct has no fields or is an optionalBody, the body may be empty.
+// repeated fields, because the sender expects an effect from them. A field is optional if it can be nil,
+// or has the option omitempty. If the struct has no fields, the body may be empty.
 func parseBody(body []byte, into any) *problem {
 	fields := newBodyFields(into)
 	hasFields := len(fields.names) > 0
 
 	trimmed := bytes.TrimSpace(body)
 	if len(trimmed) == 0 {
-		if _, mayBeEmpty := into.(optionalBody); mayBeEmpty || !hasFields {
+		if !hasFields {
 			return nil
 		}
 		return badRequest("The body is missing; send a JSON object with %s.", strings.Join(fields.names, ", "))
@@ -42,17 +38,14 @@ func parseBody(body []byte, into any) *problem {
 	return fields.fill(body, fields.set)
 }
 
-// optionalBody is a body that a request may leave out.
-type optionalBody interface {
-	mayBeEmpty()
-}
-
 // bodyFields fills the fields of a struct from the members of a JSON object.
 type bodyFields struct {
 	// names has the JSON names of the fields, in the order of the struct.
 	names []string
 	// byName has the fields themselves, by their JSON names.
 	byName map[string]reflect.Value
+	// optional has the names of the fields that may be missing.
+	optional map[string]bool
 	// filled has the names of the fields that have got a value other than null. A null counts as an omitted field, so
 	// the field may still follow with a value. Nothing that the sender has asked for is lost that way.
 	filled map[string]bool
@@ -61,29 +54,26 @@ type bodyFields struct {
 // newBodyFields prepares to fill the struct that into points to.
 func newBodyFields(into any) *bodyFields {
 	target := reflect.ValueOf(into).Elem()
-	fields := &bodyFields{byName: map[string]reflect.Value{}, filled: map[string]bool{}}
+	fields := &bodyFields{byName: map[string]reflect.Value{}, optional: map[string]bool{}, filled: map[string]bool{}}
 	for i := range target.NumField() {
 		name, _, _ := strings.Cut(target.Type().Field(i).Tag.Get("json"), ",")
 		fields.byName[name] = target.Field(i)
+		fields.optional[name] = isOptional(target.Type().Field(i))
 		fields.names = append(fields.names, name)
 	}
 	return fields
 }
 
 // fill passes each member of a JSON object to set, and then checks that no required field is missing.
-func (f *bodyFields) fill(object []byte, set func(name string, value json.RawMessage) error) *problem {
-	if err := eachMember(object, set); err != nil {
-		var p *problem
-		if errors.As(err, &p) {
-			return p
-		}
-		return notJSON(err)
+func (f *bodyFields) fill(object []byte, set func(name string, value json.RawMessage) *problem) *problem {
+	if p := eachMember(object, set); p != nil {
+		return p
 	}
 	return f.checkComplete()
 }
 
-// set stores one member of the object in its field. The error is a *problem.
-func (f *bodyFields) set(name string, value json.RawMessage) error {
+// set stores one member of the object in its field.
+func (f *bodyFields) set(name string, value json.RawMessage) *problem {
 	field, known := f.byName[name]
 	if !known {
 		return badRequest("Unknown field %s; %s.", quoted(name), acceptedNames("field", f.names))
@@ -92,47 +82,29 @@ func (f *bodyFields) set(name string, value json.RawMessage) error {
 		return badRequest("The field %s occurs twice; give it once.", name)
 	}
 
-	// A null needs a rule of its own, because json.Unmarshal accepts it for any type.
-	if string(value) == "null" {
-		if isOptional(field.Type()) {
-			return nil
-		}
-		return wrongValue(name, field.Type(), value)
-	}
-
-	if err := json.Unmarshal(value, field.Addr().Interface()); err != nil {
-		return wrongValue(name, field.Type(), value)
+	if string(value) == "null" && f.optional[name] {
+		return nil
 	}
 	f.filled[name] = true
-	return nil
+	return parseValue("The field "+name, name, value, field)
 }
 
 // checkComplete returns a problem if a required field has got no value.
 func (f *bodyFields) checkComplete() *problem {
 	for _, name := range f.names {
-		fieldType := f.byName[name].Type()
-		if !f.filled[name] && !isOptional(fieldType) {
-			return badRequest("The field %s is missing; it must be %s.", name, expectedValues(fieldType))
+		if !f.filled[name] && !f.optional[name] {
+			return badRequest("The field %s is missing; it must be %s.", name, expectedValues(f.byName[name].Type()))
 		}
 	}
 	return nil
 }
 
-// wrongValue returns the response to a value that does not fit the type of its field.
-func wrongValue(name string, fieldType reflect.Type, value json.RawMessage) *problem {
-	// Configs may contain secrets, and scripts write problems into their logs.
-	if fieldType == reflect.TypeFor[configValues]() {
-		return badRequest("The field %s must be %s.", name, expectedValues(fieldType))
-	}
-	return badRequest("The field %s must be %s, not %s.", name, expectedValues(fieldType), excerpt(value))
-}
-
 // notJSON returns the response to a body with a syntax error.
 func notJSON(err error) *problem { return badRequest("The body is not valid JSON: %v.", err) }
 
-// eachMember calls visit for each member of a JSON object, in order, until it returns an error. Unlike a map that
+// eachMember calls visit for each member of a JSON object, in order, until it returns a problem. Unlike a map that
 // encoding/json fills, that shows repeated names.
-func eachMember(text []byte, visit func(name string, value json.RawMessage) error) error {
+func eachMember(text []byte, visit func(name string, value json.RawMessage) *problem) *problem {
 	if !json.Valid(text) {
 		syntaxErr := json.Unmarshal(text, new(any)) // json.Valid does not say what is wrong.
 		return notJSON(syntaxErr)
@@ -147,58 +119,22 @@ func eachMember(text []byte, visit func(name string, value json.RawMessage) erro
 	for decoder.More() {
 		name, err := decoder.Token()
 		if err != nil {
-			return err
+			return notJSON(err)
 		}
 		var value json.RawMessage
 		if err := decoder.Decode(&value); err != nil {
-			return err
+			return notJSON(err)
 		}
-		if err := visit(name.(string), value); err != nil {
-			return err
+		if p := visit(name.(string), value); p != nil {
+			return p
 		}
 	}
 	return nil
 }
 
-// isOptional reports whether a body may omit a field of this type, or give it as null.
-func isOptional(fieldType reflect.Type) bool {
-	switch fieldType.Kind() {
-	case reflect.Pointer, reflect.Slice, reflect.Map:
-		return true
-	default:
-		return false
-	}
-}
-
-// selfDescribing is a type of field with a parser of its own.
-type selfDescribing interface {
-	// expected returns the end of the sentence "The field must be …".
-	expected() string
-}
-
-// expectedValues describes the JSON values that a field of this type accepts, such as "a string". It panics for a
-// type that no body has so far.
-func expectedValues(t reflect.Type) string {
-	if described, ok := reflect.New(t).Interface().(selfDescribing); ok {
-		return described.expected()
-	}
-	if t == reflect.TypeFor[records.UUID]() {
-		return "an id of 22 characters"
-	}
-
-	switch t.Kind() {
-	case reflect.Pointer:
-		return expectedValues(t.Elem())
-	case reflect.Bool:
-		return "true or false"
-	case reflect.Int16, reflect.Int32, reflect.Int64:
-		return fmt.Sprintf("an integer of %d bits", t.Bits())
-	case reflect.Uint16:
-		return "an integer from 0 to 65535"
-	case reflect.String:
-		return "a string"
-	}
-	panic(fmt.Sprintf("httpapi: no description of %v", t))
+// isOptional reports whether a body may omit a field, or give it as null.
+func isOptional(field reflect.StructField) bool {
+	return canBeNil(field.Type) || strings.HasSuffix(field.Tag.Get("json"), ",omitempty")
 }
 
 // valueOr returns the value of an optional field, or the fallback if the field is nil.

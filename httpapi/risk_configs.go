@@ -163,7 +163,7 @@ func staticConfigsOfDummy() risks.StaticConfigs {
 }
 
 // quotaChangeRisks judges a validated change of an entity's quotas. A nil value removes one.
-func quotaChangeRisks(v viewer, entity []records.QuotaEntity, values quotaValues) []risks.Risk {
+func quotaChangeRisks(v viewer, entity []records.QuotaEntity, values map[string]*float64) []risks.Risk {
 	set := map[string]float64{}
 	var removed []string
 	for key, value := range values {

@@ -142,15 +142,15 @@ func TestQuotasThatApplyInsteadAreFewAndNeedThePermission(t *testing.T) {
 		img = with(img, &records.ClientQuota{Entity: client, Key: key, Value: 1})
 	}
 
-	if found := quotaChangeRisks(viewer{image: img}, alice, quotaValues{key: nil}); len(found) != 11 {
+	if found := quotaChangeRisks(viewer{image: img}, alice, map[string]*float64{key: nil}); len(found) != 11 {
 		t.Errorf("want ten quotas and the number of the others, got %v", found)
 	}
 	bob := []records.QuotaEntity{{Type: image.QuotaUser, Name: new("bob")}}
-	if found := quotaChangeRisks(viewer{image: img}, bob, quotaValues{key: nil}); len(found) > 0 {
+	if found := quotaChangeRisks(viewer{image: img}, bob, map[string]*float64{key: nil}); len(found) > 0 {
 		t.Errorf("a removal of nothing has the risks %v", found)
 	}
 	stranger := viewer{image: img, authorizer: guarded(t).config.Authorizer}
-	if found := quotaChangeRisks(stranger, alice, quotaValues{key: nil}); len(found) != 1 || found[0].Code != risks.NotChecked {
+	if found := quotaChangeRisks(stranger, alice, map[string]*float64{key: nil}); len(found) != 1 || found[0].Code != risks.NotChecked {
 		t.Errorf("want only a missing check, got %v", found)
 	}
 }

@@ -5,11 +5,9 @@ package httpapi
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -157,15 +155,6 @@ func toACLBinding(acl *records.AccessControlEntry) aclBindingJSON {
 	}
 }
 
-// refine says in /openapi.json which names an ACL may have.
-func (aclBindingJSON) refine(s *schema) {
-	for _, e := range []aclEnum{aclResourceTypes, aclPatternTypes, aclOperations, aclPermissionTypes} {
-		field := s.Properties[e.field]
-		field.Enum = e.values
-		s.Properties[e.field] = field
-	}
-}
-
 // aclFilterParameters describes the parameters that parseACLFilter reads.
 func aclFilterParameters() []param {
 	return []param{
@@ -310,9 +299,6 @@ type createACLBody struct {
 	PermissionType string  `json:"permissionType" doc:"Whether the ACL allows or denies. A denial wins."`
 }
 
-// refine says in /openapi.json which names an ACL may have.
-func (createACLBody) refine(s *schema) { aclBindingJSON{}.refine(s) }
-
 // createdACLJSON is the response to POST /v1/acls.
 type createdACLJSON struct {
 	aclBindingJSON
@@ -323,7 +309,10 @@ type createdACLJSON struct {
 
 // createACL creates one ACL.
 func (s *Server) createACL(r *changeRequest, body createACLBody) (createdACLJSON, error) {
-	batch, err := s.createACLs(r, createACLsBody{ACLs: aclList{body}})
+	if _, p := body.binding().creation(); p != nil { // The problem of a batch would name an entry.
+		return createdACLJSON{}, p
+	}
+	batch, err := s.createACLs(r, createACLsBody{ACLs: []createACLBody{body}})
 	if err != nil {
 		return createdACLJSON{}, err
 	}
@@ -370,36 +359,7 @@ func (acl aclBindingJSON) creation() (kmsg.CreateACLsRequestCreation, *problem) 
 
 // createACLsBody is the body of POST /v1/acls/batch.
 type createACLsBody struct {
-	ACLs aclList `json:"acls" doc:"The ACLs, each as in the body of POST /v1/acls."`
-}
-
-// refine says in /openapi.json that the body must have its field.
-func (createACLsBody) refine(s *schema) { s.need("acls") }
-
-// aclList is a list of ACLs in a body. Each is parsed as strictly as a whole body.
-type aclList []createACLBody
-
-func (*aclList) expected() string { return "a list of ACLs, each with the fields of POST /v1/acls" }
-
-// schema describes the type in /openapi.json. An ACL has only strings, so it needs none of the document's components.
-func (*aclList) schema() schema {
-	entry := new(schemaBuilder).ofBody(reflect.TypeFor[createACLBody]())
-	return schema{Type: jsonTypes{"array"}, Items: &entry, MinItems: 1}
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (l *aclList) UnmarshalJSON(text []byte) error {
-	var entries []json.RawMessage
-	if err := json.Unmarshal(text, &entries); err != nil {
-		return err
-	}
-	*l = make(aclList, len(entries))
-	for i, entry := range entries {
-		if p := parseBody(entry, &(*l)[i]); p != nil {
-			return p
-		}
-	}
-	return nil
+	ACLs []createACLBody `json:"acls" doc:"The ACLs, each as in the body of POST /v1/acls."`
 }
 
 // createdACLsJSON is the response to POST /v1/acls/batch.
@@ -421,10 +381,10 @@ func (s *Server) createACLs(r *changeRequest, body createACLsBody) (createdACLsJ
 	var result createdACLsJSON
 	var requested []*records.AccessControlEntry
 	req := &kmsg.CreateACLsRequest{Version: aclRequestsVersion}
-	for _, entry := range body.ACLs {
+	for i, entry := range body.ACLs {
 		creation, p := entry.binding().creation()
 		if p != nil {
-			return createdACLsJSON{}, p
+			return createdACLsJSON{}, inEntry(i, "acls", p)
 		}
 		req.Creations = append(req.Creations, creation)
 		result.Created = append(result.Created, entry.binding())
@@ -459,10 +419,10 @@ func firstACLError(results []kmsg.CreateACLsResponseResult, validateOnly bool) e
 	}
 
 	message := results[index].ErrorMessage
-	if valid := len(slices.DeleteFunc(slices.Clone(results), isRefused)); valid > 0 {
-		outcome := fmt.Sprintf("the valid ones (%d) have been created", valid)
-		if validateOnly {
-			outcome = "none has been created"
+	if len(results) > 1 {
+		outcome := "none has been created"
+		if valid := len(slices.DeleteFunc(slices.Clone(results), isRefused)); valid > 0 && !validateOnly {
+			outcome = fmt.Sprintf("the valid ones (%d) have been created", valid)
 		}
 		message = new(fmt.Sprintf("%s This is about ACL %d of %d; %s.", valueOr(message, ""), index+1, len(results), outcome))
 	}

@@ -15,18 +15,7 @@ import (
 
 // deleteACLsBody is the optional body of DELETE /v1/acls.
 type deleteACLsBody struct {
-	Filters aclFilterList `json:"filters" doc:"Instead of the parameters: filters whose matches are deleted together. Each is a query string, such as principal=User:alice&operation=READ."`
-}
-
-func (deleteACLsBody) mayBeEmpty() {}
-
-// aclFilterList has filters, each in the form of a query string.
-type aclFilterList []string
-
-func (*aclFilterList) expected() string { return "a list of query strings" }
-
-func (*aclFilterList) schema() schema {
-	return schema{Type: jsonTypes{"array"}, Items: new(nonEmptyStringSchema()), MinItems: 1}
+	Filters []string `json:"filters" doc:"Instead of the parameters: filters whose matches are deleted together. Each is a query string, such as principal=User:alice&operation=READ."`
 }
 
 // filters returns the filters of the body, or else the one of the query string.
@@ -34,15 +23,18 @@ func (body deleteACLsBody) filters(query url.Values) ([]kmsg.DeleteACLsRequestFi
 	query.Del(validateOnlyName)
 	texts := body.Filters
 	if texts == nil {
-		texts = aclFilterList{query.Encode()}
+		texts = []string{query.Encode()}
 	} else if len(texts) == 0 || len(query) > 0 {
 		return nil, badRequest("Give either the parameters of one filter, or at least one filter in the field filters.")
 	}
 
 	names := route{parameters: aclFilterParameters()}.queryNames()
 	var filters []kmsg.DeleteACLsRequestFilter
-	for _, text := range texts {
+	for i, text := range texts {
 		filter, p := parseDeletionFilter(text, names)
+		if p != nil && body.Filters != nil {
+			return nil, inEntry(i, "filters", p)
+		}
 		if p != nil {
 			return nil, p
 		}

@@ -123,9 +123,6 @@ type patchConfigsBody struct {
 	Configs configValues `json:"configs" doc:"Configs to set. The value null removes one, and all others stay."`
 }
 
-// refine says in /openapi.json that the body must have its field.
-func (patchConfigsBody) refine(s *schema) { s.need("configs") }
-
 // changedConfigsJSON is the response to a PATCH.
 type changedConfigsJSON struct {
 	// Offset must come first: a node that forwards the response reads only its beginning (maxForwardedResponse).
@@ -142,7 +139,7 @@ func (c configResource) patch(r *changeRequest, body patchConfigsBody) (changedC
 	if p != nil {
 		return changedConfigsJSON{}, p
 	}
-	values, p := body.Configs.texts()
+	values, p := configTexts(body.Configs)
 	if p != nil {
 		return changedConfigsJSON{}, p
 	}

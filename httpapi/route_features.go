@@ -5,13 +5,11 @@ package httpapi
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"net/http"
 	"slices"
-	"strings"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -99,52 +97,31 @@ func (s *Server) listFeatures(w http.ResponseWriter, _ *http.Request) error {
 	return nil
 }
 
-// requestedLevels has levels by the name of their feature.
-type requestedLevels map[string]int16
+// requestedLevels has levels by the name of their feature: integers, or for metadata.version also a release as a string.
+type requestedLevels map[string]any
 
-func (*requestedLevels) expected() string {
-	return `an object with integers, each name once, such as {"group.version": 1}; ` +
-		`metadata.version may also be a known release in quotes, such as "4.3"`
-}
-
-func (*requestedLevels) schema() schema {
-	releases := stringSchema()
-	for level := records.MinMetadataVersion; level.Known(); level++ {
-		release, _, _ := strings.Cut(level.String(), "-")
-		releases.Enum = append(releases.Enum, release, level.String(), fmt.Sprint(int16(level)))
-	}
-	releases.Enum = slices.Compact(slices.Sorted(slices.Values(releases.Enum)))
-
-	level := integerIn(math.MinInt16, math.MaxInt16)
-	s := emptyObjectSchema()
-	s.Properties[records.FeatureMetadataVersion] = schema{AnyOf: []schema{level, releases}}.described("A level or a release.")
-	s.AdditionalProperties = &level
-	return s
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (f *requestedLevels) UnmarshalJSON(text []byte) error {
-	members := requestedLevels{}
-	*f = members
-	return eachMember(text, func(name string, value json.RawMessage) error {
-		if _, ok := members[name]; ok {
-			return errors.New("repeated name")
-		}
-		if string(value) == "null" {
-			return errors.New("null instead of a level") // encoding/json would read it as 0, which turns the feature off.
-		}
-
-		var release string
-		if name == records.FeatureMetadataVersion && json.Unmarshal(value, &release) == nil {
+// parseLevels returns the levels of a request as numbers.
+func parseLevels(requested requestedLevels) (map[string]int16, *problem) {
+	levels := map[string]int16{}
+	for _, name := range slices.Sorted(maps.Keys(requested)) {
+		if release, isString := requested[name].(string); isString && name == records.FeatureMetadataVersion {
 			level, err := records.ParseMetadataVersion(release)
-			members[name] = int16(level)
-			return err
+			if err != nil {
+				return nil, badRequest(`The value of %s in features must be a level or a known release, such as "4.3".`, quoted(name))
+			}
+			levels[name] = int16(level)
+			continue
 		}
-		var level int16
-		err := json.Unmarshal(value, &level)
-		members[name] = level
-		return err
-	})
+
+		// A null is refused too. As level 0, it would turn the feature off.
+		number, _ := requested[name].(json.Number)
+		level, err := strconv.ParseInt(number.String(), 10, 16)
+		if err != nil {
+			return nil, badRequest("The value of %s in features must be an integer of 16 bits.", quoted(name))
+		}
+		levels[name] = int16(level)
+	}
+	return levels, nil
 }
 
 // patchFeaturesBody is the body of PATCH /v1/features.
@@ -152,9 +129,6 @@ type patchFeaturesBody struct {
 	Features       requestedLevels `json:"features" doc:"The new levels by name; 0 turns a feature off. metadata.version may also be a release, such as the string 4.3 or 4.3-IV0."`
 	AllowDowngrade *bool           `json:"allowDowngrade" doc:"Unless this is true, no level may fall. A downgrade that would delete metadata is always refused."`
 }
-
-// refine says in /openapi.json that the body must have its field.
-func (patchFeaturesBody) refine(s *schema) { s.need("features") }
 
 // changedFeaturesJSON is the response to PATCH /v1/features.
 type changedFeaturesJSON struct {
@@ -167,13 +141,17 @@ func (s *Server) patchFeatures(r *changeRequest, body patchFeaturesBody) (change
 	if len(body.Features) == 0 {
 		return changedFeaturesJSON{}, badRequest("The request names no feature; add a level to the field features.")
 	}
+	levels, p := parseLevels(body.Features)
+	if p != nil {
+		return changedFeaturesJSON{}, p
+	}
 
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.SetVersion(updateFeaturesVersion)
 	req.ValidateOnly = r.validateOnly
 	before := levelsOf(s.config.Controller.Image())
-	for _, name := range slices.Sorted(maps.Keys(body.Features)) {
-		level := body.Features[name]
+	for _, name := range slices.Sorted(maps.Keys(levels)) {
+		level := levels[name]
 		update := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: name, MaxVersionLevel: level, UpgradeType: featureUpgrade}
 		if 0 <= level && level < before[name] {
 			if !isTrue(body.AllowDowngrade) {
@@ -198,11 +176,11 @@ func (s *Server) patchFeatures(r *changeRequest, body patchFeaturesBody) (change
 	img := s.config.Controller.Image()
 	after := levelsOf(img)
 	if r.validateOnly {
-		maps.Copy(after, body.Features)
+		maps.Copy(after, levels)
 		after[records.FeatureKRaftVersion] = img.KRaftVersion() // No request changes it.
 	}
 	judgement := r.judged(func() []risks.Risk {
-		return append(risks.OfFeatures(levelsOf(img), body.Features), s.featureGuaranteeRisks(r, req)...)
+		return append(risks.OfFeatures(levelsOf(img), levels), s.featureGuaranteeRisks(r, req)...)
 	})
 	return changedFeaturesJSON{featureLevelsJSON{Offset: img.EndOffset(), Features: describeFeatures(after)}, judgement}, nil
 }

@@ -5,9 +5,6 @@ package httpapi
 // leaders until it is reached (docs/operate/balancing.md). The controller checks the permissions for a change.
 
 import (
-	"bytes"
-	"encoding/json"
-	"math"
 	"net/http"
 	"time"
 
@@ -116,22 +113,15 @@ func voterAddresses(img *image.Image) []string {
 
 // goalsBody is the body of POST /v1/goals.
 type goalsBody struct {
-	Add          goalList `json:"add,omitempty" doc:"Goals to add to the stored goals."`
-	Undo         goalList `json:"undo,omitempty" doc:"Goals to remove. Their running moves are cancelled; finished ones stay."`
-	Rate         *int64   `json:"rate,omitempty" doc:"Replication throttle per broker, in bytes/s."`
-	DiskLimit    *int32   `json:"diskLimit,omitempty" doc:"Moves may not raise the usage of a log directory above this percentage."`
-	AcceptStalls *bool    `json:"acceptStalls,omitempty" doc:"Also move partitions that reject acks=all writes during their move."`
-	Partial      *bool    `json:"partial,omitempty" doc:"Accept a drain although some of its partitions cannot move."`
-	Pause        *bool    `json:"pause,omitempty" doc:"True pauses the goals. False resumes them, also after a restore or a migration."`
-	ListMoves    *bool    `json:"listMoves,omitempty" doc:"List the new replicas of each partition in the response."`
-	Store        *bool    `json:"store,omitempty" doc:"Unless this is true, the request is only a dry run."`
-}
-
-// refine says in /openapi.json which numbers are too small.
-func (goalsBody) refine(s *schema) {
-	const minRate = 1 << 10 // The controller refuses less than 1 KiB a second.
-	s.setMinimum("rate", minRate)
-	s.setMinimum("diskLimit", 1)
+	Add          []report.Goal `json:"add,omitempty" doc:"Goals to add to the stored goals."`
+	Undo         []report.Goal `json:"undo,omitempty" doc:"Goals to remove. Their running moves are cancelled; finished ones stay."`
+	Rate         *int64        `json:"rate,omitempty" doc:"Replication throttle per broker, in bytes/s."`
+	DiskLimit    *int32        `json:"diskLimit,omitempty" doc:"Moves may not raise the usage of a log directory above this percentage."`
+	AcceptStalls *bool         `json:"acceptStalls,omitempty" doc:"Also move partitions that reject acks=all writes during their move."`
+	Partial      *bool         `json:"partial,omitempty" doc:"Accept a drain although some of its partitions cannot move."`
+	Pause        *bool         `json:"pause,omitempty" doc:"True pauses the goals. False resumes them, also after a restore or a migration."`
+	ListMoves    *bool         `json:"listMoves,omitempty" doc:"List the new replicas of each partition in the response."`
+	Store        *bool         `json:"store,omitempty" doc:"Unless this is true, the request is only a dry run."`
 }
 
 func (body goalsBody) isPreview() bool { return !isTrue(body.Store) }
@@ -183,40 +173,4 @@ func (s *Server) changeGoals(r *changeRequest, body goalsBody) (report.Preview, 
 	preview.Brokers = orEmpty(preview.Brokers)
 	preview.Notes = orEmpty(preview.Notes)
 	return preview, nil
-}
-
-// goalList is a list of goals in a body. It refuses unknown fields inside a goal, as parseBody does at the top level.
-type goalList []report.Goal
-
-// expected tells a client that has sent another value what the field must be.
-func (*goalList) expected() string {
-	return `a list of goals, such as [{"kind": "drain", "broker": 104}, {"kind": "replicas", "topic": "t", "replicas": 3}]`
-}
-
-// schema describes the type in /openapi.json.
-func (*goalList) schema() schema {
-	kind := stringSchema()
-	kind.Enum = []string{"drain", "demote", "rebalance", "replicas"}
-
-	goal := schema{
-		Type: jsonTypes{"object"},
-		Properties: map[string]schema{
-			"kind":     kind.described("The type of the goal, named after the command that sets it."),
-			"broker":   brokerIDSchema().described("For drain and demote: the broker."),
-			"topic":    topicNameSchema().described("For replicas: the topic."),
-			"replicas": integerIn(1, math.MaxInt16).described("For replicas: the new replication factor."),
-			"topics":   stringSchema().described("For rebalance: the topics to move, as names or patterns with commas."),
-			"except":   stringSchema().described("For rebalance: the topics to leave alone, in the same form."),
-		},
-		Required:             []string{"kind"},
-		AdditionalProperties: new(forbiddenSchema()),
-	}
-	return schema{Type: jsonTypes{"array"}, Items: &goal}
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (l *goalList) UnmarshalJSON(text []byte) error {
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.DisallowUnknownFields()
-	return decoder.Decode((*[]report.Goal)(l))
 }

@@ -64,10 +64,10 @@ func (s *Server) getPolicies(w http.ResponseWriter, r *http.Request) error {
 // policiesBody is the body of POST /v1/policies.
 type policiesBody struct {
 	Set       configValues `json:"set,omitempty" doc:"New values by policy name. The value off or null turns a policy off."`
-	Protect   patternList  `json:"protect,omitempty" doc:"Topics to protect against deletion: names, or patterns with * and ?."`
-	Unprotect patternList  `json:"unprotect,omitempty" doc:"Names and patterns to remove, written exactly as they were protected."`
-	Exempt    patternList  `json:"exempt,omitempty" doc:"Topics that no policy may move: names, or patterns with * and ?."`
-	Unexempt  patternList  `json:"unexempt,omitempty" doc:"Names and patterns to remove, written exactly as they were exempted."`
+	Protect   []string     `json:"protect,omitempty" doc:"Topics to protect against deletion: names, or patterns with * and ?."`
+	Unprotect []string     `json:"unprotect,omitempty" doc:"Names and patterns to remove, written exactly as they were protected."`
+	Exempt    []string     `json:"exempt,omitempty" doc:"Topics that no policy may move: names, or patterns with * and ?."`
+	Unexempt  []string     `json:"unexempt,omitempty" doc:"Names and patterns to remove, written exactly as they were exempted."`
 	Hold      *string      `json:"hold,omitempty" doc:"The length of a maintenance window, such as 2h, or off to end it. No automatic move starts during the window."`
 }
 
@@ -95,7 +95,7 @@ func (body policiesBody) toChange() (plan.PolicyChange, *problem) {
 
 // policyValues returns the policies of a body as people write them.
 func policyValues(set configValues) (map[string]string, *problem) {
-	texts, p := set.texts()
+	texts, p := configTexts(set)
 	if p != nil {
 		return nil, p
 	}
@@ -168,7 +168,7 @@ func (v viewer) policyNotes(body policiesBody, before report.Policies) []string 
 // trialBody is the body of POST /v1/policies/try.
 type trialBody struct {
 	Set  configValues `json:"set,omitempty" doc:"Values to preview instead of the stored ones, by policy name."`
-	Dead idList       `json:"dead,omitempty" doc:"Brokers to treat as dead in the preview."`
+	Dead []int32      `json:"dead,omitempty" doc:"Brokers to treat as dead in the preview."`
 }
 
 func (trialBody) isPreview() bool { return true }
@@ -189,21 +189,6 @@ func (s *Server) tryPolicies(r *changeRequest, body trialBody) (report.PolicyTri
 
 // visiblePatterns returns those of some names and patterns that the caller may describe. A note about any other could
 // tell it something about topics that are hidden from it.
-func (v viewer) visiblePatterns(patterns patternList) []string {
+func (v viewer) visiblePatterns(patterns []string) []string {
 	return slices.Collect(filtered(slices.Values(patterns), v.seesTopic))
 }
-
-// patternList is a list in a body. It has names of topics, and patterns for such names.
-type patternList []string
-
-// expected tells a client that has sent another value what the field must be.
-func (*patternList) expected() string { return `a list of topics, such as ["orders", "billing-*"]` }
-
-// schema describes the type in /openapi.json.
-func (*patternList) schema() schema {
-	pattern := stringMatching(`[a-zA-Z0-9._*?-]{1,249}`)
-	return schema{Type: jsonTypes{"array"}, Items: &pattern}
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (l *patternList) UnmarshalJSON(text []byte) error { return unmarshalList(text, (*[]string)(l)) }

@@ -231,11 +231,8 @@ func quotasByKey(q *image.Quota) map[string]float64 {
 
 // patchQuotasBody is the body of PATCH /v1/quotas.
 type patchQuotasBody struct {
-	Quotas quotaValues `json:"quotas" doc:"Quotas to set: producer_byte_rate, consumer_byte_rate, request_percentage and controller_mutation_rate, or connection_creation_rate for an IP address. The value null removes one, and all others stay."`
+	Quotas map[string]*float64 `json:"quotas" doc:"Quotas to set: producer_byte_rate, consumer_byte_rate, request_percentage and controller_mutation_rate, or connection_creation_rate for an IP address. The value null removes one, and all others stay."`
 }
-
-// refine says in /openapi.json that the body must have its field.
-func (patchQuotasBody) refine(s *schema) { s.need("quotas") }
 
 // changedQuotasJSON is the response to PATCH /v1/quotas.
 type changedQuotasJSON struct {
@@ -297,7 +294,7 @@ func (s *Server) deleteQuotas(r *changeRequest, _ noBody) (deletedQuotasJSON, er
 	before := s.viewerOf(r.Request)
 	stored, _ := before.image.Quota(entity...)
 	deleted := quotasByKey(stored)
-	removals := quotaValues{}
+	removals := map[string]*float64{}
 	for key := range deleted {
 		removals[key] = nil
 	}
@@ -327,7 +324,7 @@ func entityToChange(r *changeRequest) ([]records.QuotaEntity, *problem) {
 }
 
 // alterQuotas sends Kafka's request for one entity, and returns its error.
-func (s *Server) alterQuotas(r *changeRequest, entity []records.QuotaEntity, values quotaValues) error {
+func (s *Server) alterQuotas(r *changeRequest, entity []records.QuotaEntity, values map[string]*float64) error {
 	var entry kmsg.AlterClientQuotasRequestEntry
 	for _, part := range entity {
 		entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: part.Type, Name: part.Name})

@@ -4,12 +4,10 @@ package httpapi
 // AlterPartitionReassignments, so they set no throttle, unlike the goals of the balancer.
 
 import (
-	"encoding/json"
 	"fmt"
 	"iter"
 	"math"
 	"net/http"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -198,55 +196,35 @@ func (v viewer) reassignmentAt(at image.Place) reassignmentJSON {
 
 // assignment is an entry of the file of kafka-reassign-partitions.sh.
 type assignment struct {
-	Topic     string     `json:"topic"`
-	Partition int32      `json:"partition"`
-	Replicas  idList     `json:"replicas" doc:"The brokers that will hold the partition, the preferred leader first."`
-	LogDirs   stringList `json:"log_dirs" doc:"Each entry must be any. A plan that names a log directory is refused."`
+	Topic     string   `json:"topic"`
+	Partition int32    `json:"partition"`
+	Replicas  []int32  `json:"replicas" doc:"The brokers that will hold the partition, the preferred leader first."`
+	LogDirs   []string `json:"log_dirs" doc:"Each entry must be any. A plan that names a log directory is refused."`
 }
-
-// refine says in /openapi.json that an entry must have replicas.
-func (assignment) refine(s *schema) { s.need("replicas") }
 
 // namesLogDir reports whether the entry asks for a particular log directory, as the rollback file of Kafka's tool does.
 func (a assignment) namesLogDir() bool {
 	return slices.ContainsFunc(a.LogDirs, func(dir string) bool { return dir != "any" })
 }
 
-// assignmentList is a list of assignments, which is parsed entry by entry so that a problem can name its entry.
-type assignmentList []json.RawMessage
-
-func (*assignmentList) expected() string {
-	return `a list such as [{"topic": "orders", "partition": 0, "replicas": [101, 102]}]`
-}
-
-func (*assignmentList) schema() schema {
-	return schema{Type: jsonTypes{"array"}, Items: new(new(schemaBuilder).ofBody(reflect.TypeFor[assignment]()))}
-}
-
-// parse returns the entries of the list.
-func (l assignmentList) parse() (entries []assignment, _ *problem) {
+// checkAssignments refuses an entry without replicas, and one that repeats a partition.
+func checkAssignments(entries []assignment) *problem {
 	seen := map[image.Place]bool{}
-	for i, text := range l {
-		var a assignment
-		if p := parseBody(text, &a); p != nil {
-			return nil, badRequest("Entry %d of partitions is invalid. %s", i+1, p.Detail)
-		}
-
+	for i, a := range entries {
 		at := image.Place{Topic: a.Topic, Partition: a.Partition}
 		switch {
 		case a.Replicas == nil: // In Kafka's request, that would cancel a reassignment.
-			return nil, badRequest("Entry %d of partitions has no field replicas; add it.", i+1)
+			return badRequest("Entry %d of partitions has no field replicas; add it.", i+1)
 		case a.namesLogDir():
-			return nil, badRequest("Entry %d of partitions names a log directory, which a reassignment cannot choose; "+
+			return badRequest("Entry %d of partitions names a log directory, which a reassignment cannot choose; "+
 				"use kafka-reassign-partitions.sh, or remove log_dirs.", i+1)
 		case seen[at]:
-			return nil, badRequest("Entry %d of partitions repeats partition %d of topic %s; give each partition once.",
+			return badRequest("Entry %d of partitions repeats partition %d of topic %s; give each partition once.",
 				i+1, a.Partition, quoted(a.Topic))
 		}
 		seen[at] = true
-		entries = append(entries, a)
 	}
-	return entries, nil
+	return nil
 }
 
 // appendAssignment adds a partition to the topics of Kafka's request. Nil replicas cancel its reassignment.
@@ -264,14 +242,8 @@ func appendAssignment(
 
 // postReassignmentsBody is the body of POST /v1/reassignments.
 type postReassignmentsBody struct {
-	Version    *int32         `json:"version" doc:"The version of the file's format, which must be 1."`
-	Partitions assignmentList `json:"partitions" doc:"The partitions with their new replicas, each once, and at most 10,000."`
-}
-
-// refine says in /openapi.json that the body must have partitions, and which version.
-func (postReassignmentsBody) refine(s *schema) {
-	s.need("partitions")
-	s.setRange("version", 1, 1)
+	Version    *int32       `json:"version" doc:"The version of the file's format, which must be 1."`
+	Partitions []assignment `json:"partitions" doc:"The partitions with their new replicas, each once, and at most 10,000."`
 }
 
 // startedReassignmentsJSON is the response to POST /v1/reassignments.
@@ -296,8 +268,8 @@ func (s *Server) postReassignments(r *changeRequest, body postReassignmentsBody)
 	if req.AllowReplicationFactorChange, p = booleanParameter(r.URL.Query(), "allowReplicationFactorChange", true); p != nil {
 		return startedReassignmentsJSON{}, p
 	}
-	entries, p := body.Partitions.parse()
-	if p != nil {
+	entries := body.Partitions
+	if p := checkAssignments(entries); p != nil {
 		return startedReassignmentsJSON{}, p
 	}
 	for _, a := range entries {

@@ -4,10 +4,8 @@ package httpapi
 // from stopping the traffic of all others.
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
-	"reflect"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -93,40 +91,22 @@ func (s *Server) reassignmentsToCancel(r *changeRequest) ([]image.Place, error) 
 
 // postCancellationsBody is the body of POST /v1/reassignments/cancellations.
 type postCancellationsBody struct {
-	Partitions cancellationList `json:"partitions" doc:"The partitions, each once."`
+	Partitions []cancellation `json:"partitions" doc:"The partitions, each once."`
 }
 
-// refine says in /openapi.json that the body must have partitions.
-func (postCancellationsBody) refine(s *schema) { s.need("partitions") }
-
-// cancellation is an entry of a cancellationList.
+// cancellation is an entry of that body.
 type cancellation struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 }
 
-// cancellationList is parsed entry by entry so that a problem can name its entry.
-type cancellationList []json.RawMessage
-
-func (*cancellationList) expected() string {
-	return `a list such as [{"topic": "orders", "partition": 0}]`
-}
-
-func (*cancellationList) schema() schema {
-	return schema{Type: jsonTypes{"array"}, Items: new(new(schemaBuilder).ofBody(reflect.TypeFor[cancellation]()))}
-}
-
-// parse returns the partitions of the list.
-func (l cancellationList) parse() (places []image.Place, _ *problem) {
-	if len(l) == 0 {
+// placesOf returns the partitions of some cancellations, which must name each once.
+func placesOf(entries []cancellation) (places []image.Place, _ *problem) {
+	if len(entries) == 0 {
 		return nil, badRequest("The request names no partition; add an entry to the field partitions.")
 	}
 	seen := map[cancellation]bool{}
-	for i, text := range l {
-		var c cancellation
-		if p := parseBody(text, &c); p != nil {
-			return nil, badRequest("Entry %d of partitions is invalid. %s", i+1, p.Detail)
-		}
+	for i, c := range entries {
 		if seen[c] {
 			return nil, badRequest("Entry %d of partitions repeats an earlier one; give each partition once.", i+1)
 		}
@@ -138,7 +118,7 @@ func (l cancellationList) parse() (places []image.Place, _ *problem) {
 
 // postCancellations cancels the reassignments that the body lists.
 func (s *Server) postCancellations(r *changeRequest, body postCancellationsBody) (cancelledReassignmentsJSON, error) {
-	selected, p := body.Partitions.parse()
+	selected, p := placesOf(body.Partitions)
 	if p != nil {
 		return cancelledReassignmentsJSON{}, p
 	}

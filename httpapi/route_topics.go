@@ -222,12 +222,9 @@ type postTopicBody struct {
 	Configs           configValues `json:"configs" doc:"A config with the value null keeps its default."`
 }
 
-// refine says in /openapi.json that the same names and numbers are valid as for POST /create_topic.
-func (postTopicBody) refine(s *schema) { createTopicBody{}.refine(s) }
-
 // postTopic creates a topic as POST /create_topic does, after it has converted the configs to strings.
 func (s *Server) postTopic(r *changeRequest, body postTopicBody) (createdTopicJSON, error) {
-	values, p := body.Configs.texts()
+	values, p := configTexts(body.Configs)
 	if p != nil {
 		return createdTopicJSON{}, p
 	}
@@ -241,8 +238,8 @@ func (s *Server) postTopic(r *changeRequest, body postTopicBody) (createdTopicJS
 }
 
 // configsOfNewTopic leaves out the configs whose value is null, so that they keep their defaults.
-func configsOfNewTopic(values map[string]*string) stringMap {
-	set := stringMap{}
+func configsOfNewTopic(values map[string]*string) map[string]string {
+	set := map[string]string{}
 	for name, value := range values {
 		if value != nil {
 			set[name] = *value
@@ -263,9 +260,6 @@ type patchTopicBody struct {
 	Configs       configValues `json:"configs" doc:"Configs to set. The value null removes one, and all others stay."`
 }
 
-// refine says in /openapi.json that the body must ask for some change.
-func (patchTopicBody) refine(s *schema) { s.needOneOf("numPartitions", "configs") }
-
 // changedTopicJSON is the response to a change or the deletion of a topic.
 type changedTopicJSON struct {
 	Name    string       `json:"name"`
@@ -276,7 +270,7 @@ type changedTopicJSON struct {
 
 // patchTopic changes the configs of a topic and adds partitions, all or nothing.
 func (s *Server) patchTopic(r *changeRequest, body patchTopicBody) (changedTopicJSON, error) {
-	values, p := body.Configs.texts()
+	values, p := configTexts(body.Configs)
 	if p != nil {
 		return changedTopicJSON{}, p
 	}

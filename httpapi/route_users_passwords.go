@@ -9,9 +9,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/sha512"
-	"encoding/json"
 	"net/http"
-	"reflect"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -31,59 +29,19 @@ type putUserBody struct {
 	Salted     saltedList `json:"salted" doc:"Instead of the other fields: credentials that the client has salted itself, as in Kafka's protocol."`
 }
 
-// refine says in /openapi.json which fields are needed, and their limits.
-func (putUserBody) refine(s *schema) {
-	s.needOneOf("password", "salted")
-	s.setRange("iterations", plan.MinScramIterations, plan.MaxScramIterations)
-}
-
 // saltedCredential is a credential as Kafka's AlterUserScramCredentials has it.
 type saltedCredential struct {
 	Mechanism      string `json:"mechanism" enum:"SCRAM-SHA-256,SCRAM-SHA-512" doc:"The SASL mechanism that the credential is for."`
 	Iterations     int32  `json:"iterations" doc:"How often the password was hashed, from 4096 to 16384."`
-	Salt           binary `json:"salt" doc:"Random bytes, in base64."`
-	SaltedPassword binary `json:"saltedPassword" doc:"PBKDF2 of the password with the mechanism's hash, in base64."`
+	Salt           []byte `json:"salt" doc:"Random bytes, in base64."`
+	SaltedPassword []byte `json:"saltedPassword" doc:"PBKDF2 of the password with the mechanism's hash, in base64."`
 }
 
 // saltedPasswordBytes has the length of a salted password, which is that of the mechanism's hash.
 var saltedPasswordBytes = map[string]int{scramSHA256: sha256.Size, scramSHA512: sha512.Size}
 
-// binary is bytes that JSON has in base64.
-type binary []byte
-
-func (*binary) expected() string { return "a string in base64" }
-
-func (*binary) schema() schema { return schema{Type: jsonTypes{"string"}, Format: "byte"} }
-
 // saltedList has at most one credential for each mechanism.
 type saltedList []saltedCredential
-
-func (*saltedList) expected() string { return "a list of salted credentials" }
-
-func (*saltedList) schema() schema {
-	item := new(schemaBuilder).ofBody(reflect.TypeFor[saltedCredential]())
-	item.need("salt")
-	item.need("saltedPassword")
-	return schema{Type: jsonTypes{"array"}, Items: &item}
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (l *saltedList) UnmarshalJSON(text []byte) error {
-	var items []json.RawMessage
-	if err := unmarshalList(text, &items); err != nil {
-		return err
-	}
-
-	*l = saltedList{}
-	for _, item := range items {
-		var credential saltedCredential
-		if p := parseBody(item, &credential); p != nil {
-			return p
-		}
-		*l = append(*l, credential)
-	}
-	return nil
-}
 
 // has reports whether the list has a credential for a mechanism.
 func (l saltedList) has(mechanism string) bool {
@@ -151,7 +109,7 @@ func (s *Server) saltPassword(r *http.Request, text []byte) ([]byte, *problem) {
 
 	var salted saltedList
 	for _, wanted := range body.credentialsToSet(img, pathParameter(r, "name")) {
-		c := saltedCredential{Mechanism: wanted.Mechanism, Iterations: wanted.Iterations, Salt: binary(rand.Text())}
+		c := saltedCredential{Mechanism: wanted.Mechanism, Iterations: wanted.Iterations, Salt: []byte(rand.Text())}
 		var err error
 		runInTurn(func() {
 			c.SaltedPassword, err = plan.SaltPassword(scramMechanismIDs[c.Mechanism], *body.Password, c.Salt, c.Iterations)

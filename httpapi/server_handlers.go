@@ -10,6 +10,7 @@ package httpapi
 // failure of this node: it is logged, and the client gets a general problem.
 
 import (
+	"bytes"
 	"context"
 	"net/http"
 	"net/url"
@@ -111,6 +112,9 @@ type typedChange struct {
 // noBody is the body of a request that needs none.
 type noBody struct{}
 
+// isBodyOptional reports whether the requests with a method may leave out their body. Many clients cannot send one with DELETE.
+func isBodyOptional(method string) bool { return method == http.MethodDelete }
+
 // changeBy returns a change that parses the body of a request and passes it to serve. If serve returns an error,
 // its result is ignored.
 func changeBy[Body, Result any](serve func(*changeRequest, Body) (Result, error)) typedChange {
@@ -119,6 +123,9 @@ func changeBy[Body, Result any](serve func(*changeRequest, Body) (Result, error)
 		result: reflect.TypeFor[Result](),
 		serve: func(r *changeRequest) (any, error) {
 			var body Body
+			if isBodyOptional(r.Method) && len(bytes.TrimSpace(r.body)) == 0 {
+				return serve(r, body)
+			}
 			if p := parseBody(r.body, &body); p != nil {
 				return nil, p
 			}

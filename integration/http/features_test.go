@@ -12,7 +12,7 @@ func TestFeaturesChangeTogetherOrNotAtAll(t *testing.T) {
 	const path, unchanged = "/v1/features", `"name":"group.version","level":1`
 	for body, part := range map[string]string{
 		`{"features":{}}`:                                    "names no feature",
-		`{"features":{"group.version":null}}`:                "must be an object",
+		`{"features":{"group.version":null}}`:                "in features must be an integer",
 		`{"features":{"group.version":1,"group.version":0}}`: "each name once",
 		`{"features":{"metadata.version":4.4}}`:              "in quotes",
 		`{"features":{"metadata.version":"9.9"}}`:            "known release",

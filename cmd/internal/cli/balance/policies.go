@@ -6,7 +6,6 @@ package balance
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -73,15 +72,15 @@ func (c *SetPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 }
 
 // parseValues returns the values of arguments such as repair.after=30m, by the name of their policy.
-func parseValues(args []string) (map[string]json.RawMessage, error) {
-	set := map[string]json.RawMessage{}
+func parseValues(args []string) (map[string]any, error) {
+	set := map[string]any{}
 	for _, pair := range cli.Entries(args...) {
 		name, value, hasValue := strings.Cut(pair, "=")
 		_, repeated := set[name]
 		if !hasValue || repeated {
 			return nil, fmt.Errorf("%.60q: give each policy once, as NAME=VALUE without spaces, such as repair.after=30m", pair)
 		}
-		set[name], _ = json.Marshal(value) // A string cannot fail to encode.
+		set[name] = value
 	}
 	return set, nil
 }
