@@ -9,6 +9,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/events"
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 	"yakt/records"
 )
 
@@ -148,7 +149,7 @@ func TestElectionDoesNotTellTheSizeOfAHiddenTopic(t *testing.T) {
 	s := guarded(t, entry(access.Cluster, access.Alter), entry(access.Topic("orders"), access.Describe))
 	for topic, tells := range map[string]bool{"orders": true, "secret": false} {
 		run := electionRun{before: s.viewerOf(httptest.NewRequest("POST", "/v1/elections", nil))}
-		_, p := run.duePartitions(electBody{Topic: &topic, Partition: new(int32(9))})
+		_, p := run.duePartitions(api.ElectionsRequest{Topic: &topic, Partition: new(int32(9))})
 		if p == nil || strings.Contains(p.Detail, "its last one") != tells {
 			t.Errorf("%s: %v", topic, p)
 		}

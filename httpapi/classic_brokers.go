@@ -17,21 +17,22 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/api"
 	"yakt/records"
 )
 
 // brokerJSON is the registration of a broker.
 type brokerJSON struct {
-	BrokerID             int32          `json:"brokerId"`
-	BrokerEpoch          int64          `json:"brokerEpoch" doc:"The broker epoch. It increases with each registration."`
-	IncarnationID        records.UUID   `json:"incarnationId" doc:"The incarnation id, which changes with each start of the broker. A dummy broker has AAAAAAAAAAAAAAAAAAAAAA."`
-	Fenced               bool           `json:"fenced" doc:"A fenced broker leads no partition, and is hidden from clients."`
-	InControlledShutdown bool           `json:"inControlledShutdown" doc:"Whether the broker is in controlled shutdown."`
-	Rack                 *string        `json:"rack" doc:"The broker's broker.rack, or null if it has none."`
-	EndPoints            []endpointJSON `json:"endPoints" doc:"The listeners that the broker advertises."`
-	Features             []featureRange `json:"features" doc:"The feature levels that the broker supports."`
-	LogDirs              []records.UUID `json:"logDirs" doc:"The ids of the broker's working log directories. Empty if they are unknown."`
-	CordonedLogDirs      []records.UUID `json:"cordonedLogDirs" nullable:"true" doc:"Directories that get no new replicas. Null if unknown."`
+	BrokerID             int32              `json:"brokerId"`
+	BrokerEpoch          int64              `json:"brokerEpoch" doc:"The broker epoch. It increases with each registration."`
+	IncarnationID        records.UUID       `json:"incarnationId" doc:"The incarnation id, which changes with each start of the broker. A dummy broker has AAAAAAAAAAAAAAAAAAAAAA."`
+	Fenced               bool               `json:"fenced" doc:"A fenced broker leads no partition, and is hidden from clients."`
+	InControlledShutdown bool               `json:"inControlledShutdown" doc:"Whether the broker is in controlled shutdown."`
+	Rack                 *string            `json:"rack" doc:"The broker's broker.rack, or null if it has none."`
+	EndPoints            []endpointJSON     `json:"endPoints" doc:"The listeners that the broker advertises."`
+	Features             []api.FeatureRange `json:"features" doc:"The feature levels that the broker supports."`
+	LogDirs              []records.UUID     `json:"logDirs" doc:"The ids of the broker's working log directories. Empty if they are unknown."`
+	CordonedLogDirs      []records.UUID     `json:"cordonedLogDirs" nullable:"true" doc:"Directories that get no new replicas. Null if unknown."`
 }
 
 // endpointJSON is one listener of a broker or a controller, with Kafka's number for its security protocol.
@@ -40,13 +41,6 @@ type endpointJSON struct {
 	Host             string `json:"host"`
 	Port             uint16 `json:"port"`
 	SecurityProtocol int16  `json:"securityProtocol" doc:"0 is PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT and 3 SASL_SSL."`
-}
-
-// featureRange has the versions of a feature that a broker or a controller supports.
-type featureRange struct {
-	Name                string `json:"name"`
-	MinSupportedVersion int16  `json:"minSupportedVersion" doc:"The lowest level of the feature that the node supports."`
-	MaxSupportedVersion int16  `json:"maxSupportedVersion" doc:"The highest level of the feature that the node supports."`
 }
 
 func toBroker(b *image.Broker) brokerJSON {
@@ -79,10 +73,10 @@ func toEndpoints(endpoints []records.Endpoint) []endpointJSON {
 }
 
 // toFeatureRanges converts supported features. The result is never nil, which would become null in JSON.
-func toFeatureRanges(features []records.FeatureRange) []featureRange {
-	converted := []featureRange{}
+func toFeatureRanges(features []records.FeatureRange) []api.FeatureRange {
+	converted := []api.FeatureRange{}
 	for _, f := range features {
-		converted = append(converted, featureRange{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
+		converted = append(converted, api.FeatureRange{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
 	return converted
 }

@@ -11,15 +11,16 @@ import (
 	"net/http"
 
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 	"yakt/records"
 )
 
 // controllerJSON is the registration of a controller.
 type controllerJSON struct {
-	ControllerID  int32          `json:"controllerId" doc:"The controller's node.id."`
-	IncarnationID records.UUID   `json:"incarnationId" doc:"The incarnation id, which changes with each start of the controller."`
-	EndPoints     []endpointJSON `json:"endPoints" doc:"The listeners that the controller advertises."`
-	Features      []featureRange `json:"features" doc:"The feature levels that the controller supports."`
+	ControllerID  int32              `json:"controllerId" doc:"The controller's node.id."`
+	IncarnationID records.UUID       `json:"incarnationId" doc:"The incarnation id, which changes with each start of the controller."`
+	EndPoints     []endpointJSON     `json:"endPoints" doc:"The listeners that the controller advertises."`
+	Features      []api.FeatureRange `json:"features" doc:"The feature levels that the controller supports."`
 }
 
 // voterJSON is one member of the quorum.

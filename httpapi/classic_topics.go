@@ -20,28 +20,13 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
 
-// partitionJSON is the state of one partition.
-type partitionJSON struct {
-	PartitionID            int32          `json:"partitionId"`
-	Leader                 int32          `json:"leader" doc:"The broker that leads the partition, or -1 if none does."`
-	LeaderEpoch            int32          `json:"leaderEpoch" doc:"The leader epoch. It increases with each change that sets the leader."`
-	PartitionEpoch         int32          `json:"partitionEpoch" doc:"The partition epoch. It increases with each change to the partition."`
-	Replicas               []int32        `json:"replicas" doc:"The brokers that hold the partition. The first is the preferred leader."`
-	ISR                    []int32        `json:"isr" doc:"The replicas that are in sync with the leader."`
-	AddingReplicas         []int32        `json:"addingReplicas" doc:"The replicas that a running reassignment adds."`
-	RemovingReplicas       []int32        `json:"removingReplicas" doc:"The replicas that a running reassignment removes."`
-	LeaderRecoveryState    int8           `json:"leaderRecoveryState" doc:"It is 1 from an unclean election until the leader has recovered its log, and otherwise 0."`
-	Directories            []records.UUID `json:"directories" doc:"The id of each replica's log directory, in the order of replicas. Reserved ids, which begin with AAAAAAAA, mean unknown or lost."`
-	EligibleLeaderReplicas []int32        `json:"eligibleLeaderReplicas" doc:"Replicas that have left the ISR, but still have all records that were acknowledged with acks=all."`
-	LastKnownELR           []int32        `json:"lastKnownElr" doc:"The last leader of a partition that is offline, if Kafka's rules have recorded it."`
-}
-
-func toPartition(id int32, p *image.Partition) partitionJSON {
-	return partitionJSON{
+func toPartition(id int32, p *image.Partition) api.Partition {
+	return api.Partition{
 		PartitionID:            id,
 		Leader:                 p.Leader,
 		LeaderEpoch:            p.LeaderEpoch,
@@ -61,7 +46,7 @@ func toPartition(id int32, p *image.Partition) partitionJSON {
 type topicJSON struct {
 	Name       string          `json:"name"`
 	TopicID    records.UUID    `json:"topicId"`
-	Partitions []partitionJSON `json:"partitions" doc:"All partitions of the topic, sorted by id."`
+	Partitions []api.Partition `json:"partitions" doc:"All partitions of the topic, sorted by id."`
 }
 
 // streamedTopic returns a function that writes a topic as JSON. It encodes one partition at a time, because a topic
@@ -75,8 +60,8 @@ func streamedTopic(t *image.Topic) streamedObject {
 }
 
 // partitionsOf returns the partitions of one topic.
-func partitionsOf(t *image.Topic) iter.Seq[partitionJSON] {
-	return func(yield func(partitionJSON) bool) {
+func partitionsOf(t *image.Topic) iter.Seq[api.Partition] {
+	return func(yield func(api.Partition) bool) {
 		for id, p := range t.Partitions() {
 			if !yield(toPartition(id, &p)) {
 				return
@@ -126,7 +111,7 @@ func unknownPartition(t *image.Topic, id int32) *problem {
 type topicPartitionJSON struct {
 	TopicName string       `json:"topicName"`
 	TopicID   records.UUID `json:"topicId"`
-	partitionJSON
+	api.Partition
 }
 
 // allPartitionsJSON describes the response that getPartitions streams, for /openapi.json.
@@ -161,7 +146,7 @@ func partitionsOfTopics(topics iter.Seq[*image.Topic]) iter.Seq[topicPartitionJS
 	return func(yield func(topicPartitionJSON) bool) {
 		for t := range topics {
 			for id, p := range t.Partitions() {
-				if !yield(topicPartitionJSON{TopicName: t.Name, TopicID: t.ID, partitionJSON: toPartition(id, &p)}) {
+				if !yield(topicPartitionJSON{TopicName: t.Name, TopicID: t.ID, Partition: toPartition(id, &p)}) {
 					return
 				}
 			}
@@ -184,18 +169,8 @@ type createTopicBody struct {
 	Configs           map[string]string `json:"configs" doc:"The topic's own configs, such as retention.ms."`
 }
 
-// createdTopicJSON is the response to the creation of a topic.
-type createdTopicJSON struct {
-	Name              string       `json:"name"`
-	TopicID           records.UUID `json:"topicId" doc:"The id of the topic. After a mere validation it is the zero id."`
-	NumPartitions     int32        `json:"numPartitions" doc:"-1 if the caller lacks DescribeConfigs, as in Kafka."`
-	ReplicationFactor int16        `json:"replicationFactor" doc:"-1 if the caller lacks DescribeConfigs, as in Kafka."`
-	Offset            int64        `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	validationJSON
-}
-
 // createTopic creates one topic, with the same request that a client of Kafka would send.
-func (s *Server) createTopic(r *changeRequest, body createTopicBody) (createdTopicJSON, error) {
+func (s *Server) createTopic(r *changeRequest, body createTopicBody) (api.CreatedTopic, error) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.SetVersion(createTopicVersion)
 	req.TimeoutMillis = int32(s.config.CommitTimeout.Milliseconds())
@@ -204,11 +179,11 @@ func (s *Server) createTopic(r *changeRequest, body createTopicBody) (createdTop
 
 	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
 	if err != nil {
-		return createdTopicJSON{}, err
+		return api.CreatedTopic{}, err
 	}
 	created := resp.(*kmsg.CreateTopicsResponse).Topics[0]
 	if err := kafkaError(created.ErrorCode, created.ErrorMessage); err != nil {
-		return createdTopicJSON{}, err
+		return api.CreatedTopic{}, err
 	}
 	if r.validateOnly {
 		created.TopicID = records.ZeroUUID // Kafka's response has an id that no topic will get.
@@ -220,13 +195,13 @@ func (s *Server) createTopic(r *changeRequest, body createTopicBody) (createdTop
 	})
 
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
-	return createdTopicJSON{
+	return api.CreatedTopic{
 		Name:              created.Topic,
 		TopicID:           created.TopicID,
 		NumPartitions:     created.NumPartitions,
 		ReplicationFactor: created.ReplicationFactor,
 		Offset:            s.config.Controller.Image().EndOffset(),
-		validationJSON:    judgement,
+		Validation:        judgement,
 	}, nil
 }
 
@@ -251,7 +226,7 @@ type createPartitionBody struct {
 	PartitionID *int32        `json:"partitionId" doc:"The id that the new partition is expected to get. It makes a retry safe."`
 	Replicas    []int32       `json:"replicas" doc:"The brokers of the new partition, the preferred leader first. By default the controller chooses them."`
 
-	// The other fields of partitionJSON are the controller's decisions.
+	// The other fields of api.Partition are the controller's decisions.
 	ISR                    any `json:"isr" doc:"Its value is ignored. With this field, the request also succeeds if the partition exists with these replicas."`
 	Leader                 any `json:"leader" doc:"It is ignored. The first active replica leads."`
 	LeaderEpoch            any `json:"leaderEpoch" doc:"It is ignored."`

@@ -16,6 +16,7 @@ import (
 	"weak"
 
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 )
 
 // listing describes the list that a request asks for. It must follow from the image and the query string alone, because
@@ -52,7 +53,7 @@ type cachedList[T any] struct {
 }
 
 // page returns the entries of one page, and its position in the list.
-func (c *listCache[T]) page(r *http.Request, l listing[T], asked pageRequest) ([]*T, pageJSON) {
+func (c *listCache[T]) page(r *http.Request, l listing[T], asked pageRequest) ([]*T, api.Page) {
 	query := r.URL.Query()
 	query.Del("after")
 	query.Del("limit")
@@ -68,7 +69,7 @@ func (c *listCache[T]) page(r *http.Request, l listing[T], asked pageRequest) ([
 	cursorOf := func(entry *T) string { return cursorOfFields(l.fieldsOf(entry)) }
 	first := sort.Search(len(list.sorted), func(i int) bool { return cursorOf(list.sorted[i]) > asked.after })
 	entries, next := cutPage(list.sorted[first:], asked, cursorOf)
-	return entries, pageJSON{Offset: l.image.EndOffset(), Total: len(list.sorted), Next: next}
+	return entries, api.Page{Offset: l.image.EndOffset(), Total: len(list.sorted), Next: next}
 }
 
 // get returns the cached list of a query, or an empty one.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 	"yakt/records"
 )
 
@@ -59,7 +60,7 @@ func TestCachedListsFollowChangesAndQueries(t *testing.T) {
 		t.Helper()
 		var got []string
 		for after := new(""); after != nil; {
-			var page aclPageJSON
+			var page api.ACLPage
 			w := get(s, "/v1/acls?limit=1&after="+*after+query)
 			if err := json.Unmarshal(w.Body.Bytes(), &page); err != nil || page.Total != len(want) {
 				t.Fatalf("%s: %s, want a total of %d", query, w.Body, len(want))

@@ -18,13 +18,6 @@ const (
 	maxPageSize = 1000
 )
 
-// pageJSON is what each page of a list has.
-type pageJSON struct {
-	Offset int64   `json:"offset" doc:"The page shows the metadata up to this offset."`
-	Total  int     `json:"total" doc:"The number of matches on all pages."`
-	Next   *string `json:"next" doc:"The value of the parameter after for the next page. Null on the last page."`
-}
-
 // pageParameters describes the parameters of a list. searched is a sentence that says what a search looks at.
 func pageParameters(searched string, cursor schema) []param {
 	return []param{{

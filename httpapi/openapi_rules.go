@@ -11,17 +11,18 @@ import (
 	"strings"
 
 	"yakt/controller/plan"
+	"yakt/httpapi/api"
 	"yakt/records"
 )
 
 // addRules adds the rules of a struct to its schema.
 func addRules(t reflect.Type, s *schema) {
 	switch reflect.Zero(t).Interface().(type) {
-	case postTopicBody, createTopicBody:
+	case api.CreateTopicRequest, createTopicBody:
 		s.Properties["name"] = topicNameSchema()
 		s.setMinimum("numPartitions", useDefault)
 		s.setMinimum("replicationFactor", useDefault)
-	case patchTopicBody:
+	case api.PatchTopicRequest:
 		s.needOneOf("numPartitions", "configs")
 	case createPartitionBody:
 		s.needOneOf("topicName", "topicId")
@@ -34,44 +35,44 @@ func addRules(t reflect.Type, s *schema) {
 		withHost.need("brokerPort")
 	case registrationChangeBody:
 		s.needOneOf("fenced", "inControlledShutdown", "logDirs")
-	case patchConfigsBody:
+	case api.PatchConfigsRequest:
 		s.need("configs")
-	case patchFeaturesBody:
+	case api.PatchFeaturesRequest:
 		s.need("features")
 
-	case aclBindingJSON, createACLBody:
+	case api.ACLBinding, api.CreateACLRequest, api.CreatedACL:
 		for _, e := range []aclEnum{aclResourceTypes, aclPatternTypes, aclOperations, aclPermissionTypes} {
 			s.edit(e.field, func(field *schema) { field.Enum = e.values })
 		}
-	case createACLsBody:
+	case api.CreateACLsRequest:
 		s.need("acls")
 		s.needEntry("acls")
-	case deleteACLsBody:
+	case api.DeleteACLsRequest:
 		s.needEntry("filters")
 		s.setEntries(nonEmptyStringSchema(), "filters")
-	case patchQuotasBody:
+	case api.PatchQuotasRequest:
 		s.need("quotas")
-	case putUserBody:
+	case api.PutUserRequest:
 		s.needOneOf("password", "salted")
 		s.setRange("iterations", plan.MinScramIterations, plan.MaxScramIterations)
-	case saltedCredential:
+	case api.SaltedCredential:
 		s.need("salt")
 		s.need("saltedPassword")
 
-	case postReassignmentsBody:
+	case api.ReassignmentsRequest:
 		s.need("partitions")
 		s.setRange("version", 1, 1)
-	case assignment:
+	case api.Assignment:
 		s.need("replicas")
-	case postCancellationsBody:
+	case api.CancellationsRequest:
 		s.need("partitions")
 
-	case goalsBody:
+	case api.GoalsRequest:
 		const minRate = 1 << 10 // The controller refuses less than 1 KiB a second.
 		s.setEntries(goalSchema(), "add", "undo")
 		s.setMinimum("rate", minRate)
 		s.setMinimum("diskLimit", 1)
-	case policiesBody:
+	case api.PoliciesRequest:
 		s.setEntries(stringMatching(`[a-zA-Z0-9._*?-]{1,249}`), "protect", "unprotect", "exempt", "unexempt")
 	}
 }

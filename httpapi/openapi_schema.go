@@ -13,6 +13,7 @@ package httpapi
 // The Go name of a struct in a response becomes the name of its schema, so renaming it changes the document.
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -22,6 +23,7 @@ import (
 	"strings"
 	"time"
 
+	"yakt/httpapi/api"
 	"yakt/httpapi/health"
 	"yakt/records"
 )
@@ -296,9 +298,9 @@ func specialSchema(t reflect.Type) (s schema, ok bool) {
 		return schema{}, true
 	case *[]byte:
 		return schema{Type: jsonTypes{"string"}, Format: "byte"}, true
-	case *configValues:
+	case *api.ConfigValues:
 		return configValuesSchema(), true
-	case *requestedLevels:
+	case *api.RequestedLevels:
 		return requestedLevelsSchema(), true
 	case *securityProtocol:
 		return securityProtocolSchema(), true
@@ -336,10 +338,18 @@ func (b *schemaBuilder) ofStruct(t reflect.Type) schema {
 	return schema{Ref: "#/components/schemas/" + name}
 }
 
+// publishedNames has the components whose names differ from those of their Go types. Generated clients depend on them.
+var publishedNames = map[reflect.Type]string{
+	reflect.TypeFor[api.ACLBinding]():   "AclBinding",
+	reflect.TypeFor[api.ACLPage]():      "AclPage",
+	reflect.TypeFor[api.AppliedValue](): "Value",
+	reflect.TypeFor[api.GoalProgress](): "Goals",
+}
+
 // componentName returns the name for a new component: topicJSON becomes Topic. If another struct has that name already,
 // the name of the package goes before that of the type. That second name is assumed to be free.
 func (b *schemaBuilder) componentName(t reflect.Type) string {
-	name := capitalized(strings.TrimSuffix(t.Name(), "JSON"))
+	name := cmp.Or(publishedNames[t], capitalized(strings.TrimSuffix(t.Name(), "JSON")))
 	if _, taken := b.components[name]; !taken {
 		return name
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"yakt/controller"
+	"yakt/httpapi/api"
 	"yakt/records"
 )
 
@@ -93,7 +94,7 @@ func TestReadsHaveTheTypesOfTheirRows(t *testing.T) {
 
 func TestSchemasFollowTheTypes(t *testing.T) {
 	type node struct {
-		pageJSON `json:"-"`
+		api.Page `json:"-"`
 		Kind     string           `json:"kind" enum:"a,b" doc:"Its kind."`
 		Parent   *node            `json:"parent"`
 		Side     *string          `json:"side" enum:"left"`

@@ -9,13 +9,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"yakt/httpapi/api"
 )
 
-// configValues has configs as people write them in JSON: strings, numbers, booleans, lists of strings, or null.
-type configValues map[string]any
-
 // configTexts returns the values as Kafka has them, with nil for a null. The map is nil if the body has no such field.
-func configTexts(values configValues) (map[string]*string, *problem) {
+func configTexts(values api.ConfigValues) (map[string]*string, *problem) {
 	if values == nil {
 		return nil, nil
 	}

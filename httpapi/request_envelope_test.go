@@ -38,8 +38,8 @@ func TestInvalidEnvelopesAreExplained(t *testing.T) {
 		"POST /create_partition": {
 			{`{"fields": {"topicUUID": "123"}}`, 400, "22 characters"},
 			{`{"fields": {"topicUUID": "AAAAAAAAAAAAAAAAAAAAAA"}}`, 400, "topicUUID is zero"},
-			{`{"fields": {"replicas": [1, ""]}}`, 400, "list of broker ids"},
-			{`{"fields": {"replicas": [1, null]}}`, 400, "list of broker ids"},
+			{`{"fields": {"replicas": [1, ""]}}`, 400, "Entry 2 of replicas must be an integer"},
+			{`{"fields": {"replicas": [1, null]}}`, 400, "Entry 2 of replicas must be an integer"},
 		},
 		"PUT /delete_broker/7":      {{`{"fields": {"brokerId": "8"}}`, 400, "names broker 7, but the field brokerId is 8"}},
 		"POST /register_producer/7": {{`{"fields": {"brokerId": 8}}`, 400, "names broker 7, but the field brokerId is 8"}},

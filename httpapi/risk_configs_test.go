@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -22,7 +23,7 @@ func previewConfig(t *testing.T, s *Server, path, edit string) string {
 		body = fmt.Sprintf(`{"configs": {%q: %q}}`, name, value)
 	}
 	w := send(s, "PATCH", path+"?validateOnly=true", body)
-	var response validationJSON
+	var response api.Validation
 	if err := json.Unmarshal(w.Body.Bytes(), &response); err != nil || response.Risks == nil {
 		t.Fatalf("%s %s: want a list of risks, got %s", path, edit, w.Body)
 	}

@@ -16,6 +16,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/httpapi/api"
 	"yakt/httpapi/health"
 	"yakt/httpapi/health/guarantee"
 	"yakt/httpapi/risks"
@@ -265,7 +266,7 @@ func (s *Server) judgeOf(ctx context.Context, v viewer) *guarantee.Judge {
 }
 
 // reassignmentGuaranteeRisks judges a validated plan.
-func (s *Server) reassignmentGuaranteeRisks(r *changeRequest, entries []assignment) []risks.Risk {
+func (s *Server) reassignmentGuaranteeRisks(r *changeRequest, entries []api.Assignment) []risks.Risk {
 	var orders []report.PartitionOrder
 	for _, a := range entries {
 		orders = append(orders, report.PartitionOrder{Topic: a.Topic, Partition: a.Partition, Replicas: a.Replicas})

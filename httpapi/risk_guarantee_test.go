@@ -18,6 +18,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/httpapi/api"
 	"yakt/httpapi/health"
 	"yakt/httpapi/health/guarantee"
 	"yakt/httpapi/risks"
@@ -149,7 +150,7 @@ func (ch httpChange) validated() httpChange {
 func (ch httpChange) preview(t *testing.T, s *Server) (found []risks.Risk, isValid bool) {
 	t.Helper()
 	w := send(s, ch.method, ch.validated().path, ch.body)
-	var response validationJSON
+	var response api.Validation
 	if err := json.Unmarshal(w.Body.Bytes(), &response); err != nil || w.Code >= 500 {
 		t.Fatalf("%v: %d %s", ch, w.Code, w.Body)
 	}

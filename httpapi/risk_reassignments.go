@@ -9,11 +9,12 @@ import (
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 )
 
 // previewReassignments returns the risks of a valid plan, and the plan that would undo it.
-func (s *Server) previewReassignments(r *changeRequest, entries []assignment) (found []risks.Risk, rollback []report.PartitionOrder) {
+func (s *Server) previewReassignments(r *changeRequest, entries []api.Assignment) (found []risks.Risk, rollback []report.PartitionOrder) {
 	v := s.viewerOf(r.Request)
 	var visible []report.PartitionOrder
 	for _, a := range entries {

@@ -13,6 +13,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -75,7 +76,7 @@ func (s *Server) aclRisks(ctx context.Context, planned securityPlan, requested [
 }
 
 // validateUserChange answers a change of a user without making it.
-func (s *Server) validateUserChange(r *changeRequest, change plan.UserChange) (changedUserJSON, error) {
+func (s *Server) validateUserChange(r *changeRequest, change plan.UserChange) (api.ChangedUser, error) {
 	planned := securityPlan{before: s.viewerOf(r.Request)}
 	var response plan.ManualResponse
 	response, planned.records = s.config.Admin.PlanUserChange(planned.before.image, r.caller, change)
@@ -83,14 +84,14 @@ func (s *Server) validateUserChange(r *changeRequest, change plan.UserChange) (c
 		response.Refusal = nil // It would tell that the user does not exist.
 	}
 	if err := manualError(response, nil); err != nil {
-		return changedUserJSON{}, err
+		return api.ChangedUser{}, err
 	}
 
-	changed := changedUserJSON{Name: change.Name, Offset: response.Offset}
+	changed := api.ChangedUser{Name: change.Name, Offset: response.Offset}
 	if planned.isVisible() {
 		changed.Credentials = credentialsOf(planned.after(), change.Name)
 	}
-	changed.validationJSON = r.judged(func() []risks.Risk { return s.userRisks(planned, change) })
+	changed.Validation = r.judged(func() []risks.Risk { return s.userRisks(planned, change) })
 	return changed, nil
 }
 

@@ -5,7 +5,10 @@ package httpapi
 //
 // A route that lists the parameter must pass changeRequest.validateOnly on to the controller. Any other route refuses it.
 
-import "yakt/httpapi/risks"
+import (
+	"yakt/httpapi/api"
+	"yakt/httpapi/risks"
+)
 
 // validateOnlyName is the name of the parameter.
 const validateOnlyName = "validateOnly"
@@ -19,19 +22,12 @@ func validateOnlyParameter() param {
 	}
 }
 
-// validationJSON is part of each response to a change that can be validated.
-type validationJSON struct {
-	ValidateOnly bool `json:"validateOnly,omitempty" doc:"True if the change was only checked, and nothing was stored."`
-	// Risks is empty, not missing, if there are none. That tells a client that this release has judged the change.
-	Risks []risks.Risk `json:"risks,omitzero" doc:"With validateOnly, what the change would put at risk. Earlier releases leave it out."`
-}
-
 // judged returns that part of the response to a request. Only a request with validateOnly pays for finding its risks.
-func (r *changeRequest) judged(findRisks func() []risks.Risk) validationJSON {
+func (r *changeRequest) judged(findRisks func() []risks.Risk) api.Validation {
 	if !r.validateOnly {
-		return validationJSON{}
+		return api.Validation{}
 	}
-	return validationJSON{ValidateOnly: true, Risks: risks.Distinct(findRisks())}
+	return api.Validation{ValidateOnly: true, Risks: risks.Distinct(findRisks())}
 }
 
 // applyPatch changes a map of a response as a validated PATCH would have changed the metadata. A nil value removes its

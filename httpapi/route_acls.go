@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/httpapi/api"
 	"yakt/httpapi/internal/lint"
 	"yakt/httpapi/risks"
 	"yakt/records"
@@ -35,7 +36,7 @@ func (s *Server) aclRoutes() []route {
 			"It needs the permission Describe on the cluster." + needsAuthorizer,
 		parameters:      append(aclFilterParameters(), paging...),
 		read:            s.listACLs,
-		responses:       jsonOf[aclPageJSON](),
+		responses:       jsonOf[api.ACLPage](),
 		problemStatuses: []int{http.StatusConflict},
 	}, {
 		method:  "GET",
@@ -45,7 +46,7 @@ func (s *Server) aclRoutes() []route {
 			"and DescribeConfigs to name a setting." + needsAuthorizer,
 		parameters:      accessCheckParameters(),
 		read:            s.checkAccess,
-		responses:       jsonOf[accessCheckJSON](),
+		responses:       jsonOf[api.AccessCheck](),
 		problemStatuses: []int{http.StatusConflict},
 	}, {
 		method:  "POST",
@@ -132,19 +133,8 @@ func (e aclEnum) parameter(description string) param {
 	return param{name: e.field, description: description, schema: schema{Type: jsonTypes{"string"}, Enum: e.all()}}
 }
 
-// aclBindingJSON is one ACL.
-type aclBindingJSON struct {
-	ResourceType   string `json:"resourceType" doc:"The type of the resources that the ACL applies to."`
-	ResourceName   string `json:"resourceName" doc:"The name or the prefix of those resources. A literal * stands for all."`
-	PatternType    string `json:"patternType" doc:"Whether resourceName is a whole name or a prefix."`
-	Principal      string `json:"principal" doc:"The principal that the ACL applies to, such as User:alice. User:* stands for everybody."`
-	Host           string `json:"host" doc:"The client's IP address, a range such as 10.0.0.0/8, or * for any."`
-	Operation      string `json:"operation" doc:"What the ACL allows or denies. ALL stands for each operation."`
-	PermissionType string `json:"permissionType" doc:"Whether the ACL allows or denies. A denial wins."`
-}
-
-func toACLBinding(acl *records.AccessControlEntry) aclBindingJSON {
-	return aclBindingJSON{
+func toACLBinding(acl *records.AccessControlEntry) api.ACLBinding {
+	return api.ACLBinding{
 		ResourceType:   aclResourceTypes.name(acl.ResourceType),
 		ResourceName:   acl.ResourceName,
 		PatternType:    aclPatternTypes.name(acl.PatternType),
@@ -207,13 +197,6 @@ func parseACLFilter(query url.Values) (kmsg.DeleteACLsRequestFilter, *problem) {
 	return filter, first
 }
 
-// aclPageJSON is the response to GET /v1/acls.
-type aclPageJSON struct {
-	pageJSON
-	ACLs  []aclBindingJSON `json:"acls" doc:"The ACLs of this page."`
-	Notes []string         `json:"notes,omitempty" doc:"With patternType MATCH for one resource, how clients get around its ACLs."`
-}
-
 // listACLs answers with one page of the ACLs that match a filter.
 func (s *Server) listACLs(w http.ResponseWriter, r *http.Request) error {
 	asked, p := parsePage(r)
@@ -243,7 +226,7 @@ func (s *Server) listACLs(w http.ResponseWriter, r *http.Request) error {
 	}
 	acls, position := s.aclLists.page(r, list, asked)
 
-	page := aclPageJSON{pageJSON: position, ACLs: []aclBindingJSON{}}
+	page := api.ACLPage{Page: position, ACLs: []api.ACLBinding{}}
 	for _, acl := range acls {
 		page.ACLs = append(page.ACLs, toACLBinding(acl))
 	}
@@ -288,45 +271,26 @@ func (s *Server) checkMayListACLs(r *http.Request) error {
 	return kafkaError(described.ErrorCode, described.ErrorMessage)
 }
 
-// createACLBody is the body of POST /v1/acls. An entry of a list is a valid one.
-type createACLBody struct {
-	ResourceType   string  `json:"resourceType" doc:"The type of the resources that the ACL applies to."`
-	ResourceName   string  `json:"resourceName" doc:"A name or a prefix. A literal * stands for all resources, and the cluster is called kafka-cluster."`
-	PatternType    *string `json:"patternType" doc:"Whether resourceName is a whole name or a prefix. The default is LITERAL."`
-	Principal      string  `json:"principal" doc:"The principal that the ACL applies to, such as User:alice. User:* stands for everybody."`
-	Host           *string `json:"host" doc:"The client's IP address, a range such as 10.0.0.0/8, or the default * for any. An IPv6 address matches only in Java's format, such as 0:0:0:0:0:0:0:1."`
-	Operation      string  `json:"operation" doc:"What the ACL allows or denies. ALL stands for each operation."`
-	PermissionType string  `json:"permissionType" doc:"Whether the ACL allows or denies. A denial wins."`
-}
-
-// createdACLJSON is the response to POST /v1/acls.
-type createdACLJSON struct {
-	aclBindingJSON
-	Offset   int64    `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	Warnings []string `json:"warnings,omitempty" doc:"Why the ACL never applies, although it is stored. Missing if no reason is known."`
-	validationJSON
-}
-
 // createACL creates one ACL.
-func (s *Server) createACL(r *changeRequest, body createACLBody) (createdACLJSON, error) {
-	if _, p := body.binding().creation(); p != nil { // The problem of a batch would name an entry.
-		return createdACLJSON{}, p
+func (s *Server) createACL(r *changeRequest, body api.CreateACLRequest) (api.CreatedACL, error) {
+	if _, p := toCreation(withDefaults(body)); p != nil { // The problem of a batch would name an entry.
+		return api.CreatedACL{}, p
 	}
-	batch, err := s.createACLs(r, createACLsBody{ACLs: []createACLBody{body}})
+	batch, err := s.createACLs(r, api.CreateACLsRequest{ACLs: []api.CreateACLRequest{body}})
 	if err != nil {
-		return createdACLJSON{}, err
+		return api.CreatedACL{}, err
 	}
-	return createdACLJSON{
-		aclBindingJSON: batch.Created[0],
-		Offset:         batch.Offset,
-		Warnings:       batch.Warnings,
-		validationJSON: batch.validationJSON,
+	return api.CreatedACL{
+		ACLBinding: batch.Created[0],
+		Offset:     batch.Offset,
+		Warnings:   batch.Warnings,
+		Validation: batch.Validation,
 	}, nil
 }
 
-// binding returns the ACL with the defaults of kafka-acls.sh.
-func (body createACLBody) binding() aclBindingJSON {
-	return aclBindingJSON{
+// withDefaults returns a new ACL with the defaults of kafka-acls.sh.
+func withDefaults(body api.CreateACLRequest) api.ACLBinding {
+	return api.ACLBinding{
 		ResourceType:   body.ResourceType,
 		ResourceName:   body.ResourceName,
 		PatternType:    valueOr(body.PatternType, "LITERAL"),
@@ -337,8 +301,8 @@ func (body createACLBody) binding() aclBindingJSON {
 	}
 }
 
-// creation returns the ACL as an entry of Kafka's request.
-func (acl aclBindingJSON) creation() (kmsg.CreateACLsRequestCreation, *problem) {
+// toCreation returns an ACL as an entry of Kafka's request.
+func toCreation(acl api.ACLBinding) (kmsg.CreateACLsRequestCreation, *problem) {
 	var first *problem
 	number := func(e aclEnum, name string) int8 {
 		n, p := e.number(name, e.values)
@@ -357,37 +321,23 @@ func (acl aclBindingJSON) creation() (kmsg.CreateACLsRequestCreation, *problem) 
 	return creation, first
 }
 
-// createACLsBody is the body of POST /v1/acls/batch.
-type createACLsBody struct {
-	ACLs []createACLBody `json:"acls" doc:"The ACLs, each as in the body of POST /v1/acls."`
-}
-
-// createdACLsJSON is the response to POST /v1/acls/batch.
-type createdACLsJSON struct {
-	// Offset must come first: a node that forwards the response reads only its beginning (maxForwardedResponse).
-	Offset   int64            `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	Created  []aclBindingJSON `json:"created" doc:"The ACLs of the request, with their defaults."`
-	Warnings []string         `json:"warnings,omitempty" doc:"Why some of the ACLs never apply, although they are stored. Missing if no reason is known."`
-	validationJSON
-}
-
 // createACLs creates ACLs with one request, so that they take effect together. Sent one by one, the first ACL on a
 // resource could lock out the caller, or the brokers, before their own ACLs exist.
-func (s *Server) createACLs(r *changeRequest, body createACLsBody) (createdACLsJSON, error) {
+func (s *Server) createACLs(r *changeRequest, body api.CreateACLsRequest) (api.CreatedACLs, error) {
 	if len(body.ACLs) == 0 {
-		return createdACLsJSON{}, badRequest("The body requests no change; add at least one ACL to the field acls.")
+		return api.CreatedACLs{}, badRequest("The body requests no change; add at least one ACL to the field acls.")
 	}
 
-	var result createdACLsJSON
+	var result api.CreatedACLs
 	var requested []*records.AccessControlEntry
 	req := &kmsg.CreateACLsRequest{Version: aclRequestsVersion}
 	for i, entry := range body.ACLs {
-		creation, p := entry.binding().creation()
+		creation, p := toCreation(withDefaults(entry))
 		if p != nil {
-			return createdACLsJSON{}, inEntry(i, "acls", p)
+			return api.CreatedACLs{}, inEntry(i, "acls", p)
 		}
 		req.Creations = append(req.Creations, creation)
-		result.Created = append(result.Created, entry.binding())
+		result.Created = append(result.Created, withDefaults(entry))
 		acl := requestedACL(creation)
 		requested = append(requested, acl)
 		result.Warnings = append(result.Warnings, lint.ACL(acl)...)
@@ -397,15 +347,15 @@ func (s *Server) createACLs(r *changeRequest, body createACLsBody) (createdACLsJ
 
 	resp, planned, err := s.handleACLs(r, req)
 	if err != nil {
-		return createdACLsJSON{}, err
+		return api.CreatedACLs{}, err
 	}
 	if err := firstACLError(resp.(*kmsg.CreateACLsResponse).Results, r.validateOnly); err != nil {
-		return createdACLsJSON{}, err
+		return api.CreatedACLs{}, err
 	}
 
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
 	result.Offset = s.config.Controller.Image().EndOffset()
-	result.validationJSON = r.judged(func() []risks.Risk { return s.aclRisks(r.ctx, planned, requested) })
+	result.Validation = r.judged(func() []risks.Risk { return s.aclRisks(r.ctx, planned, requested) })
 	return result, nil
 }
 

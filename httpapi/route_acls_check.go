@@ -19,6 +19,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 	"yakt/httpapi/internal/lint"
 	"yakt/httpapi/risks"
 	"yakt/records"
@@ -77,18 +78,6 @@ func parseAccessCheck(query url.Values) (accessCheck, *problem) {
 	return check, nil
 }
 
-// accessCheckJSON is the response to GET /v1/acls/check.
-type accessCheckJSON struct {
-	Offset      int64           `json:"offset" doc:"The response shows the metadata up to this offset."`
-	Allowed     bool            `json:"allowed" doc:"Whether this node's authorizer allows the requests, by this permission or by one that they accept instead."`
-	Substituted bool            `json:"substituted" doc:"True if the permission itself is denied, but another one, such as DELETE on the cluster, is enough."`
-	Reason      string          `json:"reason" enum:"ACL,NO_MATCHING_ACL,SETTING,OWNER" doc:"What decides. NO_MATCHING_ACL means that the resource has only other ACLs, and OWNER that the principal has a part in the delegation token."`
-	ACL         *aclBindingJSON `json:"acl" doc:"With the reason ACL, one of the ACLs that decide."`
-	Setting     *string         `json:"setting" doc:"With the reason SETTING, its key. Null if the caller lacks DescribeConfigs on the cluster."`
-	Explanation string          `json:"explanation" doc:"The reason, for people."`
-	Notes       []string        `json:"notes" doc:"Why a real request may get another answer."`
-}
-
 // checkAccess answers whether a principal may do an operation on a resource.
 func (s *Server) checkAccess(w http.ResponseWriter, r *http.Request) error {
 	check, p := parseAccessCheck(r.URL.Query())
@@ -132,7 +121,7 @@ func (c accessCheck) verdictFor(v viewer) access.Verdict {
 }
 
 // explainVerdict returns a verdict with its reason.
-func explainVerdict(verdict access.Verdict, seesSettings bool) accessCheckJSON {
+func explainVerdict(verdict access.Verdict, seesSettings bool) api.AccessCheck {
 	substitute := verdict.Substitute
 	if substitute == (access.Permission{}) {
 		answer := explainDecision(verdict.Decision, "The resource", seesSettings)
@@ -157,8 +146,8 @@ func explainVerdict(verdict access.Verdict, seesSettings bool) accessCheckJSON {
 }
 
 // explainDecision returns a decision with its reason. subject names its resource at the beginning of a sentence.
-func explainDecision(d access.Decision, subject string, seesSettings bool) accessCheckJSON {
-	answer := accessCheckJSON{Allowed: d.Allowed, Reason: "SETTING"}
+func explainDecision(d access.Decision, subject string, seesSettings bool) api.AccessCheck {
+	answer := api.AccessCheck{Allowed: d.Allowed, Reason: "SETTING"}
 	switch {
 	case d.Basis == access.ByOwnership:
 		answer.Reason = "OWNER"

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"yakt/controller/access"
+	"yakt/httpapi/api"
 	"yakt/httpapi/health"
 	"yakt/integration/harness/tier"
 	"yakt/records"
@@ -49,7 +50,9 @@ func TestCheckAgreesWithTheRecordedAnswers(t *testing.T) {
 		s.config.Authorizer, _ = access.New(v.Config["super.users"], v.Config["allow.everyone.if.no.acl.found"])
 		edit := emptyImage().Edit()
 		for i, a := range v.ACLs {
-			creation, _ := aclBindingJSON{a[0], a[2], a[1], a[3], a[4], a[5], a[6]}.creation()
+			creation, _ := toCreation(api.ACLBinding{
+				ResourceType: a[0], PatternType: a[1], ResourceName: a[2], Principal: a[3], Host: a[4], Operation: a[5], PermissionType: a[6],
+			})
 			acl := requestedACL(creation)
 			acl.ID = records.UUID{1, byte(i >> 8), byte(i)}
 			edit.Replay(acl, int64(i+1))
@@ -74,7 +77,7 @@ func (v authorizerVector) checkAt(t *testing.T, s *Server) (checked int) {
 			w := httptest.NewRecorder()
 			s.ServeHTTP(w, r)
 
-			var got accessCheckJSON
+			var got api.AccessCheck
 			if json.Unmarshal(w.Body.Bytes(), &got) != nil || w.Code != 200 || (got.Allowed && !got.Substituted) != (a[3] == "ALLOWED") {
 				t.Fatalf("%s: want %s, got %s", r.URL, a[3], w.Body)
 			}
@@ -103,7 +106,10 @@ func TestCheckNeedsAnAuthorizerAndOneRealRequest(t *testing.T) {
 func serverWithACLs(fake *fakeController, operations []access.Operation, others ...records.Record) *Server {
 	edit := emptyImage().Edit()
 	for _, op := range operations {
-		creation, _ := aclBindingJSON{"CLUSTER", access.Cluster.Name, "LITERAL", access.Anonymous, "*", op.String(), "ALLOW"}.creation()
+		creation, _ := toCreation(api.ACLBinding{
+			ResourceType: "CLUSTER", ResourceName: access.Cluster.Name, PatternType: "LITERAL",
+			Principal: access.Anonymous, Host: "*", Operation: op.String(), PermissionType: "ALLOW",
+		})
 		acl := requestedACL(creation)
 		acl.ID = records.UUID{1, byte(op)}
 		others = append(others, acl)

@@ -10,16 +10,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 )
 
-// deleteACLsBody is the optional body of DELETE /v1/acls.
-type deleteACLsBody struct {
-	Filters []string `json:"filters" doc:"Instead of the parameters: filters whose matches are deleted together. Each is a query string, such as principal=User:alice&operation=READ."`
-}
-
-// filters returns the filters of the body, or else the one of the query string.
-func (body deleteACLsBody) filters(query url.Values) ([]kmsg.DeleteACLsRequestFilter, *problem) {
+// deletionFilters returns the filters of a body, or else the one of the query string.
+func deletionFilters(body api.DeleteACLsRequest, query url.Values) ([]kmsg.DeleteACLsRequestFilter, *problem) {
 	query.Del(validateOnlyName)
 	texts := body.Filters
 	if texts == nil {
@@ -63,31 +59,23 @@ func parseDeletionFilter(text string, names []string) (filter kmsg.DeleteACLsReq
 	return filter, nil
 }
 
-// deletedACLsJSON is the response to DELETE /v1/acls.
-type deletedACLsJSON struct {
-	// Offset must come first: a node that forwards the response reads only its beginning (maxForwardedResponse).
-	Offset  int64            `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	Deleted []aclBindingJSON `json:"deleted" doc:"All ACLs that were deleted. Each is a valid body to create it again."`
-	validationJSON
-}
-
 // deleteACLs deletes the ACLs that match any of the filters, all or none.
-func (s *Server) deleteACLs(r *changeRequest, body deleteACLsBody) (deletedACLsJSON, error) {
-	filters, p := body.filters(r.URL.Query())
+func (s *Server) deleteACLs(r *changeRequest, body api.DeleteACLsRequest) (api.DeletedACLs, error) {
+	filters, p := deletionFilters(body, r.URL.Query())
 	if p != nil {
-		return deletedACLsJSON{}, p
+		return api.DeletedACLs{}, p
 	}
 	resp, planned, err := s.handleACLs(r, &kmsg.DeleteACLsRequest{Version: aclRequestsVersion, Filters: filters})
 	if err != nil {
-		return deletedACLsJSON{}, err
+		return api.DeletedACLs{}, err
 	}
 
-	deleted := []aclBindingJSON{}
-	firstFilter := map[aclBindingJSON]int{} // Kafka's response lists an ACL for each filter that it matches.
+	deleted := []api.ACLBinding{}
+	firstFilter := map[api.ACLBinding]int{} // Kafka's response lists an ACL for each filter that it matches.
 	for i, result := range resp.(*kmsg.DeleteACLsResponse).Results {
 		// Each filter is valid, so a refusal is one of the whole request.
 		if err := kafkaError(result.ErrorCode, result.ErrorMessage); err != nil {
-			return deletedACLsJSON{}, err
+			return api.DeletedACLs{}, err
 		}
 		for _, match := range result.MatchingACLs {
 			acl := toDeletedACL(match)
@@ -97,15 +85,15 @@ func (s *Server) deleteACLs(r *changeRequest, body deleteACLsBody) (deletedACLsJ
 			}
 		}
 	}
-	return deletedACLsJSON{
-		Offset:         s.config.Controller.Image().EndOffset(),
-		Deleted:        deleted,
-		validationJSON: r.judged(func() []risks.Risk { return s.aclRisks(r.ctx, planned, nil) }),
+	return api.DeletedACLs{
+		Offset:     s.config.Controller.Image().EndOffset(),
+		Deleted:    deleted,
+		Validation: r.judged(func() []risks.Risk { return s.aclRisks(r.ctx, planned, nil) }),
 	}, nil
 }
 
-func toDeletedACL(acl kmsg.DeleteACLsResponseResultMatchingACL) aclBindingJSON {
-	return aclBindingJSON{
+func toDeletedACL(acl kmsg.DeleteACLsResponseResultMatchingACL) api.ACLBinding {
+	return api.ACLBinding{
 		ResourceType:   aclResourceTypes.name(int8(acl.ResourceType)),
 		ResourceName:   acl.ResourceName,
 		PatternType:    aclPatternTypes.name(int8(acl.ResourcePatternType)),

@@ -16,6 +16,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/httpapi/api"
 	"yakt/httpapi/internal/effective"
 	"yakt/records"
 )
@@ -33,7 +34,7 @@ func (s *Server) brokerRoutes() []route {
 		parameters:    append(paging, includeParameter(includeSizes)),
 		needsDescribe: true,
 		read:          s.listBrokers,
-		responses:     jsonOf[brokerPageJSON](),
+		responses:     jsonOf[api.BrokerPage](),
 	}, {
 		method:        "GET",
 		pattern:       "/v1/brokers/{id}",
@@ -41,7 +42,7 @@ func (s *Server) brokerRoutes() []route {
 		parameters:    slices.Concat(idInPath, []param{includeParameter(includeSizes, includeConfigs)}),
 		needsDescribe: true,
 		read:          s.readBroker,
-		responses:     jsonOf[brokerDetailJSON](),
+		responses:     jsonOf[api.BrokerDetail](),
 	}, {
 		method:  "DELETE",
 		pattern: "/v1/brokers/{id}",
@@ -61,53 +62,18 @@ func (s *Server) brokerRoutes() []route {
 	}}
 }
 
-// brokerPageJSON is the response to GET /v1/brokers.
-type brokerPageJSON struct {
-	pageJSON
-	sizesOriginJSON
-	TotalReplicas int                 `json:"totalReplicas" doc:"The total replicas on the matching brokers, across all pages."`
-	TotalLeaders  int                 `json:"totalLeaders" doc:"The total partitions that the matching brokers lead, across all pages."`
-	Brokers       []brokerSummaryJSON `json:"brokers" doc:"The brokers of this page."`
-}
-
-// brokerSummaryJSON is one broker of that list.
-type brokerSummaryJSON struct {
-	BrokerID    int32          `json:"brokerId"`
-	State       string         `json:"state" enum:"active,stopping,fenced" doc:"A stopping broker is in a controlled shutdown."`
-	Dummy       bool           `json:"dummy,omitempty" doc:"True for a dummy broker, which has no process and stores no messages."`
-	Rack        *string        `json:"rack" doc:"The broker's broker.rack, or null if it has none."`
-	Endpoints   []listenerJSON `json:"endpoints" doc:"The listeners that the broker advertises."`
-	NumReplicas int            `json:"numReplicas" doc:"Its replicas, in topics that the caller may describe."`
-	NumLeaders  int            `json:"numLeaders" doc:"The partitions that it leads, in topics that the caller may describe."`
-
-	Draining   bool     `json:"draining" doc:"Whether a drain keeps replicas off the broker. It stays true once the broker is empty."`
-	DrainingBy []string `json:"drainingBy,omitempty" doc:"Who drains it: operator, or the name of a policy."`
-	Demoted    bool     `json:"demoted" doc:"Whether the broker leads only where no other can."`
-	DemotedBy  []string `json:"demotedBy,omitempty" doc:"Who has demoted it: operator, the name of a policy, or both."`
-
-	DiskBytes *numberOrNull `json:"diskBytes,omitempty" doc:"With include=sizes: the bytes of all replicas on the broker. Null if unknown."`
-}
-
-// listenerJSON is one listener of a broker, with the name of its security protocol.
-type listenerJSON struct {
-	Name             string `json:"name"`
-	Host             string `json:"host"`
-	Port             uint16 `json:"port"`
-	SecurityProtocol string `json:"securityProtocol" doc:"PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."`
-}
-
 // toBrokerSummary returns a broker without its numbers of replicas and leaders.
-func toBrokerSummary(b *image.Broker) brokerSummaryJSON {
-	listeners := []listenerJSON{}
+func toBrokerSummary(b *image.Broker) api.BrokerSummary {
+	listeners := []api.Listener{}
 	for _, e := range b.EndPoints {
-		listeners = append(listeners, listenerJSON{
+		listeners = append(listeners, api.Listener{
 			Name:             e.Name,
 			Host:             e.Host,
 			Port:             e.Port,
 			SecurityProtocol: securityProtocolName(e.SecurityProtocol),
 		})
 	}
-	return brokerSummaryJSON{BrokerID: b.ID, State: brokerState(b), Dummy: b.Manual(), Rack: b.Rack, Endpoints: listeners}
+	return api.BrokerSummary{BrokerID: b.ID, State: brokerState(b), Dummy: b.Manual(), Rack: b.Rack, Endpoints: listeners}
 }
 
 // brokerState returns the word for the state of a broker's registration.
@@ -133,9 +99,9 @@ func securityProtocolName(number int16) string {
 }
 
 // brokerSummaries returns some brokers, with their numbers of replicas and leaders in the visible topics.
-func (v viewer) brokerSummaries(brokers ...*image.Broker) []brokerSummaryJSON {
-	summaries := make([]brokerSummaryJSON, len(brokers))
-	byID := map[int32]*brokerSummaryJSON{}
+func (v viewer) brokerSummaries(brokers ...*image.Broker) []api.BrokerSummary {
+	summaries := make([]api.BrokerSummary, len(brokers))
+	byID := map[int32]*api.BrokerSummary{}
 	for i, b := range brokers {
 		summaries[i] = toBrokerSummary(b)
 		byID[b.ID] = &summaries[i]
@@ -149,7 +115,7 @@ func (v viewer) brokerSummaries(brokers ...*image.Broker) []brokerSummaryJSON {
 }
 
 // markGoals notes in the summaries which brokers are draining or demoted, and by whom.
-func markGoals(img *image.Image, byID map[int32]*brokerSummaryJSON) {
+func markGoals(img *image.Image, byID map[int32]*api.BrokerSummary) {
 	goals := report.Goals(img)
 	if d := report.AutomaticDemotionIn(img); d != nil {
 		goals = append(goals, report.Goal{Kind: report.GoalDemote, Broker: &d.Broker, Policy: d.Policy})
@@ -173,7 +139,7 @@ func markGoals(img *image.Image, byID map[int32]*brokerSummaryJSON) {
 }
 
 // countReplicas adds the replicas and the leaders of all visible topics to the summaries of their brokers.
-func (v viewer) countReplicas(byID map[int32]*brokerSummaryJSON) {
+func (v viewer) countReplicas(byID map[int32]*api.BrokerSummary) {
 	// The partitions come topic by topic, so the permission is checked only once for each topic.
 	var checkedTopic *image.Topic
 	var visible bool
@@ -225,7 +191,7 @@ func (s *Server) listBrokers(w http.ResponseWriter, r *http.Request) error {
 	matches := slices.Collect(filtered(v.image.Brokers(), asked.matchesBroker))
 
 	// The totals cover the matches on all pages.
-	page := brokerPageJSON{pageJSON: pageJSON{Offset: v.image.EndOffset(), Total: len(matches)}}
+	page := api.BrokerPage{Page: api.Page{Offset: v.image.EndOffset(), Total: len(matches)}}
 	for _, summary := range v.brokerSummaries(matches...) {
 		page.TotalReplicas += summary.NumReplicas
 		page.TotalLeaders += summary.NumLeaders
@@ -234,7 +200,7 @@ func (s *Server) listBrokers(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 
-	cursorOf := func(b brokerSummaryJSON) string { return idText(b.BrokerID) }
+	cursorOf := func(b api.BrokerSummary) string { return idText(b.BrokerID) }
 	page.Brokers, page.Next = cutPage(page.Brokers, asked, cursorOf)
 
 	var shown []int32
@@ -242,7 +208,7 @@ func (s *Server) listBrokers(w http.ResponseWriter, r *http.Request) error {
 		page.Brokers[i].DiskBytes = sizes.ofBroker(b.BrokerID)
 		shown = append(shown, b.BrokerID)
 	}
-	page.sizesOriginJSON = sizes.originForBrokers(v.image, shown)
+	page.SizesOrigin = sizes.originForBrokers(v.image, shown)
 	writeJSON(w, http.StatusOK, page)
 	return nil
 }
@@ -280,22 +246,6 @@ func (p pageRequest) matchesBroker(b *image.Broker) bool {
 // idText returns the id of a broker in decimal digits.
 func idText(id int32) string { return strconv.Itoa(int(id)) }
 
-// brokerDetailJSON is the response to GET /v1/brokers/{id}.
-type brokerDetailJSON struct {
-	brokerSummaryJSON
-	Offset          int64          `json:"offset" doc:"The response shows the metadata up to this offset."`
-	BrokerEpoch     int64          `json:"brokerEpoch" doc:"The broker epoch. It increases with each registration."`
-	IncarnationID   records.UUID   `json:"incarnationId" doc:"The incarnation id, which changes with each start of the broker. A dummy broker has AAAAAAAAAAAAAAAAAAAAAA."`
-	Features        []featureRange `json:"features" doc:"The feature levels that the broker supports."`
-	LogDirs         []records.UUID `json:"logDirs" doc:"The ids of the broker's working log directories. Empty if they are unknown."`
-	CordonedLogDirs []records.UUID `json:"cordonedLogDirs" nullable:"true" doc:"Directories that get no new replicas. Null if unknown."`
-
-	Configs map[string]string `json:"configs" nullable:"true" doc:"Its dynamic configs. Null if the caller lacks DescribeConfigs."`
-
-	sizesOriginJSON
-	effectiveConfigsJSON
-}
-
 // readBroker answers with one broker, its directories and its dynamic configs.
 func (s *Server) readBroker(w http.ResponseWriter, r *http.Request) error {
 	included, failure := parseInclude(r, includeSizes, includeConfigs)
@@ -311,55 +261,48 @@ func (s *Server) readBroker(w http.ResponseWriter, r *http.Request) error {
 		return failure
 	}
 
-	detail := brokerDetailJSON{
-		brokerSummaryJSON: v.brokerSummaries(broker)[0],
-		Offset:            v.image.EndOffset(),
-		BrokerEpoch:       broker.Epoch,
-		IncarnationID:     broker.IncarnationID,
-		Features:          toFeatureRanges(broker.Features),
-		LogDirs:           orEmpty(broker.LogDirs),
-		CordonedLogDirs:   broker.CordonedLogDirs,
-		Configs:           v.visibleConfigs(v.image, image.ConfigBroker, idText(broker.ID)),
+	detail := api.BrokerDetail{
+		BrokerSummary:   v.brokerSummaries(broker)[0],
+		Offset:          v.image.EndOffset(),
+		BrokerEpoch:     broker.Epoch,
+		IncarnationID:   broker.IncarnationID,
+		Features:        toFeatureRanges(broker.Features),
+		LogDirs:         orEmpty(broker.LogDirs),
+		CordonedLogDirs: broker.CordonedLogDirs,
+		Configs:         v.visibleConfigs(v.image, image.ConfigBroker, idText(broker.ID)),
 	}
 	if included.sizes {
 		sizes := s.askSizes(r, nil)
 		detail.DiskBytes = sizes.ofBroker(broker.ID)
-		detail.sizesOriginJSON = sizes.originForBrokers(v.image, []int32{broker.ID})
+		detail.SizesOrigin = sizes.originForBrokers(v.image, []int32{broker.ID})
 	}
 	if included.configs {
 		answers, whyUnknown := s.askConfigs(r, v, []int32{broker.ID})
-		detail.effectiveConfigsJSON = effectiveConfigsJSON{effective.OfBroker(v.image, broker.ID, answers), whyUnknown}
+		detail.AppliedConfigs = api.AppliedConfigs{EffectiveConfigs: effective.OfBroker(v.image, broker.ID, answers), WhyConfigsUnknown: whyUnknown}
 	}
 	writeJSON(w, http.StatusOK, detail)
 	return nil
 }
 
-// retiredBrokerJSON is the response to DELETE /v1/brokers/{id}.
-type retiredBrokerJSON struct {
-	BrokerID    int32 `json:"brokerId"`
-	NumReplicas int   `json:"numReplicas" doc:"The replicas that stay assigned to its id, in topics that the caller may describe."`
-	Offset      int64 `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-}
-
 // retireBroker unregisters a broker that will not return. The controller checks the permission, and refuses while the
 // broker may be running or may have the only good copy of a partition.
-func (s *Server) retireBroker(r *changeRequest, _ noBody) (retiredBrokerJSON, error) {
+func (s *Server) retireBroker(r *changeRequest, _ noBody) (api.RetiredBroker, error) {
 	id, failure := parseBrokerID(pathParameter(r.Request, "id"))
 	if failure != nil {
-		return retiredBrokerJSON{}, failure
+		return api.RetiredBroker{}, failure
 	}
 
 	response, err := s.config.Admin.RetireBroker(r.ctx, r.caller, id)
 	if err != nil {
-		return retiredBrokerJSON{}, err
+		return api.RetiredBroker{}, err
 	}
 	if response.Refusal != nil {
-		return retiredBrokerJSON{}, retirementProblem(response.Refusal)
+		return api.RetiredBroker{}, retirementProblem(response.Refusal)
 	}
 
 	// The registration is gone, but its id is enough to count the replicas that the operator still has to move.
 	summary := s.viewerOf(r.Request).brokerSummaries(&image.Broker{ID: id})[0]
-	return retiredBrokerJSON{BrokerID: id, NumReplicas: summary.NumReplicas, Offset: response.Offset}, nil
+	return api.RetiredBroker{BrokerID: id, NumReplicas: summary.NumReplicas, Offset: response.Offset}, nil
 }
 
 // retirementProblem returns the response if the controller refuses to unregister a broker.

@@ -17,6 +17,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 )
 
@@ -67,7 +68,7 @@ func (c configResource) routes(path, owner string, inPath ...param) []route {
 			"inherited or comes from a properties file. It needs the permission DescribeConfigs on the cluster.",
 		parameters: inPath,
 		read:       c.list,
-		responses:  jsonOf[dynamicConfigsJSON](),
+		responses:  jsonOf[api.DynamicConfigs](),
 	}, {
 		method:      "PATCH",
 		pattern:     path,
@@ -83,12 +84,6 @@ func (c configResource) routes(path, owner string, inPath ...param) []route {
 		parameters:  slices.Concat(inPath, []param{name, validateOnlyParameter()}),
 		change:      changeBy(c.delete),
 	}}
-}
-
-// dynamicConfigsJSON is the response to a GET.
-type dynamicConfigsJSON struct {
-	Configs map[string]string `json:"configs" doc:"The stored configs by name. Sensitive and unknown configs have the value redacted."`
-	Offset  int64             `json:"offset" doc:"The response shows the metadata up to this offset."`
 }
 
 // list answers with the stored configs.
@@ -114,43 +109,28 @@ func (c configResource) list(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 
-	writeJSON(w, http.StatusOK, dynamicConfigsJSON{Configs: stored, Offset: v.image.EndOffset()})
+	writeJSON(w, http.StatusOK, api.DynamicConfigs{Configs: stored, Offset: v.image.EndOffset()})
 	return nil
 }
 
-// patchConfigsBody is the body of a PATCH.
-type patchConfigsBody struct {
-	Configs configValues `json:"configs" doc:"Configs to set. The value null removes one, and all others stay."`
-}
-
-// changedConfigsJSON is the response to a PATCH.
-type changedConfigsJSON struct {
-	// Offset must come first: a node that forwards the response reads only its beginning (maxForwardedResponse).
-	Offset  int64             `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	Configs map[string]string `json:"configs" nullable:"true" doc:"All stored configs after the change, with secrets redacted. Null if the caller lacks DescribeConfigs."`
-
-	Warnings []string `json:"warnings,omitempty" doc:"Why some of the saved configs have no effect. Missing if no reason is known."`
-	validationJSON
-}
-
 // patch sets and removes configs, all or nothing.
-func (c configResource) patch(r *changeRequest, body patchConfigsBody) (changedConfigsJSON, error) {
+func (c configResource) patch(r *changeRequest, body api.PatchConfigsRequest) (api.ChangedConfigs, error) {
 	resource, p := c.nameIn(r.Request)
 	if p != nil {
-		return changedConfigsJSON{}, p
+		return api.ChangedConfigs{}, p
 	}
 	values, p := configTexts(body.Configs)
 	if p != nil {
-		return changedConfigsJSON{}, p
+		return api.ChangedConfigs{}, p
 	}
 	if values == nil {
-		return changedConfigsJSON{}, badRequest("The body requests no change; add the field configs.")
+		return api.ChangedConfigs{}, badRequest("The body requests no change; add the field configs.")
 	}
 	if p := checkNoPlaceholder(values); p != nil {
-		return changedConfigsJSON{}, p
+		return api.ChangedConfigs{}, p
 	}
 	if err := c.alter(r, resource, values); err != nil {
-		return changedConfigsJSON{}, err
+		return api.ChangedConfigs{}, err
 	}
 
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
@@ -160,11 +140,11 @@ func (c configResource) patch(r *changeRequest, body patchConfigsBody) (changedC
 		public := func(name, value string) string { return query.PublicConfig(image.ConfigBroker, name, value) }
 		applyPatch(stored, values, public)
 	}
-	return changedConfigsJSON{
-		Offset:         after.image.EndOffset(),
-		Configs:        stored,
-		Warnings:       configWarnings(resource, values),
-		validationJSON: r.judged(func() []risks.Risk { return c.server.brokerConfigRisks(r, resource, values) }),
+	return api.ChangedConfigs{
+		Offset:     after.image.EndOffset(),
+		Configs:    stored,
+		Warnings:   configWarnings(resource, values),
+		Validation: r.judged(func() []risks.Risk { return c.server.brokerConfigRisks(r, resource, values) }),
 	}, nil
 }
 
@@ -192,18 +172,11 @@ func checkNoPlaceholder(values map[string]*string) *problem {
 	return nil
 }
 
-// deletedConfigJSON is the response to a DELETE.
-type deletedConfigJSON struct {
-	Deleted map[string]string `json:"deleted" nullable:"true" doc:"The config with the value that it had when the request arrived, redacted if secret. Empty if it was not set, and null if the caller lacks DescribeConfigs."`
-	Offset  int64             `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	validationJSON
-}
-
 // delete removes one config.
-func (c configResource) delete(r *changeRequest, _ noBody) (deletedConfigJSON, error) {
+func (c configResource) delete(r *changeRequest, _ noBody) (api.DeletedConfig, error) {
 	resource, p := c.nameIn(r.Request)
 	if p != nil {
-		return deletedConfigJSON{}, p
+		return api.DeletedConfig{}, p
 	}
 	name := pathParameter(r.Request, "name")
 
@@ -213,11 +186,11 @@ func (c configResource) delete(r *changeRequest, _ noBody) (deletedConfigJSON, e
 
 	removal := map[string]*string{name: nil}
 	if err := c.alter(r, resource, removal); err != nil {
-		return deletedConfigJSON{}, err
+		return api.DeletedConfig{}, err
 	}
 	offset := c.server.config.Controller.Image().EndOffset()
 	judgement := r.judged(func() []risks.Risk { return c.server.brokerConfigRisks(r, resource, removal) })
-	return deletedConfigJSON{Deleted: deleted, Offset: offset, validationJSON: judgement}, nil
+	return api.DeletedConfig{Deleted: deleted, Offset: offset, Validation: judgement}, nil
 }
 
 // alter sends Kafka's request for one resource, and returns its error. A nil value removes the config.

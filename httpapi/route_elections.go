@@ -24,6 +24,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/httpapi/api"
 	"yakt/httpapi/health"
 	"yakt/records"
 )
@@ -39,46 +40,6 @@ func (s *Server) electionRoutes() []route {
 	}}
 }
 
-// electBody is the body of the request.
-type electBody struct {
-	Topic      *string `json:"topic,omitempty" doc:"The topic whose leaders to elect. The default is all topics."`
-	Partition  *int32  `json:"partition,omitempty" doc:"One partition of that topic. The default is all its partitions."`
-	Unclean    *bool   `json:"unclean,omitempty" doc:"Run unclean elections for offline partitions. They can lose records."`
-	AcceptLoss *bool   `json:"acceptLoss,omitempty" doc:"Unless this is true, the elections of unclean or restored are only a dry run."`
-	Broker     *int32  `json:"broker,omitempty" doc:"The broker to elect in unclean elections. The default is the replica with the highest epoch, and then the longest log."`
-
-	Restored     *bool `json:"restored,omitempty" doc:"Elect the backup's leaders for the partitions that wait after a restore. That can lose records."`
-	IncludeEmpty *bool `json:"includeEmpty,omitempty" doc:"With restored: also elect in partitions whose logs are empty, and which may have moved."`
-}
-
-// isPreview reports whether the request is a dry run. An unclean election loses records for good, so the caller must accept
-// that in so many words.
-func (body electBody) isPreview() bool {
-	return (isTrue(body.Unclean) || isTrue(body.Restored)) && !isTrue(body.AcceptLoss)
-}
-
-// electionsJSON is the response.
-type electionsJSON struct {
-	DryRun     bool           `json:"dryRun" doc:"If true, nothing has changed, and the other fields say what would happen."`
-	Elected    int            `json:"elected" doc:"The number of partitions that got a new leader."`
-	Failed     int            `json:"failed" doc:"The number of partitions that needed an election but got no new leader."`
-	Partitions []electionJSON `json:"partitions" doc:"Up to 100 successes and 100 failures, in topics that the caller may describe."`
-	Waiting    int            `json:"waiting" doc:"The number of failed elections that can be retried once the preferred leader has caught up."`
-	WaitMillis int64          `json:"waitMillis" doc:"How many milliseconds to wait before retrying the waiting elections."`
-	Slow       int            `json:"slow,omitzero" doc:"How many of the waiting elections only wait for a slow broker. Each retry continues their checks."`
-
-	Offset int64 `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-}
-
-// electionJSON is the outcome for one partition.
-type electionJSON struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Elected   bool   `json:"elected" doc:"Whether the election has succeeded, or would in a dry run."`
-	Leader    int32  `json:"leader" doc:"The leader after the election, or -1 if there is none."`
-	Detail    string `json:"detail" doc:"What is at risk, or why the election has failed."`
-}
-
 const (
 	// electLeadersVersion is the newest version of Kafka's ElectLeaders.
 	electLeadersVersion = 2
@@ -90,24 +51,24 @@ const (
 )
 
 // elect holds the elections that a request asks for, or only says what they would do.
-func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) {
+func (s *Server) elect(r *changeRequest, body api.ElectionsRequest) (api.Elections, error) {
 	// Unlike with other changes, the controller does not check this: HoldElections and ElectRestored trust their caller.
 	if p := s.checkPermission(r.Request, access.Alter, access.Cluster); p != nil {
-		return electionsJSON{}, p
+		return api.Elections{}, p
 	}
 
 	unclean := isTrue(body.Unclean)
 	if body.Broker != nil && !unclean {
-		return electionsJSON{}, badRequest("A broker can be chosen only for an unclean election; " +
+		return api.Elections{}, badRequest("A broker can be chosen only for an unclean election; " +
 			"to move leadership off a broker, use `yakt demote ID --yes`.")
 	}
 
 	restored := isTrue(body.Restored)
 	if restored && unclean {
-		return electionsJSON{}, badRequest("The elections after a restore and unclean elections follow different rules; request only one kind.")
+		return api.Elections{}, badRequest("The elections after a restore and unclean elections follow different rules; request only one kind.")
 	}
 	if isTrue(body.IncludeEmpty) && !restored {
-		return electionsJSON{}, badRequest("Empty partitions can be included only in the elections after a restore; " +
+		return api.Elections{}, badRequest("Empty partitions can be included only in the elections after a restore; " +
 			"`yakt elect --restored --include-empty` previews those.")
 	}
 
@@ -117,7 +78,7 @@ func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) 
 		before:  s.viewerOf(r.Request),
 		unclean: unclean,
 		winner:  body.Broker,
-		result:  electionsJSON{DryRun: body.isPreview(), Partitions: []electionJSON{}},
+		result:  api.Elections{DryRun: body.IsPreview(), Partitions: []api.Election{}},
 
 		restored:     restored,
 		includeEmpty: isTrue(body.IncludeEmpty),
@@ -126,11 +87,11 @@ func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) 
 
 	due, p := run.duePartitions(body)
 	if p != nil {
-		return electionsJSON{}, p
+		return api.Elections{}, p
 	}
 	for chunk := range slices.Chunk(due, electionsAtOnce) {
 		if err := run.hold(chunk); err != nil {
-			return electionsJSON{}, run.failure(err)
+			return api.Elections{}, run.failure(err)
 		}
 	}
 
@@ -154,7 +115,7 @@ type electionRun struct {
 	restore *image.Restore
 
 	// result is the response, as far as the elections have got.
-	result electionsJSON
+	result api.Elections
 	// listedElected counts the successful elections in result.Partitions.
 	listedElected int
 	// listedFailed counts the failed elections in result.Partitions.
@@ -162,7 +123,7 @@ type electionRun struct {
 }
 
 // duePartitions returns the partitions that a request covers and that need its kind of election, topic by topic.
-func (e *electionRun) duePartitions(body electBody) ([]image.Place, *problem) {
+func (e *electionRun) duePartitions(body api.ElectionsRequest) ([]image.Place, *problem) {
 	img := e.before.image
 	demoted := report.Demoted(img)
 
@@ -289,7 +250,7 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 			}
 
 			at := image.Place{Topic: topic.Topic, Partition: partition.Partition}
-			outcome := electionJSON{Topic: at.Topic, Partition: at.Partition, Leader: partitionAt(after, at).Leader}
+			outcome := api.Election{Topic: at.Topic, Partition: at.Partition, Leader: partitionAt(after, at).Leader}
 			finding := held.Findings[at] // This is what the brokers have said about their logs.
 
 			if err := kafkaError(partition.ErrorCode, partition.ErrorMessage); err != nil {
@@ -338,7 +299,7 @@ func (e *electionRun) noteWaiting(code int16, finding report.Finding) {
 
 // addToResult counts the outcome for one partition. It also lists it, if the caller may see its topic and the list has
 // room. Successes and failures each have their own room, so that many of one kind cannot hide the other.
-func (e *electionRun) addToResult(outcome electionJSON) {
+func (e *electionRun) addToResult(outcome api.Election) {
 	var listed *int
 	if outcome.Elected {
 		e.result.Elected++

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -35,7 +36,7 @@ func (s *Server) featureRoutes() []route {
 		summary:     "List the feature levels",
 		description: "It needs no permission, like Kafka's ApiVersions.",
 		read:        s.listFeatures,
-		responses:   jsonOf[featureLevelsJSON](),
+		responses:   jsonOf[api.FeatureLevels](),
 	}, {
 		method:  "PATCH",
 		pattern: "/v1/features",
@@ -47,21 +48,6 @@ func (s *Server) featureRoutes() []route {
 	}}
 }
 
-// featureLevelJSON is one feature of the cluster.
-type featureLevelJSON struct {
-	Name     string `json:"name"`
-	Level    int16  `json:"level" doc:"The cluster's finalized level. 0 means that the feature is off."`
-	Release  string `json:"release,omitempty" doc:"The name of that level, such as 4.3-IV0. Only metadata.version has one."`
-	MinLevel int16  `json:"minLevel" doc:"The lowest level that this controller supports."`
-	MaxLevel int16  `json:"maxLevel" doc:"The highest level that this controller supports. Brokers may support less."`
-}
-
-// featureLevelsJSON is the response to GET /v1/features.
-type featureLevelsJSON struct {
-	Offset   int64              `json:"offset" doc:"The response shows the metadata up to this offset."`
-	Features []featureLevelJSON `json:"features" doc:"All features, sorted by name. After a change, they have their new levels."`
-}
-
 // levelsOf returns the finalized level of each feature that is on.
 func levelsOf(img *image.Image) map[string]int16 {
 	levels := maps.Collect(img.Features())
@@ -70,7 +56,7 @@ func levelsOf(img *image.Image) map[string]int16 {
 }
 
 // describeFeatures returns the features that have a level, or that this controller supports.
-func describeFeatures(levels map[string]int16) (all []featureLevelJSON) {
+func describeFeatures(levels map[string]int16) (all []api.FeatureLevel) {
 	// A shadow can see a level of a feature that it does not support.
 	supported := map[string]records.FeatureRange{}
 	for name := range levels {
@@ -81,7 +67,7 @@ func describeFeatures(levels map[string]int16) (all []featureLevelJSON) {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(supported)) {
-		feature := featureLevelJSON{Name: name, Level: levels[name], MinLevel: supported[name].Min, MaxLevel: supported[name].Max}
+		feature := api.FeatureLevel{Name: name, Level: levels[name], MinLevel: supported[name].Min, MaxLevel: supported[name].Max}
 		if name == records.FeatureMetadataVersion {
 			feature.Release = records.MetadataVersion(feature.Level).String()
 		}
@@ -93,15 +79,12 @@ func describeFeatures(levels map[string]int16) (all []featureLevelJSON) {
 // listFeatures answers with all features.
 func (s *Server) listFeatures(w http.ResponseWriter, _ *http.Request) error {
 	img := s.config.Controller.Image()
-	writeJSON(w, http.StatusOK, featureLevelsJSON{Offset: img.EndOffset(), Features: describeFeatures(levelsOf(img))})
+	writeJSON(w, http.StatusOK, api.FeatureLevels{Offset: img.EndOffset(), Features: describeFeatures(levelsOf(img))})
 	return nil
 }
 
-// requestedLevels has levels by the name of their feature: integers, or for metadata.version also a release as a string.
-type requestedLevels map[string]any
-
 // parseLevels returns the levels of a request as numbers.
-func parseLevels(requested requestedLevels) (map[string]int16, *problem) {
+func parseLevels(requested api.RequestedLevels) (map[string]int16, *problem) {
 	levels := map[string]int16{}
 	for _, name := range slices.Sorted(maps.Keys(requested)) {
 		if release, isString := requested[name].(string); isString && name == records.FeatureMetadataVersion {
@@ -124,26 +107,14 @@ func parseLevels(requested requestedLevels) (map[string]int16, *problem) {
 	return levels, nil
 }
 
-// patchFeaturesBody is the body of PATCH /v1/features.
-type patchFeaturesBody struct {
-	Features       requestedLevels `json:"features" doc:"The new levels by name; 0 turns a feature off. metadata.version may also be a release, such as the string 4.3 or 4.3-IV0."`
-	AllowDowngrade *bool           `json:"allowDowngrade" doc:"Unless this is true, no level may fall. A downgrade that would delete metadata is always refused."`
-}
-
-// changedFeaturesJSON is the response to PATCH /v1/features.
-type changedFeaturesJSON struct {
-	featureLevelsJSON
-	validationJSON
-}
-
 // patchFeatures changes the levels of features, all or nothing.
-func (s *Server) patchFeatures(r *changeRequest, body patchFeaturesBody) (changedFeaturesJSON, error) {
+func (s *Server) patchFeatures(r *changeRequest, body api.PatchFeaturesRequest) (api.ChangedFeatures, error) {
 	if len(body.Features) == 0 {
-		return changedFeaturesJSON{}, badRequest("The request names no feature; add a level to the field features.")
+		return api.ChangedFeatures{}, badRequest("The request names no feature; add a level to the field features.")
 	}
 	levels, p := parseLevels(body.Features)
 	if p != nil {
-		return changedFeaturesJSON{}, p
+		return api.ChangedFeatures{}, p
 	}
 
 	req := kmsg.NewPtrUpdateFeaturesRequest()
@@ -155,7 +126,7 @@ func (s *Server) patchFeatures(r *changeRequest, body patchFeaturesBody) (change
 		update := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: name, MaxVersionLevel: level, UpgradeType: featureUpgrade}
 		if 0 <= level && level < before[name] {
 			if !isTrue(body.AllowDowngrade) {
-				return changedFeaturesJSON{}, kafkaProblem(kerr.InvalidUpdateVersion, fmt.Sprintf(
+				return api.ChangedFeatures{}, kafkaProblem(kerr.InvalidUpdateVersion, fmt.Sprintf(
 					"Feature %s has level %d, so %d is a downgrade; add the field allowDowngrade.", quoted(name), before[name], level))
 			}
 			update.UpgradeType = featureDowngrade
@@ -165,11 +136,11 @@ func (s *Server) patchFeatures(r *changeRequest, body patchFeaturesBody) (change
 
 	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
 	if err != nil {
-		return changedFeaturesJSON{}, err
+		return api.ChangedFeatures{}, err
 	}
 	updated := resp.(*kmsg.UpdateFeaturesResponse)
 	if err := kafkaError(updated.ErrorCode, updated.ErrorMessage); err != nil {
-		return changedFeaturesJSON{}, err
+		return api.ChangedFeatures{}, err
 	}
 
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
@@ -182,5 +153,6 @@ func (s *Server) patchFeatures(r *changeRequest, body patchFeaturesBody) (change
 	judgement := r.judged(func() []risks.Risk {
 		return append(risks.OfFeatures(levelsOf(img), levels), s.featureGuaranteeRisks(r, req)...)
 	})
-	return changedFeaturesJSON{featureLevelsJSON{Offset: img.EndOffset(), Features: describeFeatures(after)}, judgement}, nil
+	features := api.FeatureLevels{Offset: img.EndOffset(), Features: describeFeatures(after)}
+	return api.ChangedFeatures{FeatureLevels: features, Validation: judgement}, nil
 }

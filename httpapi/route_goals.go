@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/httpapi/api"
 	"yakt/wire/minrate"
 )
 
@@ -30,7 +31,7 @@ func (s *Server) goalRoutes() []route {
 		}},
 		needsDescribe: true,
 		read:          s.getGoals,
-		responses:     jsonOf[goalsJSON](),
+		responses:     jsonOf[api.GoalProgress](),
 	}, {
 		method:      "POST",
 		pattern:     "/v1/goals",
@@ -38,19 +39,6 @@ func (s *Server) goalRoutes() []route {
 		description: "It needs Alter and AlterConfigs on the cluster, and AlterConfigs on the topics that move.",
 		change:      changeOrPreviewBy(s.changeGoals),
 	}}
-}
-
-// goalsJSON is the response to GET /v1/goals.
-type goalsJSON struct {
-	report.Progress
-	PoliciesPaused    bool      `json:"policiesPaused" doc:"If true, no automatic move starts until the goals are resumed."`
-	PoliciesHeldUntil time.Time `json:"policiesHeldUntil,omitzero" doc:"No automatic move starts before this time."`
-
-	AutomaticDemotion *report.AutomaticDemotion `json:"automaticDemotion,omitempty" doc:"The broker that a policy has demoted. Missing if there is none."`
-
-	Brokers     []report.BrokerLoad `json:"brokers" doc:"Each broker's load now and after the goals are reached. Empty with brokers=false."`
-	Controllers []string            `json:"controllers" doc:"The addresses of the voters, to ask after a failover."`
-	Offset      int64               `json:"offset" doc:"The response shows the metadata up to this offset."`
 }
 
 // progressTimeout limits how long another node waits for the active controller's answer to GET /v1/goals.
@@ -79,7 +67,7 @@ func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 
 	v := s.viewerOf(r)
 	policies := v.policies()
-	result := goalsJSON{
+	result := api.GoalProgress{
 		Progress:          progress.Visible(v.seesTopic),
 		PoliciesPaused:    policies.Paused,
 		PoliciesHeldUntil: policies.HeldUntil,
@@ -111,23 +99,8 @@ func voterAddresses(img *image.Image) []string {
 	return addresses
 }
 
-// goalsBody is the body of POST /v1/goals.
-type goalsBody struct {
-	Add          []report.Goal `json:"add,omitempty" doc:"Goals to add to the stored goals."`
-	Undo         []report.Goal `json:"undo,omitempty" doc:"Goals to remove. Their running moves are cancelled; finished ones stay."`
-	Rate         *int64        `json:"rate,omitempty" doc:"Replication throttle per broker, in bytes/s."`
-	DiskLimit    *int32        `json:"diskLimit,omitempty" doc:"Moves may not raise the usage of a log directory above this percentage."`
-	AcceptStalls *bool         `json:"acceptStalls,omitempty" doc:"Also move partitions that reject acks=all writes during their move."`
-	Partial      *bool         `json:"partial,omitempty" doc:"Accept a drain although some of its partitions cannot move."`
-	Pause        *bool         `json:"pause,omitempty" doc:"True pauses the goals. False resumes them, also after a restore or a migration."`
-	ListMoves    *bool         `json:"listMoves,omitempty" doc:"List the new replicas of each partition in the response."`
-	Store        *bool         `json:"store,omitempty" doc:"Unless this is true, the request is only a dry run."`
-}
-
-func (body goalsBody) isPreview() bool { return !isTrue(body.Store) }
-
-// toChange returns the change in the controller's terms.
-func (body goalsBody) toChange() (report.GoalChange, *problem) {
+// toGoalChange returns a change in the controller's terms.
+func toGoalChange(body api.GoalsRequest) (report.GoalChange, *problem) {
 	// To the controller, a rate or a limit of zero would look as if the field were missing. It checks the rest.
 	if body.Rate != nil && *body.Rate <= 0 {
 		return report.GoalChange{}, badRequest("The field rate must be positive; its unit is bytes/s.")
@@ -145,13 +118,13 @@ func (body goalsBody) toChange() (report.GoalChange, *problem) {
 		Partial:      isTrue(body.Partial),
 		Pause:        body.Pause,
 		ListMoves:    isTrue(body.ListMoves),
-		Store:        !body.isPreview(),
+		Store:        !body.IsPreview(),
 	}, nil
 }
 
 // changeGoals returns what a change of the goals would move. It also stores the change if the body says so.
-func (s *Server) changeGoals(r *changeRequest, body goalsBody) (report.Preview, error) {
-	change, p := body.toChange()
+func (s *Server) changeGoals(r *changeRequest, body api.GoalsRequest) (report.Preview, error) {
+	change, p := toGoalChange(body)
 	if p != nil {
 		return report.Preview{}, p
 	}

@@ -10,6 +10,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/httpapi/api"
 )
 
 // fakeBalancer adds a balancer to a fakeController.
@@ -39,8 +40,8 @@ func TestGoalsAreOnlyStoredOnRequestAndReadStrictly(t *testing.T) {
 		t.Errorf("%d %s after %+v", w.Code, w.Body, fake.asked)
 	}
 	for body, cause := range map[string]string{
-		`{"add":[{"kind":"drain","brokers":[1]}]}`: `{"kind": "drain"`,
-		`{"add":{"kind":"rebalance"}}`:             `{"kind": "drain"`,
+		`{"add":[{"kind":"drain","brokers":[1]}]}`: "kind, broker",
+		`{"add":{"kind":"rebalance"}}`:             "must be a list",
 		`{"rate":0}`:                               "bytes/s",
 		`{"rate":"100MiB"}`:                        "integer",
 		`{"diskLimit":0}`:                          "percentage",
@@ -63,7 +64,7 @@ func TestStandbyAsksTheActiveControllerForGoals(t *testing.T) {
 	s := testServer(func(c *Config) { c.NodeID, c.Controller = 2, standby })
 	t.Cleanup(s.leaderTransport.CloseIdleConnections)
 	for path, brokers := range map[string]int{"/v1/goals": 1, "/v1/goals?brokers=false": 0} {
-		var got goalsJSON
+		var got api.GoalProgress
 		if w := get(s, path); json.Unmarshal(w.Body.Bytes(), &got) != nil || got.State != report.GoalsMoving ||
 			len(got.Brokers) != brokers {
 			t.Errorf("%s: %d %s", path, w.Code, w.Body)

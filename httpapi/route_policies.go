@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/httpapi/api"
 )
 
 // policyRoutes returns the routes of /v1/policies.
@@ -22,7 +23,7 @@ func (s *Server) policyRoutes() []route {
 		summary:       "Show the policies and the protected topics",
 		needsDescribe: true,
 		read:          s.getPolicies,
-		responses:     jsonOf[policiesJSON](),
+		responses:     jsonOf[api.Policies](),
 	}, {
 		method:      "POST",
 		pattern:     "/v1/policies",
@@ -39,16 +40,9 @@ func (s *Server) policyRoutes() []route {
 	}}
 }
 
-// policiesJSON is the response of GET and POST /v1/policies.
-type policiesJSON struct {
-	report.Policies
-	Notes  []string `json:"notes" doc:"Warnings about a change, such as a pattern that matches no topic."`
-	Offset int64    `json:"offset" doc:"The response shows the metadata up to this offset."`
-}
-
 // policies returns the policies in the viewer's image, without notes.
-func (v viewer) policies() policiesJSON {
-	return policiesJSON{
+func (v viewer) policies() api.Policies {
+	return api.Policies{
 		Policies: report.PoliciesOf(v.image, time.Now(), v.seesTopic),
 		Notes:    []string{},
 		Offset:   v.image.EndOffset(),
@@ -61,18 +55,8 @@ func (s *Server) getPolicies(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// policiesBody is the body of POST /v1/policies.
-type policiesBody struct {
-	Set       configValues `json:"set,omitempty" doc:"New values by policy name. The value off or null turns a policy off."`
-	Protect   []string     `json:"protect,omitempty" doc:"Topics to protect against deletion: names, or patterns with * and ?."`
-	Unprotect []string     `json:"unprotect,omitempty" doc:"Names and patterns to remove, written exactly as they were protected."`
-	Exempt    []string     `json:"exempt,omitempty" doc:"Topics that no policy may move: names, or patterns with * and ?."`
-	Unexempt  []string     `json:"unexempt,omitempty" doc:"Names and patterns to remove, written exactly as they were exempted."`
-	Hold      *string      `json:"hold,omitempty" doc:"The length of a maintenance window, such as 2h, or off to end it. No automatic move starts during the window."`
-}
-
-// toChange returns the change in the controller's terms.
-func (body policiesBody) toChange() (plan.PolicyChange, *problem) {
+// toPolicyChange returns a change in the controller's terms.
+func toPolicyChange(body api.PoliciesRequest) (plan.PolicyChange, *problem) {
 	values, p := policyValues(body.Set)
 	if p != nil {
 		return plan.PolicyChange{}, p
@@ -94,7 +78,7 @@ func (body policiesBody) toChange() (plan.PolicyChange, *problem) {
 }
 
 // policyValues returns the policies of a body as people write them.
-func policyValues(set configValues) (map[string]string, *problem) {
+func policyValues(set api.ConfigValues) (map[string]string, *problem) {
 	texts, p := configTexts(set)
 	if p != nil {
 		return nil, p
@@ -108,15 +92,15 @@ func policyValues(set configValues) (map[string]string, *problem) {
 }
 
 // changePolicies makes a change, all or nothing, and returns the policies after it.
-func (s *Server) changePolicies(r *changeRequest, body policiesBody) (policiesJSON, error) {
-	change, p := body.toChange()
+func (s *Server) changePolicies(r *changeRequest, body api.PoliciesRequest) (api.Policies, error) {
+	change, p := toPolicyChange(body)
 	if p != nil {
-		return policiesJSON{}, p
+		return api.Policies{}, p
 	}
 
 	before := s.viewerOf(r.Request).policies().Policies
 	if err := s.commitPolicyChange(r, change); err != nil {
-		return policiesJSON{}, err
+		return api.Policies{}, err
 	}
 
 	after := s.viewerOf(r.Request)
@@ -145,7 +129,7 @@ func (s *Server) commitPolicyChange(r *changeRequest, change plan.PolicyChange) 
 
 // policyNotes returns what the caller may have overlooked in a change that the viewer's image contains.
 // before has the visible policies before it.
-func (v viewer) policyNotes(body policiesBody, before report.Policies) []string {
+func (v viewer) policyNotes(body api.PoliciesRequest, before report.Policies) []string {
 	changedPolicies := slices.Collect(maps.Keys(body.Set))
 	notes := report.PolicyNotes(v.image, changedPolicies, v.visiblePatterns(slices.Concat(body.Protect, body.Exempt)))
 
@@ -165,16 +149,8 @@ func (v viewer) policyNotes(body policiesBody, before report.Policies) []string 
 	return notes
 }
 
-// trialBody is the body of POST /v1/policies/try.
-type trialBody struct {
-	Set  configValues `json:"set,omitempty" doc:"Values to preview instead of the stored ones, by policy name."`
-	Dead []int32      `json:"dead,omitempty" doc:"Brokers to treat as dead in the preview."`
-}
-
-func (trialBody) isPreview() bool { return true }
-
 // tryPolicies returns what the policies would do.
-func (s *Server) tryPolicies(r *changeRequest, body trialBody) (report.PolicyTrial, error) {
+func (s *Server) tryPolicies(r *changeRequest, body api.TrialRequest) (report.PolicyTrial, error) {
 	values, p := policyValues(body.Set)
 	if p != nil {
 		return report.PolicyTrial{}, p

@@ -19,6 +19,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 	"yakt/httpapi/internal/lint"
 	"yakt/httpapi/risks"
 	"yakt/records"
@@ -40,7 +41,7 @@ func (s *Server) quotaRoutes() []route {
 			"user's pairs with client ids. It needs the permission DescribeConfigs on the cluster.",
 		parameters: append(quotaEntityParameters(), paging...),
 		read:       s.listQuotas,
-		responses:  jsonOf[quotaPageJSON](),
+		responses:  jsonOf[api.QuotaPage](),
 	}, {
 		method:      "PATCH",
 		pattern:     "/v1/quotas",
@@ -112,18 +113,8 @@ func parseQuotaEntity(query url.Values) ([]records.QuotaEntity, *problem) {
 	return entity, nil
 }
 
-// entityJSON is an entity, with the names of the parameters that select it.
-type entityJSON struct {
-	User            *string `json:"user,omitempty" doc:"The entity's user, such as alice for the principal User:alice."`
-	DefaultUser     bool    `json:"defaultUser,omitempty" doc:"If true, the entity stands for each user without a quota of its own."`
-	ClientID        *string `json:"clientId,omitempty" doc:"The entity's client id."`
-	DefaultClientID bool    `json:"defaultClientId,omitempty" doc:"If true, the entity stands for each client id without a quota of its own."`
-	IP              *string `json:"ip,omitempty" doc:"The entity's IP address."`
-	DefaultIP       bool    `json:"defaultIp,omitempty" doc:"If true, the entity stands for each IP address without a quota of its own."`
-}
-
-func toEntity(parts []records.QuotaEntity) entityJSON {
-	var e entityJSON
+func toEntity(parts []records.QuotaEntity) api.Entity {
+	var e api.Entity
 	for _, part := range parts {
 		isDefault := part.Name == nil
 		switch part.Type {
@@ -136,18 +127,6 @@ func toEntity(parts []records.QuotaEntity) entityJSON {
 		}
 	}
 	return e
-}
-
-// entityQuotasJSON is an entity with its quotas.
-type entityQuotasJSON struct {
-	entityJSON
-	Quotas map[string]float64 `json:"quotas" doc:"The entity's quotas by key, such as producer_byte_rate."`
-}
-
-// quotaPageJSON is the response to GET /v1/quotas.
-type quotaPageJSON struct {
-	pageJSON
-	Entities []entityQuotasJSON `json:"entities" doc:"The entities of this page, each with its quotas."`
 }
 
 // listQuotas answers with one page of the entities that have some parts.
@@ -186,9 +165,9 @@ func (s *Server) listQuotas(w http.ResponseWriter, r *http.Request) error {
 	}
 	quotas, position := s.quotaLists.page(r, list, asked)
 
-	page := quotaPageJSON{pageJSON: position, Entities: []entityQuotasJSON{}}
+	page := api.QuotaPage{Page: position, Entities: []api.EntityQuotas{}}
 	for _, q := range quotas {
-		page.Entities = append(page.Entities, entityQuotasJSON{entityJSON: toEntity(q.Entity), Quotas: quotasByKey(q)})
+		page.Entities = append(page.Entities, api.EntityQuotas{Entity: toEntity(q.Entity), Quotas: quotasByKey(q)})
 	}
 	writeJSON(w, http.StatusOK, page)
 	return nil
@@ -229,38 +208,23 @@ func quotasByKey(q *image.Quota) map[string]float64 {
 	return byKey
 }
 
-// patchQuotasBody is the body of PATCH /v1/quotas.
-type patchQuotasBody struct {
-	Quotas map[string]*float64 `json:"quotas" doc:"Quotas to set: producer_byte_rate, consumer_byte_rate, request_percentage and controller_mutation_rate, or connection_creation_rate for an IP address. The value null removes one, and all others stay."`
-}
-
-// changedQuotasJSON is the response to PATCH /v1/quotas.
-type changedQuotasJSON struct {
-	entityJSON
-	Quotas map[string]float64 `json:"quotas" nullable:"true" doc:"All quotas of the entity after the change. Null if the caller lacks DescribeConfigs."`
-	Offset int64              `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-
-	Warnings []string `json:"warnings,omitempty" doc:"Why the saved quotas have no effect. Missing if no reason is known."`
-	validationJSON
-}
-
 // patchQuotas sets and removes quotas of one entity, all or nothing.
-func (s *Server) patchQuotas(r *changeRequest, body patchQuotasBody) (changedQuotasJSON, error) {
+func (s *Server) patchQuotas(r *changeRequest, body api.PatchQuotasRequest) (api.ChangedQuotas, error) {
 	entity, p := entityToChange(r)
 	if p != nil {
-		return changedQuotasJSON{}, p
+		return api.ChangedQuotas{}, p
 	}
 	if body.Quotas == nil {
-		return changedQuotasJSON{}, badRequest("The body requests no change; add the field quotas.")
+		return api.ChangedQuotas{}, badRequest("The body requests no change; add the field quotas.")
 	}
 	if err := s.alterQuotas(r, entity, body.Quotas); err != nil {
-		return changedQuotasJSON{}, err
+		return api.ChangedQuotas{}, err
 	}
 
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
 	after := s.viewerOf(r.Request)
 	judgement := r.judged(func() []risks.Risk { return quotaChangeRisks(after, entity, body.Quotas) })
-	result := changedQuotasJSON{entityJSON: toEntity(entity), Offset: after.image.EndOffset(), validationJSON: judgement}
+	result := api.ChangedQuotas{Entity: toEntity(entity), Offset: after.image.EndOffset(), Validation: judgement}
 	if after.seesQuotas() {
 		stored, _ := after.image.Quota(entity...)
 		result.Quotas = quotasByKey(stored)
@@ -276,19 +240,11 @@ func (s *Server) patchQuotas(r *changeRequest, body patchQuotasBody) (changedQuo
 	return result, nil
 }
 
-// deletedQuotasJSON is the response to DELETE /v1/quotas.
-type deletedQuotasJSON struct {
-	entityJSON
-	Deleted map[string]float64 `json:"deleted" nullable:"true" doc:"The quotas that the entity had when the request arrived. Null if the caller lacks DescribeConfigs."`
-	Offset  int64              `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	validationJSON
-}
-
 // deleteQuotas removes all quotas of one entity. Kafka's request can only remove quotas by their keys.
-func (s *Server) deleteQuotas(r *changeRequest, _ noBody) (deletedQuotasJSON, error) {
+func (s *Server) deleteQuotas(r *changeRequest, _ noBody) (api.DeletedQuotas, error) {
 	entity, p := entityToChange(r)
 	if p != nil {
-		return deletedQuotasJSON{}, p
+		return api.DeletedQuotas{}, p
 	}
 
 	before := s.viewerOf(r.Request)
@@ -301,12 +257,12 @@ func (s *Server) deleteQuotas(r *changeRequest, _ noBody) (deletedQuotasJSON, er
 
 	// The request is also sent if there is nothing to remove, so that the permission and the entity are checked.
 	if err := s.alterQuotas(r, entity, removals); err != nil {
-		return deletedQuotasJSON{}, err
+		return api.DeletedQuotas{}, err
 	}
 
 	offset := s.config.Controller.Image().EndOffset()
 	judgement := r.judged(func() []risks.Risk { return quotaRemovalRisks(before, entity, slices.Collect(maps.Keys(deleted))) })
-	result := deletedQuotasJSON{entityJSON: toEntity(entity), Offset: offset, validationJSON: judgement}
+	result := api.DeletedQuotas{Entity: toEntity(entity), Offset: offset, Validation: judgement}
 	if before.seesQuotas() {
 		result.Deleted = deleted
 	}

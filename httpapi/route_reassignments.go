@@ -16,7 +16,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/query"
-	"yakt/controller/report"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 )
 
@@ -40,7 +40,7 @@ func (s *Server) reassignmentRoutes() []route {
 		parameters:    append([]param{topic, totals}, paging...),
 		needsDescribe: true,
 		read:          s.listReassignments,
-		responses:     jsonOf[reassignmentPageJSON](),
+		responses:     jsonOf[api.ReassignmentPage](),
 	}, {
 		method:  "POST",
 		pattern: "/v1/reassignments",
@@ -77,23 +77,6 @@ func (s *Server) reassignmentRoutes() []route {
 	}}
 }
 
-// reassignmentJSON is a partition that is being reassigned.
-type reassignmentJSON struct {
-	Topic            string  `json:"topic"`
-	Partition        int32   `json:"partition"`
-	Replicas         []int32 `json:"replicas" doc:"The brokers that hold the partition now, including those that are added or removed."`
-	AddingReplicas   []int32 `json:"addingReplicas" doc:"The replicas that the reassignment adds."`
-	RemovingReplicas []int32 `json:"removingReplicas" doc:"The replicas that it removes once the added ones are in sync."`
-	ISR              []int32 `json:"isr" nullable:"true" doc:"The replicas that are in sync. Null if the caller may not describe the topic."`
-	ByBalancer       *bool   `json:"byBalancer" doc:"Whether it is a move of the balancer. Null if the caller may not describe the topic."`
-}
-
-// reassignmentPageJSON is the response to GET /v1/reassignments.
-type reassignmentPageJSON struct {
-	pageJSON
-	Reassignments []reassignmentJSON `json:"reassignments" doc:"The reassignments of this page, sorted by topic and partition."`
-}
-
 // listReassignments answers with one page of the reassignments in progress.
 func (s *Server) listReassignments(w http.ResponseWriter, r *http.Request) error {
 	asked, p := parsePage(r)
@@ -110,7 +93,7 @@ func (s *Server) listReassignments(w http.ResponseWriter, r *http.Request) error
 	}
 
 	// A large cluster takes long to scan, so this waits for its share of the processors.
-	var page reassignmentPageJSON
+	var page api.ReassignmentPage
 	v := s.viewerOf(r)
 	runInTurn(func() { page = v.reassignmentPage(asked, topic, totals) })
 	writeJSON(w, http.StatusOK, page)
@@ -118,7 +101,7 @@ func (s *Server) listReassignments(w http.ResponseWriter, r *http.Request) error
 }
 
 // reassignmentPage returns one page. It begins to scan at the cursor, so only the totals need a look at the other pages.
-func (v viewer) reassignmentPage(asked pageRequest, topic *string, totals bool) reassignmentPageJSON {
+func (v viewer) reassignmentPage(asked pageRequest, topic *string, totals bool) api.ReassignmentPage {
 	var first []image.Place
 	for at := range reassigning(v.image, topic, placeOfCursor(asked.after)) {
 		if asked.matches(at.Topic) && cursorOfPlace(at) > asked.after {
@@ -129,7 +112,7 @@ func (v viewer) reassignmentPage(asked pageRequest, topic *string, totals bool) 
 		}
 	}
 
-	page := reassignmentPageJSON{Reassignments: []reassignmentJSON{}}
+	page := api.ReassignmentPage{Reassignments: []api.Reassignment{}}
 	page.Offset = v.image.EndOffset()
 	first, page.Next = cutPage(first, asked, cursorOfPlace)
 	for _, at := range first {
@@ -177,10 +160,10 @@ func reassigning(img *image.Image, topic *string, from image.Place) iter.Seq[ima
 }
 
 // reassignmentAt describes the reassignment of a partition that exists.
-func (v viewer) reassignmentAt(at image.Place) reassignmentJSON {
+func (v viewer) reassignmentAt(at image.Place) api.Reassignment {
 	t, _ := v.image.TopicByName(at.Topic)
 	p, _ := t.Partition(at.Partition)
-	described := reassignmentJSON{
+	described := api.Reassignment{
 		Topic:            at.Topic,
 		Partition:        at.Partition,
 		Replicas:         orEmpty(p.Replicas),
@@ -194,28 +177,20 @@ func (v viewer) reassignmentAt(at image.Place) reassignmentJSON {
 	return described
 }
 
-// assignment is an entry of the file of kafka-reassign-partitions.sh.
-type assignment struct {
-	Topic     string   `json:"topic"`
-	Partition int32    `json:"partition"`
-	Replicas  []int32  `json:"replicas" doc:"The brokers that will hold the partition, the preferred leader first."`
-	LogDirs   []string `json:"log_dirs" doc:"Each entry must be any. A plan that names a log directory is refused."`
-}
-
 // namesLogDir reports whether the entry asks for a particular log directory, as the rollback file of Kafka's tool does.
-func (a assignment) namesLogDir() bool {
+func namesLogDir(a api.Assignment) bool {
 	return slices.ContainsFunc(a.LogDirs, func(dir string) bool { return dir != "any" })
 }
 
 // checkAssignments refuses an entry without replicas, and one that repeats a partition.
-func checkAssignments(entries []assignment) *problem {
+func checkAssignments(entries []api.Assignment) *problem {
 	seen := map[image.Place]bool{}
 	for i, a := range entries {
 		at := image.Place{Topic: a.Topic, Partition: a.Partition}
 		switch {
 		case a.Replicas == nil: // In Kafka's request, that would cancel a reassignment.
 			return badRequest("Entry %d of partitions has no field replicas; add it.", i+1)
-		case a.namesLogDir():
+		case namesLogDir(a):
 			return badRequest("Entry %d of partitions names a log directory, which a reassignment cannot choose; "+
 				"use kafka-reassign-partitions.sh, or remove log_dirs.", i+1)
 		case seen[at]:
@@ -240,37 +215,23 @@ func appendAssignment(
 	return topics
 }
 
-// postReassignmentsBody is the body of POST /v1/reassignments.
-type postReassignmentsBody struct {
-	Version    *int32       `json:"version" doc:"The version of the file's format, which must be 1."`
-	Partitions []assignment `json:"partitions" doc:"The partitions with their new replicas, each once, and at most 10,000."`
-}
-
-// startedReassignmentsJSON is the response to POST /v1/reassignments.
-type startedReassignmentsJSON struct {
-	Offset   int64                   `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	Accepted int                     `json:"accepted" doc:"The number of partitions in the request. Those that need no copying are complete already."`
-	Rollback []report.PartitionOrder `json:"rollback,omitempty" doc:"With validateOnly, the present replicas of the partitions that the caller may describe, without those that a move is adding."`
-	validationJSON
-}
-
 // postReassignments starts reassignments, all or none.
-func (s *Server) postReassignments(r *changeRequest, body postReassignmentsBody) (startedReassignmentsJSON, error) {
+func (s *Server) postReassignments(r *changeRequest, body api.ReassignmentsRequest) (api.StartedReassignments, error) {
 	if version := valueOr(body.Version, 1); version != 1 {
-		return startedReassignmentsJSON{}, badRequest("The field version must be 1, not %d.", version)
+		return api.StartedReassignments{}, badRequest("The field version must be 1, not %d.", version)
 	}
 	if len(body.Partitions) == 0 {
-		return startedReassignmentsJSON{}, badRequest("The request names no partition; add an entry to the field partitions.")
+		return api.StartedReassignments{}, badRequest("The request names no partition; add an entry to the field partitions.")
 	}
 
 	req := &kmsg.AlterPartitionAssignmentsRequest{Version: alterAssignmentsVersion}
 	var p *problem
 	if req.AllowReplicationFactorChange, p = booleanParameter(r.URL.Query(), "allowReplicationFactorChange", true); p != nil {
-		return startedReassignmentsJSON{}, p
+		return api.StartedReassignments{}, p
 	}
 	entries := body.Partitions
 	if p := checkAssignments(entries); p != nil {
-		return startedReassignmentsJSON{}, p
+		return api.StartedReassignments{}, p
 	}
 	for _, a := range entries {
 		req.Topics = appendAssignment(req.Topics, image.Place{Topic: a.Topic, Partition: a.Partition}, a.Replicas)
@@ -278,15 +239,15 @@ func (s *Server) postReassignments(r *changeRequest, body postReassignmentsBody)
 
 	response, err := s.config.Admin.Reassign(r.ctx, r.caller, plan.Reassignments{Request: req, ValidateOnly: r.validateOnly})
 	if err := manualError(response, err); err != nil {
-		return startedReassignmentsJSON{}, err
+		return api.StartedReassignments{}, err
 	}
 
-	result := startedReassignmentsJSON{Offset: response.Offset, Accepted: len(entries)}
+	result := api.StartedReassignments{Offset: response.Offset, Accepted: len(entries)}
 	var found []risks.Risk
 	if r.validateOnly {
 		found, result.Rollback = s.previewReassignments(r, entries)
 		found = append(found, s.reassignmentGuaranteeRisks(r, entries)...)
 	}
-	result.validationJSON = r.judged(func() []risks.Risk { return found })
+	result.Validation = r.judged(func() []risks.Risk { return found })
 	return result, nil
 }

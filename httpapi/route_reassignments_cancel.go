@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 )
 
@@ -23,27 +24,18 @@ const (
 	maxListedFailures = 100
 )
 
-// cancelledReassignmentsJSON is the response of both routes.
-type cancelledReassignmentsJSON struct {
-	Offset    int64    `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	Cancelled int      `json:"cancelled" doc:"The number of reassignments that were cancelled."`
-	Failed    int      `json:"failed" doc:"The number of reassignments that could not be cancelled."`
-	Failures  []string `json:"failures" doc:"The partition and the reason, for up to 100 of those."`
-	validationJSON
-}
-
 // deleteReassignments cancels the reassignments that the query string selects. It fails if all of them do.
-func (s *Server) deleteReassignments(r *changeRequest, _ noBody) (cancelledReassignmentsJSON, error) {
+func (s *Server) deleteReassignments(r *changeRequest, _ noBody) (api.CancelledReassignments, error) {
 	selected, err := s.reassignmentsToCancel(r)
 	if err != nil {
-		return cancelledReassignmentsJSON{}, err
+		return api.CancelledReassignments{}, err
 	}
 	refusals, err := s.cancelReassignments(r, selected)
 	if err != nil {
-		return cancelledReassignmentsJSON{}, err
+		return api.CancelledReassignments{}, err
 	}
 	if len(refusals) > 0 && len(refusals) == len(selected) {
-		return cancelledReassignmentsJSON{}, refusals[0].problem
+		return api.CancelledReassignments{}, refusals[0].problem
 	}
 	return s.describeCancellations(r, selected, refusals), nil
 }
@@ -89,23 +81,12 @@ func (s *Server) reassignmentsToCancel(r *changeRequest) ([]image.Place, error) 
 	return selected, nil
 }
 
-// postCancellationsBody is the body of POST /v1/reassignments/cancellations.
-type postCancellationsBody struct {
-	Partitions []cancellation `json:"partitions" doc:"The partitions, each once."`
-}
-
-// cancellation is an entry of that body.
-type cancellation struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-}
-
 // placesOf returns the partitions of some cancellations, which must name each once.
-func placesOf(entries []cancellation) (places []image.Place, _ *problem) {
+func placesOf(entries []api.Cancellation) (places []image.Place, _ *problem) {
 	if len(entries) == 0 {
 		return nil, badRequest("The request names no partition; add an entry to the field partitions.")
 	}
-	seen := map[cancellation]bool{}
+	seen := map[api.Cancellation]bool{}
 	for i, c := range entries {
 		if seen[c] {
 			return nil, badRequest("Entry %d of partitions repeats an earlier one; give each partition once.", i+1)
@@ -117,14 +98,14 @@ func placesOf(entries []cancellation) (places []image.Place, _ *problem) {
 }
 
 // postCancellations cancels the reassignments that the body lists.
-func (s *Server) postCancellations(r *changeRequest, body postCancellationsBody) (cancelledReassignmentsJSON, error) {
+func (s *Server) postCancellations(r *changeRequest, body api.CancellationsRequest) (api.CancelledReassignments, error) {
 	selected, p := placesOf(body.Partitions)
 	if p != nil {
-		return cancelledReassignmentsJSON{}, p
+		return api.CancelledReassignments{}, p
 	}
 	refusals, err := s.cancelReassignments(r, selected)
 	if err != nil {
-		return cancelledReassignmentsJSON{}, err
+		return api.CancelledReassignments{}, err
 	}
 	return s.describeCancellations(r, selected, refusals), nil
 }
@@ -194,18 +175,18 @@ func (s *Server) alterAssignments(r *changeRequest, req *kmsg.AlterPartitionAssi
 // describeCancellations returns the response after cancelReassignments.
 func (s *Server) describeCancellations(
 	r *changeRequest, selected []image.Place, refusals []refusedCancellation,
-) cancelledReassignmentsJSON {
+) api.CancelledReassignments {
 	v := s.viewerOf(r.Request)
 	judgement := r.judged(func() []risks.Risk {
 		return append(s.cancellationRisks(r.ctx, v, selected, refusals), s.cancellationGuaranteeRisks(r, selected, refusals)...)
 	})
-	result := cancelledReassignmentsJSON{
+	result := api.CancelledReassignments{
 		// Kafka's response has no offset. But the change is committed, so the present image contains it.
-		Offset:         v.image.EndOffset(),
-		Cancelled:      len(selected) - len(refusals),
-		Failed:         len(refusals),
-		Failures:       []string{},
-		validationJSON: judgement,
+		Offset:     v.image.EndOffset(),
+		Cancelled:  len(selected) - len(refusals),
+		Failed:     len(refusals),
+		Failures:   []string{},
+		Validation: judgement,
 	}
 	for _, refusal := range refusals[:min(len(refusals), maxListedFailures)] {
 		result.Failures = append(result.Failures, refusal.problem.Detail)

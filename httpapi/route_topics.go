@@ -15,11 +15,9 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/httpapi/health"
-	"yakt/httpapi/health/guarantee"
+	"yakt/httpapi/api"
 	"yakt/httpapi/internal/effective"
 	"yakt/httpapi/risks"
-	"yakt/records"
 )
 
 // topicRoutes returns the routes of /v1/topics.
@@ -39,7 +37,7 @@ func (s *Server) topicRoutes() []route {
 		description: "The list and its totals have only the topics that the caller may describe, by default sorted by name.",
 		parameters:  slices.Concat(paging, topicFilterParameters(), []param{topicOrderParameter(), includeParameter(includeSizes), totals}),
 		read:        s.listTopics,
-		responses:   jsonOf[topicPageJSON](),
+		responses:   jsonOf[api.TopicPage](),
 
 		problemStatuses: []int{http.StatusConflict},
 	}, {
@@ -57,7 +55,7 @@ func (s *Server) topicRoutes() []route {
 		description: "It needs the permission Describe on the topic.",
 		parameters:  slices.Concat(nameInPath, []param{includeParameter(includeSizes, includeConfigs)}),
 		read:        s.readTopic,
-		responses:   jsonOf[topicDetailJSON](),
+		responses:   jsonOf[api.TopicDetail](),
 	}, {
 		method:  "PATCH",
 		pattern: "/v1/topics/{name}",
@@ -76,38 +74,14 @@ func (s *Server) topicRoutes() []route {
 	}}
 }
 
-// topicPageJSON is the response to GET /v1/topics.
-type topicPageJSON struct {
-	pageJSON
-	sizesOriginJSON
-	TotalPartitions int                `json:"totalPartitions" doc:"The total partitions of the matching topics, across all pages."`
-	Topics          []topicSummaryJSON `json:"topics" doc:"The topics of this page."`
-}
-
-// topicSummaryJSON is a topic with figures about its partitions instead of the partitions themselves.
-type topicSummaryJSON struct {
-	Name                      string       `json:"name"`
-	TopicID                   records.UUID `json:"topicId"`
-	Internal                  bool         `json:"internal" doc:"Whether Kafka itself uses the topic."`
-	NumPartitions             int          `json:"numPartitions" doc:"The number of its partitions."`
-	ReplicationFactor         int          `json:"replicationFactor" doc:"The replication factor of partition 0."`
-	OfflinePartitions         int          `json:"offlinePartitions" doc:"The partitions without a leader."`
-	UnderReplicatedPartitions int          `json:"underReplicatedPartitions" doc:"The number of under-replicated partitions."`
-
-	State             health.State `json:"state" doc:"The state of its worst partition, as in /v1/why."`
-	PartitionsInState int          `json:"partitionsInState" doc:"The number of its partitions that are in that state."`
-
-	sizeJSON
-}
-
 // toTopicSummary sums up the partitions of a topic.
-func toTopicSummary(t *image.Topic, stateOf partitionStateFunc, sizes *shownSizes) topicSummaryJSON {
-	summary := topicSummaryJSON{
+func toTopicSummary(t *image.Topic, stateOf partitionStateFunc, sizes *shownSizes) api.TopicSummary {
+	summary := api.TopicSummary{
 		Name:          t.Name,
 		TopicID:       t.ID,
 		Internal:      image.InternalTopic(t.Name),
 		NumPartitions: t.NumPartitions(),
-		sizeJSON:      sizes.ofTopic(t),
+		Size:          sizes.ofTopic(t),
 	}
 	summary.State, summary.PartitionsInState = topicState(t, stateOf)
 
@@ -125,31 +99,6 @@ func toTopicSummary(t *image.Topic, stateOf partitionStateFunc, sizes *shownSize
 		}
 	}
 	return summary
-}
-
-// topicDetailJSON describes the response that readTopic streams, for /openapi.json.
-type topicDetailJSON struct {
-	topicHeadJSON
-	Partitions []judgedPartitionJSON `json:"partitions" doc:"All partitions of the topic, sorted by id."`
-}
-
-// topicHeadJSON is all of that response but the partitions. It is small enough to be encoded in one piece.
-type topicHeadJSON struct {
-	topicSummaryJSON
-	Offset  int64             `json:"offset" doc:"The response shows the metadata up to this offset."`
-	Configs map[string]string `json:"configs" nullable:"true" doc:"The configs set for it. Null if the caller lacks DescribeConfigs."`
-
-	Guarantee *guarantee.Report `json:"guarantee" doc:"Whether it is within the durability guarantee. Null if the caller lacks DescribeConfigs."`
-
-	sizesOriginJSON
-	effectiveConfigsJSON
-}
-
-// judgedPartitionJSON is a partition with its state.
-type judgedPartitionJSON struct {
-	partitionJSON
-	State health.State `json:"state" doc:"The partition's state, as in /v1/why."`
-	sizeJSON
 }
 
 // readTopic answers with one topic, its configs and its partitions.
@@ -181,21 +130,21 @@ func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
 	if included.sizes {
 		sizes = s.askSizes(r, topic)
 	}
-	var applied effectiveConfigsJSON
+	var applied api.AppliedConfigs
 	if included.configs {
 		brokers := brokersOf(topic)
 		answers, whyUnknown := s.askConfigs(r, v, brokers)
-		applied = effectiveConfigsJSON{effective.OfTopic(v.image, topic.Name, brokers, answers), whyUnknown}
+		applied = api.AppliedConfigs{EffectiveConfigs: effective.OfTopic(v.image, topic.Name, brokers, answers), WhyConfigsUnknown: whyUnknown}
 	}
 
 	stream(w, func(o *objectWriter) {
-		o.beginWithFields(topicHeadJSON{
-			topicSummaryJSON:     toTopicSummary(topic, stateOf, sizes),
-			Offset:               v.image.EndOffset(),
-			Configs:              v.visibleConfigs(v.image, image.ConfigTopic, topic.Name),
-			Guarantee:            v.guaranteeOf(topic, facts),
-			sizesOriginJSON:      sizes.originForTopics(v.image, topic),
-			effectiveConfigsJSON: applied,
+		o.beginWithFields(api.TopicHead{
+			TopicSummary:   toTopicSummary(topic, stateOf, sizes),
+			Offset:         v.image.EndOffset(),
+			Configs:        v.visibleConfigs(v.image, image.ConfigTopic, topic.Name),
+			Guarantee:      v.guaranteeOf(topic, facts),
+			SizesOrigin:    sizes.originForTopics(v.image, topic),
+			AppliedConfigs: applied,
 		})
 		writeList(o, "partitions", partitionsWithStates(topic, stateOf, sizes))
 	})
@@ -203,10 +152,10 @@ func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
 }
 
 // partitionsWithStates returns the partitions of a topic, each with its state.
-func partitionsWithStates(t *image.Topic, stateOf partitionStateFunc, sizes *shownSizes) iter.Seq[judgedPartitionJSON] {
-	return func(yield func(judgedPartitionJSON) bool) {
+func partitionsWithStates(t *image.Topic, stateOf partitionStateFunc, sizes *shownSizes) iter.Seq[api.JudgedPartition] {
+	return func(yield func(api.JudgedPartition) bool) {
 		for id, p := range t.Partitions() {
-			judged := judgedPartitionJSON{partitionJSON: toPartition(id, &p), State: stateOf(t, id, &p), sizeJSON: sizes.ofPartition(t, id)}
+			judged := api.JudgedPartition{Partition: toPartition(id, &p), State: stateOf(t, id, &p), Size: sizes.ofPartition(t, id)}
 			if !yield(judged) {
 				return
 			}
@@ -214,19 +163,11 @@ func partitionsWithStates(t *image.Topic, stateOf partitionStateFunc, sizes *sho
 	}
 }
 
-// postTopicBody is the body of POST /v1/topics. Unlike in createTopicBody, the configs need not be strings.
-type postTopicBody struct {
-	Name              string       `json:"name"`
-	NumPartitions     *int32       `json:"numPartitions" doc:"The default is the controller's num.partitions."`
-	ReplicationFactor *int16       `json:"replicationFactor" doc:"The default is the controller's default.replication.factor."`
-	Configs           configValues `json:"configs" doc:"A config with the value null keeps its default."`
-}
-
 // postTopic creates a topic as POST /create_topic does, after it has converted the configs to strings.
-func (s *Server) postTopic(r *changeRequest, body postTopicBody) (createdTopicJSON, error) {
+func (s *Server) postTopic(r *changeRequest, body api.CreateTopicRequest) (api.CreatedTopic, error) {
 	values, p := configTexts(body.Configs)
 	if p != nil {
-		return createdTopicJSON{}, p
+		return api.CreatedTopic{}, p
 	}
 
 	return s.createTopic(r, createTopicBody{
@@ -254,45 +195,31 @@ func configsOfNewTopic(values map[string]*string) map[string]string {
 	return set
 }
 
-// patchTopicBody is the body of PATCH /v1/topics/{name}.
-type patchTopicBody struct {
-	NumPartitions *int32       `json:"numPartitions" doc:"The new total number of partitions. It cannot shrink."`
-	Configs       configValues `json:"configs" doc:"Configs to set. The value null removes one, and all others stay."`
-}
-
-// changedTopicJSON is the response to a change or the deletion of a topic.
-type changedTopicJSON struct {
-	Name    string       `json:"name"`
-	TopicID records.UUID `json:"topicId"`
-	Offset  int64        `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	validationJSON
-}
-
 // patchTopic changes the configs of a topic and adds partitions, all or nothing.
-func (s *Server) patchTopic(r *changeRequest, body patchTopicBody) (changedTopicJSON, error) {
+func (s *Server) patchTopic(r *changeRequest, body api.PatchTopicRequest) (api.ChangedTopic, error) {
 	values, p := configTexts(body.Configs)
 	if p != nil {
-		return changedTopicJSON{}, p
+		return api.ChangedTopic{}, p
 	}
 	if values == nil && body.NumPartitions == nil {
-		return changedTopicJSON{}, badRequest("The body requests no change; add the field numPartitions, configs or both.")
+		return api.ChangedTopic{}, badRequest("The body requests no change; add the field numPartitions, configs or both.")
 	}
 
 	name := pathParameter(r.Request, "name")
 	change := plan.TopicChange{Name: name, Configs: values, NumPartitions: body.NumPartitions, ValidateOnly: r.validateOnly}
 	response, err := s.config.Admin.ChangeTopic(r.ctx, r.caller, change)
 	if err := manualError(response, err); err != nil {
-		return changedTopicJSON{}, err
+		return api.ChangedTopic{}, err
 	}
 	judgement := r.judged(func() []risks.Risk { return s.topicChangeRisks(r, change) })
-	return changedTopicJSON{Name: name, TopicID: response.TopicID, Offset: response.Offset, validationJSON: judgement}, nil
+	return api.ChangedTopic{Name: name, TopicID: response.TopicID, Offset: response.Offset, Validation: judgement}, nil
 }
 
 // deleteTopicsVersion is the newest version of Kafka's DeleteTopics. Its response contains the topic id.
 const deleteTopicsVersion = 6
 
 // deleteTopic deletes one topic, with the same request that a client of Kafka would send.
-func (s *Server) deleteTopic(r *changeRequest, _ noBody) (changedTopicJSON, error) {
+func (s *Server) deleteTopic(r *changeRequest, _ noBody) (api.ChangedTopic, error) {
 	name := pathParameter(r.Request, "name")
 	if r.validateOnly {
 		return s.validateTopicDeletion(r, name)
@@ -305,25 +232,25 @@ func (s *Server) deleteTopic(r *changeRequest, _ noBody) (changedTopicJSON, erro
 
 	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
 	if err != nil {
-		return changedTopicJSON{}, err
+		return api.ChangedTopic{}, err
 	}
 	deleted := resp.(*kmsg.DeleteTopicsResponse).Topics[0]
 	if err := kafkaError(deleted.ErrorCode, deleted.ErrorMessage); err != nil {
-		return changedTopicJSON{}, err
+		return api.ChangedTopic{}, err
 	}
 
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
 	offset := s.config.Controller.Image().EndOffset()
-	return changedTopicJSON{Name: name, TopicID: deleted.TopicID, Offset: offset}, nil
+	return api.ChangedTopic{Name: name, TopicID: deleted.TopicID, Offset: offset}, nil
 }
 
 // validateTopicDeletion answers as deleteTopic would, and deletes nothing.
-func (s *Server) validateTopicDeletion(r *changeRequest, name string) (changedTopicJSON, error) {
+func (s *Server) validateTopicDeletion(r *changeRequest, name string) (api.ChangedTopic, error) {
 	response, err := s.config.Admin.ValidateTopicDeletion(r.ctx, r.caller, name)
 	if err := manualError(response, err); err != nil {
-		return changedTopicJSON{}, err
+		return api.ChangedTopic{}, err
 	}
 
 	judgement := r.judged(func() []risks.Risk { return risks.OfTopicDeletion(name) })
-	return changedTopicJSON{Name: name, TopicID: response.TopicID, Offset: response.Offset, validationJSON: judgement}, nil
+	return api.ChangedTopic{Name: name, TopicID: response.TopicID, Offset: response.Offset, Validation: judgement}, nil
 }

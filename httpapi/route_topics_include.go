@@ -13,7 +13,6 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/report"
-	"yakt/httpapi/internal/effective"
 	"yakt/wire/minrate"
 )
 
@@ -90,12 +89,6 @@ func (s *Server) checkInclusion(r *http.Request, included inclusion, configsOf a
 		return s.checkPermission(r, access.DescribeConfigs, configsOf)
 	}
 	return nil
-}
-
-// effectiveConfigsJSON has the fields that include=effectiveConfigs adds to a topic or a broker.
-type effectiveConfigsJSON struct {
-	EffectiveConfigs  []effective.AppliedConfig `json:"effectiveConfigs,omitzero" doc:"With include=effectiveConfigs: the configs that apply, by name."`
-	WhyConfigsUnknown string                    `json:"whyConfigsUnknown,omitempty" doc:"Which brokers have not told their configs, and why."`
 }
 
 // askConfigs asks some brokers for their configs. whyUnknown is empty if all have answered.

@@ -16,8 +16,8 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/httpapi/api"
 	"yakt/httpapi/health"
-	"yakt/httpapi/internal/effective"
 	"yakt/records"
 )
 
@@ -93,7 +93,7 @@ func TestSizesAreKnownOrNull(t *testing.T) {
 
 	// The sum of the measured partitions is not the size of a topic that has grown since.
 	c.image = with(c.image, topicOn("e", 2, 1, 2, 3)[2])
-	topic := read[topicDetailJSON](t, s, "/v1/topics/e?include=sizes")
+	topic := read[api.TopicDetail](t, s, "/v1/topics/e?include=sizes")
 	if topic.SizeBytes != nil || **topic.Partitions[0].SizeBytes != 100 || topic.Partitions[1].SizeBytes != nil {
 		t.Errorf("got %s", mustEncode(topic))
 	}
@@ -117,13 +117,13 @@ func TestPagesBySizeUseTheSizesOfTheFirst(t *testing.T) {
 		s := newServer(Config{Controller: c})
 		got := ""
 		for after := new(""); after != nil && len(got) <= len(want); {
-			page := read[topicPageJSON](t, s, "/v1/topics?limit=1&"+parameters+"&after="+*after)
+			page := read[api.TopicPage](t, s, "/v1/topics?limit=1&"+parameters+"&after="+*after)
 			if got == "" {
 				c.measure(map[string]int64{"a": 500, "b": 400, "c": 300, "d": 200, "e": 1})
 				c.image = with(c.image, topicOn("f", 1, 1)...)
 				checkProblem(t, get(newServer(Config{Controller: c}), "/v1/topics?"+parameters+"&after="+*page.Next), http.StatusConflict)
 			}
-			got += strings.Join(page.names(), "")
+			got += strings.Join(namesOf(page), "")
 			after = page.Next
 		}
 		if got != want {
@@ -135,15 +135,15 @@ func TestPagesBySizeUseTheSizesOfTheFirst(t *testing.T) {
 func TestRankingOfAnAbandonedListIsDropped(t *testing.T) {
 	c := newAskingController()
 	s := newServer(Config{Controller: c})
-	abandoned := *read[topicPageJSON](t, s, "/v1/topics?limit=1&sort=size").Next
+	abandoned := *read[api.TopicPage](t, s, "/v1/topics?limit=1&sort=size").Next
 	c.measure(nil)
-	used := *read[topicPageJSON](t, s, "/v1/topics?limit=1&sort=size").Next
+	used := *read[api.TopicPage](t, s, "/v1/topics?limit=1&sort=size").Next
 	checkProblem(t, get(s, "/v1/topics?sort=-size&after="+used), http.StatusConflict)
 
 	for range maxRankings {
 		c.measure(nil)
-		read[topicPageJSON](t, s, "/v1/topics?sort=size")
-		read[topicPageJSON](t, s, "/v1/topics?sort=size&after="+used)
+		read[api.TopicPage](t, s, "/v1/topics?sort=size")
+		read[api.TopicPage](t, s, "/v1/topics?sort=size&after="+used)
 	}
 	checkProblem(t, get(s, "/v1/topics?sort=size&after="+abandoned), http.StatusConflict)
 }
@@ -183,7 +183,7 @@ func TestPagesByStateDoNotEachScanAllTopics(t *testing.T) {
 		if len(seen) == v.image.NumTopics() {
 			fullScans++
 		}
-		listed += strings.Join(page.names(), "")
+		listed += strings.Join(namesOf(page), "")
 		next = page.Next
 	}
 	if listed != "cabde" || fullScans != 3 {
@@ -218,10 +218,10 @@ func TestTenantDoesNotLearnWhyABrokerFails(t *testing.T) {
 	wantInBody(t, s, "/v1/topics/orders?include=effectiveConfigs", "The reason needs the permission Describe on the cluster.")
 }
 
-func configLines(all []effective.AppliedConfig) (lines []string) {
+func configLines(all []api.AppliedConfig) (lines []string) {
 	for _, c := range all {
 		line := c.Name
-		for _, v := range append([]effective.Value{c.Value}, c.OtherValues...) {
+		for _, v := range append([]api.AppliedValue{c.AppliedValue}, c.OtherValues...) {
 			line += fmt.Sprint(" ", valueOr(v.Value, "null"), " ", v.Source, " ", v.Brokers)
 		}
 		if c.BrokersDisagree {
@@ -247,7 +247,7 @@ func TestEffectiveConfigsAreWhatBrokersAnswer(t *testing.T) {
 	want := func(path string, lines ...string) {
 		t.Helper()
 		body := get(s, path+"?include=effectiveConfigs").Body.String()
-		var got effectiveConfigsJSON
+		var got api.AppliedConfigs
 		if err := json.Unmarshal([]byte(body), &got); err != nil || strings.Contains(body, "hunter2") {
 			t.Fatalf("%s: %v in %s", path, err, body)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 )
 
 // topicListRequest has the parameters of the route.
@@ -68,15 +69,15 @@ func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	// A large cluster takes long to scan, so this waits for its share of the processors.
-	var page topicPageJSON
+	var page api.TopicPage
 	runInTurn(func() { page = v.topicPage(asked, stateOf, sizes) })
 	writeJSON(w, http.StatusOK, page)
 	return nil
 }
 
 // topicPage returns one page of the visible topics that match a search and a filter.
-func (v viewer) topicPage(asked topicListRequest, stateOf partitionStateFunc, sizes *shownSizes) topicPageJSON {
-	page := topicPageJSON{pageJSON: pageJSON{Offset: v.image.EndOffset()}}
+func (v viewer) topicPage(asked topicListRequest, stateOf partitionStateFunc, sizes *shownSizes) api.TopicPage {
+	page := api.TopicPage{Page: api.Page{Offset: v.image.EndOffset()}}
 	matches := func(t *image.Topic) bool {
 		return asked.matches(t.Name) && v.seesTopic(t.Name) && asked.filter.selects(t, stateOf)
 	}
@@ -103,7 +104,7 @@ func (v viewer) topicPage(asked topicListRequest, stateOf partitionStateFunc, si
 		// The totals need the name of each topic, and some filters and orders also need its partitions.
 		first = nil
 		for t := range filtered(v.image.Topics(), matches) {
-			page.count(t)
+			addToTotals(&page, t)
 			cursor := asked.order.cursorOf(t, stateOf)
 			if asked.after == "" || asked.order.compare(cursor, asked.after) > 0 {
 				first = append(first, placedTopic{Topic: t, cursor: cursor})
@@ -117,24 +118,24 @@ func (v viewer) topicPage(asked topicListRequest, stateOf partitionStateFunc, si
 
 	first, page.Next = cutPage(first, asked.pageRequest, func(t placedTopic) string { return t.cursor })
 	shown := make([]*image.Topic, len(first))
-	page.Topics = make([]topicSummaryJSON, len(first))
+	page.Topics = make([]api.TopicSummary, len(first))
 	for i, t := range first {
 		shown[i] = t.Topic
 		page.Topics[i] = toTopicSummary(t.Topic, stateOf, sizes)
 	}
-	page.sizesOriginJSON = sizes.originForTopics(v.image, shown...)
+	page.SizesOrigin = sizes.originForTopics(v.image, shown...)
 
 	if !asked.totals {
 		page.Total, page.TotalPartitions = 0, 0
 		for _, t := range shown {
-			page.count(t)
+			addToTotals(&page, t)
 		}
 	}
 	return page
 }
 
-// count adds a topic to the totals.
-func (page *topicPageJSON) count(t *image.Topic) {
+// addToTotals counts a topic.
+func addToTotals(page *api.TopicPage, t *image.Topic) {
 	page.Total++
 	page.TotalPartitions += t.NumPartitions()
 }

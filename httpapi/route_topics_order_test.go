@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"yakt/httpapi/api"
 	"yakt/records"
 )
 
@@ -23,8 +24,8 @@ func TestTopicsAreSortedAcrossPages(t *testing.T) {
 	} {
 		got := ""
 		for after := new(""); after != nil && len(got) <= len(want); {
-			page := read[topicPageJSON](t, s, "/v1/topics?limit=1&sort="+order+"&after="+*after)
-			got += strings.Join(page.names(), "")
+			page := read[api.TopicPage](t, s, "/v1/topics?limit=1&sort="+order+"&after="+*after)
+			got += strings.Join(namesOf(page), "")
 			after = page.Next
 		}
 		if got != want {

@@ -10,33 +10,19 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/httpapi/api"
 )
 
-// numberOrNull is null if it is unknown. A field is a pointer to it, so that it is missing unless the caller has asked for it.
-type numberOrNull = *int64
-
 // bytesField returns the field for a size that may be report.UnknownBytes.
-func bytesField(bytes int64) *numberOrNull {
+func bytesField(bytes int64) *api.NumberOrNull {
 	if bytes == report.UnknownBytes {
-		return new(numberOrNull)
+		return new(api.NumberOrNull)
 	}
 	return new(&bytes)
 }
 
-// sizeJSON is the size of a topic or a partition.
-type sizeJSON struct {
-	SizeBytes *numberOrNull `json:"sizeBytes,omitempty" doc:"With include=sizes: the bytes of one copy. Null if any part is unknown."`
-	DiskBytes *numberOrNull `json:"diskBytes,omitempty" doc:"With include=sizes: the bytes of all replicas. Null if any part is unknown."`
-}
-
-func toSize(size report.Size) sizeJSON {
-	return sizeJSON{SizeBytes: bytesField(size.OneCopy), DiskBytes: bytesField(size.AllReplicas)}
-}
-
-// sizesOriginJSON is what a response says about all its sizes.
-type sizesOriginJSON struct {
-	SizesAgeMs      *numberOrNull `json:"sizesAgeMs,omitempty" doc:"With include=sizes: the time since the brokers were asked. Null if none was."`
-	WhySizesUnknown string        `json:"whySizesUnknown,omitempty" doc:"Why sizes in this response are null. Missing if none is."`
+func toSize(size report.Size) api.Size {
+	return api.Size{SizeBytes: bytesField(size.OneCopy), DiskBytes: bytesField(size.AllReplicas)}
 }
 
 var unknownSize = report.Size{OneCopy: report.UnknownBytes, AllReplicas: report.UnknownBytes}
@@ -67,16 +53,16 @@ func (s *shownSizes) total(t *image.Topic) report.Size {
 	return topic.Total
 }
 
-func (s *shownSizes) ofTopic(t *image.Topic) sizeJSON {
+func (s *shownSizes) ofTopic(t *image.Topic) api.Size {
 	if s == nil {
-		return sizeJSON{}
+		return api.Size{}
 	}
 	return toSize(s.total(t))
 }
 
-func (s *shownSizes) ofPartition(t *image.Topic, id int32) sizeJSON {
+func (s *shownSizes) ofPartition(t *image.Topic, id int32) api.Size {
 	if s == nil {
-		return sizeJSON{}
+		return api.Size{}
 	}
 	partitions := s.Topics[t.ID].Partitions
 	if int(id) >= len(partitions) {
@@ -85,7 +71,7 @@ func (s *shownSizes) ofPartition(t *image.Topic, id int32) sizeJSON {
 	return toSize(partitions[id])
 }
 
-func (s *shownSizes) ofBroker(id int32) *numberOrNull {
+func (s *shownSizes) ofBroker(id int32) *api.NumberOrNull {
 	if s == nil {
 		return nil
 	}
@@ -97,9 +83,9 @@ func (s *shownSizes) ofBroker(id int32) *numberOrNull {
 }
 
 // originForTopics describes the sizes of a response with some topics.
-func (s *shownSizes) originForTopics(img *image.Image, topics ...*image.Topic) sizesOriginJSON {
+func (s *shownSizes) originForTopics(img *image.Image, topics ...*image.Topic) api.SizesOrigin {
 	if s == nil {
-		return sizesOriginJSON{}
+		return api.SizesOrigin{}
 	}
 	incomplete := slices.DeleteFunc(slices.Clone(topics), func(t *image.Topic) bool {
 		total := s.total(t)
@@ -114,11 +100,11 @@ func (s *shownSizes) originForTopics(img *image.Image, topics ...*image.Topic) s
 }
 
 // originForBrokers describes the sizes of a response that depends on some brokers.
-func (s *shownSizes) originForBrokers(img *image.Image, brokers []int32) sizesOriginJSON {
+func (s *shownSizes) originForBrokers(img *image.Image, brokers []int32) api.SizesOrigin {
 	if s == nil {
-		return sizesOriginJSON{}
+		return api.SizesOrigin{}
 	}
-	origin := sizesOriginJSON{SizesAgeMs: new(numberOrNull)}
+	origin := api.SizesOrigin{SizesAgeMs: new(api.NumberOrNull)}
 	if !s.CollectedAt.IsZero() {
 		*origin.SizesAgeMs = new(max(time.Since(s.CollectedAt).Milliseconds(), 0))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/httpapi/api"
 	"yakt/httpapi/health"
 	"yakt/records"
 )
@@ -38,9 +39,9 @@ func TestTopicsHaveTheStateThatWhyGives(t *testing.T) {
 		return health.Facts{Source: health.Source{Time: time.Now()}, Members: []health.Member{leader}}, nil
 	}})
 
-	for _, listed := range read[topicPageJSON](t, s, "/v1/topics").Topics {
+	for _, listed := range read[api.TopicPage](t, s, "/v1/topics").Topics {
 		why := read[health.Why](t, s, "/v1/why/"+listed.Name+"?partition=1").Partitions[0].State
-		detail := read[topicDetailJSON](t, s, "/v1/topics/"+listed.Name)
+		detail := read[api.TopicDetail](t, s, "/v1/topics/"+listed.Name)
 		if listed.State != why || detail.State != why || detail.Partitions[1].State != why {
 			t.Errorf("%s is %s in the list, %s alone, and %s for why", listed.Name, listed.State, detail.State, why)
 		}
@@ -50,8 +51,8 @@ func TestTopicsHaveTheStateThatWhyGives(t *testing.T) {
 		"state=offline,below-min-isr": "below none", "state=offline,below-min-isr&search=o&limit=2": "below none",
 		"state=reassigning": "", "broker=3": "silent", "broker=2&state=ok,uncertain": "fine",
 	} {
-		page := read[topicPageJSON](t, s, "/v1/topics?"+query)
-		if got := strings.Join(page.names(), " "); got != want || page.Total != len(page.Topics) || page.Next != nil {
+		page := read[api.TopicPage](t, s, "/v1/topics?"+query)
+		if got := strings.Join(namesOf(page), " "); got != want || page.Total != len(page.Topics) || page.Next != nil {
 			t.Errorf("%s finds %q of %d, want %q", query, got, page.Total, want)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/api"
 )
 
 // userRoutes returns the routes of /v1/users.
@@ -39,7 +40,7 @@ func (s *Server) userRoutes() []route {
 		parameters:    pageParameters("Only users with this text in their name.", stringSchema()),
 		needsDescribe: true,
 		read:          s.listUsers,
-		responses:     jsonOf[userPageJSON](),
+		responses:     jsonOf[api.UserPage](),
 	}, {
 		method:        "GET",
 		pattern:       "/v1/users/{name}",
@@ -47,7 +48,7 @@ func (s *Server) userRoutes() []route {
 		parameters:    []param{name},
 		needsDescribe: true,
 		read:          s.readUser,
-		responses:     jsonOf[userDetailJSON](),
+		responses:     jsonOf[api.UserDetail](),
 	}, {
 		method:  "PUT",
 		pattern: "/v1/users/{name}",
@@ -86,33 +87,15 @@ func checkMechanism(name string) *problem {
 	return nil
 }
 
-// credentialJSON has the parts of a credential that are no secret.
-type credentialJSON struct {
-	Mechanism  string `json:"mechanism" enum:"SCRAM-SHA-256,SCRAM-SHA-512" doc:"The SASL mechanism that the credential is for."`
-	Iterations int32  `json:"iterations" doc:"How often the password is hashed."`
-}
-
-// userJSON is a user with its credentials.
-type userJSON struct {
-	Name        string           `json:"name"`
-	Credentials []credentialJSON `json:"credentials" doc:"One entry for each mechanism with which the user can log in."`
-}
-
 // credentialsOf returns the credentials of a user. The list is empty if there is no such user.
-func credentialsOf(img *image.Image, user string) []credentialJSON {
-	all := []credentialJSON{}
+func credentialsOf(img *image.Image, user string) []api.Credential {
+	all := []api.Credential{}
 	for _, mechanism := range scramMechanisms {
 		if stored, ok := img.ScramCredential(user, scramMechanismIDs[mechanism]); ok {
-			all = append(all, credentialJSON{Mechanism: mechanism, Iterations: stored.Iterations})
+			all = append(all, api.Credential{Mechanism: mechanism, Iterations: stored.Iterations})
 		}
 	}
 	return all
-}
-
-// userPageJSON is the response to GET /v1/users.
-type userPageJSON struct {
-	pageJSON
-	Users []userJSON `json:"users" doc:"The users of this page, sorted by name."`
 }
 
 // listUsers answers with one page of users.
@@ -131,9 +114,9 @@ func (s *Server) listUsers(w http.ResponseWriter, r *http.Request) error {
 	}
 	firsts, position := s.userLists.page(r, list, asked)
 
-	page := userPageJSON{pageJSON: position, Users: []userJSON{}}
+	page := api.UserPage{Page: position, Users: []api.User{}}
 	for _, first := range firsts {
-		page.Users = append(page.Users, userJSON{Name: first.User, Credentials: credentialsOf(img, first.User)})
+		page.Users = append(page.Users, api.User{Name: first.User, Credentials: credentialsOf(img, first.User)})
 	}
 	writeJSON(w, http.StatusOK, page)
 	return nil
@@ -153,48 +136,32 @@ func firstCredentials(img *image.Image) iter.Seq[*image.ScramCredential] {
 	}
 }
 
-// userDetailJSON is the response to GET /v1/users/{name}.
-type userDetailJSON struct {
-	userJSON
-	Offset int64 `json:"offset" doc:"The response shows the metadata up to this offset."`
-}
-
 // readUser answers with one user.
 func (s *Server) readUser(w http.ResponseWriter, r *http.Request) error {
 	img := s.config.Controller.Image()
 	name := pathParameter(r, "name")
-	user := userJSON{Name: name, Credentials: credentialsOf(img, name)}
+	user := api.User{Name: name, Credentials: credentialsOf(img, name)}
 	if len(user.Credentials) == 0 {
 		return kafkaProblem(kerr.ResourceNotFound, fmt.Sprintf("User %s does not exist; check the name.", quoted(name)))
 	}
-	writeJSON(w, http.StatusOK, userDetailJSON{userJSON: user, Offset: img.EndOffset()})
+	writeJSON(w, http.StatusOK, api.UserDetail{User: user, Offset: img.EndOffset()})
 	return nil
 }
 
-// changedUserJSON is the response to a change or the deletion of a user.
-type changedUserJSON struct {
-	Name        string           `json:"name"`
-	Credentials []credentialJSON `json:"credentials" nullable:"true" doc:"The user's credentials after the change. Null if the caller lacks Describe."`
-	Offset      int64            `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-
-	Warnings []string `json:"warnings,omitempty" doc:"The credentials that keep their previous password. Missing if there are none."`
-	validationJSON
-}
-
 // putUser stores the credentials that saltPassword has put into the body.
-func (s *Server) putUser(r *changeRequest, body putUserBody) (changedUserJSON, error) {
+func (s *Server) putUser(r *changeRequest, body api.PutUserRequest) (api.ChangedUser, error) {
 	createOnly, p := booleanParameter(r.URL.Query(), "createOnly", false)
 	if p != nil {
-		return changedUserJSON{}, p
+		return api.ChangedUser{}, p
 	}
-	changed, err := s.changeUser(r, plan.UserChange{Set: body.Salted.toKafka(), CreateOnly: createOnly})
+	changed, err := s.changeUser(r, plan.UserChange{Set: toUpsertions(body.Salted), CreateOnly: createOnly})
 	if err != nil {
-		return changedUserJSON{}, err
+		return api.ChangedUser{}, err
 	}
 
 	// Whoever replaces a leaked password must learn that it still works with the other mechanism.
 	for _, credential := range changed.Credentials {
-		if !body.Salted.has(credential.Mechanism) {
+		if !hasMechanism(body.Salted, credential.Mechanism) {
 			changed.Warnings = append(changed.Warnings,
 				"The user's credential for "+credential.Mechanism+" keeps its previous password.")
 		}
@@ -203,12 +170,12 @@ func (s *Server) putUser(r *changeRequest, body putUserBody) (changedUserJSON, e
 }
 
 // deleteUser deletes one credential of a user, or all.
-func (s *Server) deleteUser(r *changeRequest, _ noBody) (changedUserJSON, error) {
+func (s *Server) deleteUser(r *changeRequest, _ noBody) (api.ChangedUser, error) {
 	change := plan.UserChange{Delete: []int8{image.ScramSHA256, image.ScramSHA512}}
 	if query := r.URL.Query(); query.Has("mechanism") {
 		mechanism := query.Get("mechanism")
 		if p := checkMechanism(mechanism); p != nil {
-			return changedUserJSON{}, p
+			return api.ChangedUser{}, p
 		}
 		change.Delete = []int8{scramMechanismIDs[mechanism]}
 	}
@@ -216,7 +183,7 @@ func (s *Server) deleteUser(r *changeRequest, _ noBody) (changedUserJSON, error)
 }
 
 // changeUser applies a change to the user in the path.
-func (s *Server) changeUser(r *changeRequest, change plan.UserChange) (changedUserJSON, error) {
+func (s *Server) changeUser(r *changeRequest, change plan.UserChange) (api.ChangedUser, error) {
 	change.Name = pathParameter(r.Request, "name")
 	if r.validateOnly {
 		return s.validateUserChange(r, change)
@@ -224,10 +191,10 @@ func (s *Server) changeUser(r *changeRequest, change plan.UserChange) (changedUs
 
 	response, err := s.config.Admin.ChangeUser(r.ctx, r.caller, change)
 	if err := manualError(response, err); err != nil {
-		return changedUserJSON{}, err
+		return api.ChangedUser{}, err
 	}
 
-	changed := changedUserJSON{Name: change.Name, Offset: response.Offset}
+	changed := api.ChangedUser{Name: change.Name, Offset: response.Offset}
 	if after := s.viewerOf(r.Request); after.may(access.Describe, access.Cluster) {
 		changed.Credentials = credentialsOf(after.image, change.Name)
 	}

@@ -19,45 +19,27 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/api"
 )
-
-// putUserBody is the body of PUT /v1/users/{name}.
-type putUserBody struct {
-	Password   *string    `json:"password" doc:"The password. It is not normalized, as in Kafka."`
-	Mechanism  *string    `json:"mechanism" enum:"SCRAM-SHA-256,SCRAM-SHA-512" doc:"Sets the password only for this mechanism. The default is those that the user has, or both for a new user."`
-	Iterations *int32     `json:"iterations" doc:"How often the password is hashed. The default is the credential's present number, or 4096."`
-	Salted     saltedList `json:"salted" doc:"Instead of the other fields: credentials that the client has salted itself, as in Kafka's protocol."`
-}
-
-// saltedCredential is a credential as Kafka's AlterUserScramCredentials has it.
-type saltedCredential struct {
-	Mechanism      string `json:"mechanism" enum:"SCRAM-SHA-256,SCRAM-SHA-512" doc:"The SASL mechanism that the credential is for."`
-	Iterations     int32  `json:"iterations" doc:"How often the password was hashed, from 4096 to 16384."`
-	Salt           []byte `json:"salt" doc:"Random bytes, in base64."`
-	SaltedPassword []byte `json:"saltedPassword" doc:"PBKDF2 of the password with the mechanism's hash, in base64."`
-}
 
 // saltedPasswordBytes has the length of a salted password, which is that of the mechanism's hash.
 var saltedPasswordBytes = map[string]int{scramSHA256: sha256.Size, scramSHA512: sha512.Size}
 
-// saltedList has at most one credential for each mechanism.
-type saltedList []saltedCredential
-
-// has reports whether the list has a credential for a mechanism.
-func (l saltedList) has(mechanism string) bool {
-	return slices.ContainsFunc(l, func(c saltedCredential) bool { return c.Mechanism == mechanism })
+// hasMechanism reports whether there is a credential for a mechanism.
+func hasMechanism(salted []api.SaltedCredential, mechanism string) bool {
+	return slices.ContainsFunc(salted, func(c api.SaltedCredential) bool { return c.Mechanism == mechanism })
 }
 
-// check refuses credentials with which nobody could log in. The controller checks the iterations.
-func (l saltedList) check() *problem {
-	if len(l) == 0 {
+// checkSalted refuses credentials with which nobody could log in. The controller checks the iterations.
+func checkSalted(salted []api.SaltedCredential) *problem {
+	if len(salted) == 0 {
 		return badRequest("The request has no password; add the field password.")
 	}
-	for i, c := range l {
+	for i, c := range salted {
 		if p := checkMechanism(c.Mechanism); p != nil {
 			return p
 		}
-		if l[:i].has(c.Mechanism) {
+		if hasMechanism(salted[:i], c.Mechanism) {
 			return badRequest("The request has two credentials for %s; send one.", c.Mechanism)
 		}
 		if size := saltedPasswordBytes[c.Mechanism]; len(c.Salt) == 0 || len(c.SaltedPassword) != size {
@@ -67,9 +49,9 @@ func (l saltedList) check() *problem {
 	return nil
 }
 
-// toKafka returns the credentials as entries of Kafka's request, still without the user's name.
-func (l saltedList) toKafka() (all []kmsg.AlterUserSCRAMCredentialsRequestUpsertion) {
-	for _, c := range l {
+// toUpsertions returns credentials as entries of Kafka's request, still without the user's name.
+func toUpsertions(salted []api.SaltedCredential) (all []kmsg.AlterUserSCRAMCredentialsRequestUpsertion) {
+	for _, c := range salted {
 		all = append(all, kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
 			Mechanism:      scramMechanismIDs[c.Mechanism],
 			Iterations:     c.Iterations,
@@ -82,7 +64,7 @@ func (l saltedList) toKafka() (all []kmsg.AlterUserSCRAMCredentialsRequestUpsert
 
 // saltPassword checks the body of a PUT, and returns one that has only salted credentials.
 func (s *Server) saltPassword(r *http.Request, text []byte) ([]byte, *problem) {
-	var body putUserBody
+	var body api.PutUserRequest
 	if parseBody(text, &body) != nil {
 		return nil, badRequest("The body must be a JSON object in UTF-8 with the string password, and optionally the " +
 			"string mechanism and the integer iterations, each once. See /openapi.json for the alternative, salted. " +
@@ -91,7 +73,7 @@ func (s *Server) saltPassword(r *http.Request, text []byte) ([]byte, *problem) {
 	if body.Password != nil && senderOf(r).Cleartext {
 		return nil, cleartextPassword()
 	}
-	if p := body.check(); p != nil {
+	if p := checkUserBody(body); p != nil {
 		return nil, p
 	}
 	if body.Password == nil {
@@ -107,9 +89,9 @@ func (s *Server) saltPassword(r *http.Request, text []byte) ([]byte, *problem) {
 		return nil, p
 	}
 
-	var salted saltedList
-	for _, wanted := range body.credentialsToSet(img, pathParameter(r, "name")) {
-		c := saltedCredential{Mechanism: wanted.Mechanism, Iterations: wanted.Iterations, Salt: []byte(rand.Text())}
+	var salted []api.SaltedCredential
+	for _, wanted := range credentialsToSet(body, img, pathParameter(r, "name")) {
+		c := api.SaltedCredential{Mechanism: wanted.Mechanism, Iterations: wanted.Iterations, Salt: []byte(rand.Text())}
 		var err error
 		runInTurn(func() {
 			c.SaltedPassword, err = plan.SaltPassword(scramMechanismIDs[c.Mechanism], *body.Password, c.Salt, c.Iterations)
@@ -119,16 +101,16 @@ func (s *Server) saltPassword(r *http.Request, text []byte) ([]byte, *problem) {
 		}
 		salted = append(salted, c)
 	}
-	return mustEncode(putUserBody{Salted: salted}), nil
+	return mustEncode(api.PutUserRequest{Salted: salted}), nil
 }
 
-// check refuses an invalid body. That includes too many iterations, which would take long to compute.
-func (body putUserBody) check() *problem {
+// checkUserBody refuses an invalid body. That includes too many iterations, which would take long to compute.
+func checkUserBody(body api.PutUserRequest) *problem {
 	if body.Salted != nil && (body.Password != nil || body.Mechanism != nil || body.Iterations != nil) {
 		return badRequest("The field salted excludes all others; send either it or password.")
 	}
 	if body.Password == nil {
-		return body.Salted.check()
+		return checkSalted(body.Salted)
 	}
 
 	if *body.Password == "" {
@@ -146,7 +128,7 @@ func (body putUserBody) check() *problem {
 
 // credentialsToSet returns the mechanisms and iterations for the password. By default it replaces all credentials of the
 // user, so that the old password stops working, and makes none of them weaker.
-func (body putUserBody) credentialsToSet(img *image.Image, user string) (all []credentialJSON) {
+func credentialsToSet(body api.PutUserRequest, img *image.Image, user string) (all []api.Credential) {
 	isNew := len(credentialsOf(img, user)) == 0
 	for _, mechanism := range scramMechanisms {
 		stored, exists := img.ScramCredential(user, scramMechanismIDs[mechanism])
@@ -162,7 +144,7 @@ func (body putUserBody) credentialsToSet(img *image.Image, user string) (all []c
 		if exists {
 			iterations = min(max(iterations, stored.Iterations), plan.MaxScramIterations)
 		}
-		all = append(all, credentialJSON{Mechanism: mechanism, Iterations: valueOr(body.Iterations, iterations)})
+		all = append(all, api.Credential{Mechanism: mechanism, Iterations: valueOr(body.Iterations, iterations)})
 	}
 	return all
 }

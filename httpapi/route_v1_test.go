@@ -15,6 +15,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/api"
 	"yakt/records"
 )
 
@@ -58,7 +59,7 @@ func read[T any](t testing.TB, s *Server, path string) (v T) {
 	return v
 }
 
-func (p topicPageJSON) names() (all []string) {
+func namesOf(p api.TopicPage) (all []string) {
 	for _, t := range p.Topics {
 		all = append(all, t.Name)
 	}
@@ -113,13 +114,13 @@ func TestChangesBetweenPagesHideNoTopic(t *testing.T) {
 		fake.image = with(fake.Image(), topicOn(name, 1, 1)...)
 	}
 	s := serverOf(fake)
-	page := read[topicPageJSON](t, s, "/v1/topics?limit=2")
-	seen := page.names()
+	page := read[api.TopicPage](t, s, "/v1/topics?limit=2")
+	seen := namesOf(page)
 	fake.image = with(fake.image,
 		&records.RemoveTopic{TopicID: topicID("a")}, &records.RemoveTopic{TopicID: topicID("b")})
 	for page.Next != nil {
-		page = read[topicPageJSON](t, s, "/v1/topics?limit=2&after="+*page.Next)
-		seen = append(append(seen, "|"), page.names()...)
+		page = read[api.TopicPage](t, s, "/v1/topics?limit=2&after="+*page.Next)
+		seen = append(append(seen, "|"), namesOf(page)...)
 	}
 	if got := strings.Join(seen, ""); got != "ab|cd|ef" || page.Total != 4 {
 		t.Errorf("the pages are %s, and the total is %d", got, page.Total)
@@ -145,7 +146,7 @@ func TestTopicsAreSearchedAndLimited(t *testing.T) {
 		"search=topic-00001&after=Topic-000016": {3, 10},
 		"search=.*":                             {0, 0},
 	} {
-		page := read[topicPageJSON](t, s, "/v1/topics?"+query)
+		page := read[api.TopicPage](t, s, "/v1/topics?"+query)
 		if len(page.Topics) != want[0] || page.Total != want[1] || page.TotalPartitions != 2*want[1] {
 			t.Errorf("%s: %d of %d topics, with %d partitions",
 				query, len(page.Topics), page.Total, page.TotalPartitions)
@@ -165,7 +166,7 @@ func TestBrokersAreSearchedAndPaged(t *testing.T) {
 		"search=0":        "0 active 0/0, of 1 with 0/0",
 		"search=0.0.2":    "2 stopping 0/3, of 1 with 0/3",
 	} {
-		page, got := read[brokerPageJSON](t, s, "/v1/brokers?"+query), ""
+		page, got := read[api.BrokerPage](t, s, "/v1/brokers?"+query), ""
 		for _, b := range page.Brokers {
 			got += fmt.Sprintf("%d %s %d/%d, ", b.BrokerID, b.State, b.NumLeaders, b.NumReplicas)
 		}
@@ -184,9 +185,9 @@ func TestReassignmentIsNoUnderReplication(t *testing.T) {
 		TopicID: id(1), Leader: 1, Replicas: []int32{3, 1, 2}, ISR: []int32{1, 2},
 		AddingReplicas: []int32{3}, RemovingReplicas: []int32{2},
 	})
-	got := read[topicDetailJSON](t, serverOf(&fakeController{image: img}), "/v1/topics/t")
+	got := read[api.TopicDetail](t, serverOf(&fakeController{image: img}), "/v1/topics/t")
 	if got.ReplicationFactor != 2 || got.UnderReplicatedPartitions != 0 {
-		t.Errorf("%+v", got.topicSummaryJSON)
+		t.Errorf("%+v", got.TopicSummary)
 	}
 }
 
@@ -198,19 +199,19 @@ func TestV1ShowsOnlyWhatTheCallerMayDescribe(t *testing.T) {
 		brokerIn(101, ""), brokerConfig("num.io.threads", "9"),
 		topicConfig("orders", "retention.ms", "1"), topicConfig("own", "unknown.password", "hunter2"),
 	})...)
-	page := read[topicPageJSON](t, s, "/v1/topics?limit=2")
-	if !slices.Equal(page.names(), []string{"orders", "own"}) || page.Total != 2 || page.TotalPartitions != 2 ||
+	page := read[api.TopicPage](t, s, "/v1/topics?limit=2")
+	if !slices.Equal(namesOf(page), []string{"orders", "own"}) || page.Total != 2 || page.TotalPartitions != 2 ||
 		page.Next != nil {
 		t.Errorf("topics: %+v", page)
 	}
-	if page := read[brokerPageJSON](t, s, "/v1/brokers"); page.TotalReplicas != 2 || page.TotalLeaders != 2 {
+	if page := read[api.BrokerPage](t, s, "/v1/brokers"); page.TotalReplicas != 2 || page.TotalLeaders != 2 {
 		t.Errorf("brokers: %+v", page)
 	}
-	if b := read[brokerDetailJSON](t, s, "/v1/brokers/101"); b.NumReplicas != 2 || b.Configs != nil {
+	if b := read[api.BrokerDetail](t, s, "/v1/brokers/101"); b.NumReplicas != 2 || b.Configs != nil {
 		t.Errorf("broker: %+v", b)
 	}
 	for name, want := range map[string]map[string]string{"orders": nil, "own": {"unknown.password": "redacted"}} {
-		if got := read[topicDetailJSON](t, s, "/v1/topics/"+name).Configs; !reflect.DeepEqual(got, want) {
+		if got := read[api.TopicDetail](t, s, "/v1/topics/"+name).Configs; !reflect.DeepEqual(got, want) {
 			t.Errorf("the configs of %s are %v", name, got)
 		}
 	}

@@ -136,7 +136,7 @@ func changeBy[Body, Result any](serve func(*changeRequest, Body) (Result, error)
 
 // previewable is the body of a change that can also be a dry run.
 type previewable interface {
-	isPreview() bool
+	IsPreview() bool
 }
 
 // changeOrPreviewBy is changeBy for a route with dry runs, which a read-only node serves too.
@@ -144,7 +144,7 @@ func changeOrPreviewBy[Body previewable, Result any](serve func(*changeRequest, 
 	change := changeBy(serve)
 	change.isPreview = func(text []byte) bool {
 		var body Body
-		return parseBody(text, &body) == nil && body.isPreview()
+		return parseBody(text, &body) == nil && body.IsPreview()
 	}
 	return change
 }

@@ -15,34 +15,19 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/controller/report"
+	"yakt/httpapi/api"
 	"yakt/records"
 )
 
 // described is one config in a response to DescribeConfigs.
 type described = kmsg.DescribeConfigsResponseResourceConfig
 
-// AppliedConfig is a config with the value that applies.
-type AppliedConfig struct {
-	Name string `json:"name"`
-	Value
-	Sensitive       bool    `json:"sensitive" doc:"If true, the value is hidden."`
-	BrokersDisagree bool    `json:"brokersDisagree,omitempty" doc:"Whether the brokers apply different values. Missing if not."`
-	OtherValues     []Value `json:"otherValues,omitempty" doc:"What other brokers report, if its value or source differs."`
-}
-
-// Value is one value of a config, with its origin.
-type Value struct {
-	Value   *string `json:"value" doc:"Null if the config is sensitive, not set, or has the source UNKNOWN."`
-	Source  string  `json:"source" doc:"Kafka's name of the source, such as STATIC_BROKER_CONFIG, or UNKNOWN if no broker has told the value."`
-	Brokers []int32 `json:"brokers" doc:"The brokers that report this value. Empty if it follows from the metadata alone."`
-}
-
-func newValue(text *string, source kmsg.ConfigSource, brokers ...int32) Value {
-	return Value{Value: text, Source: source.String(), Brokers: append([]int32{}, brokers...)}
+func newValue(text *string, source kmsg.ConfigSource, brokers ...int32) api.AppliedValue {
+	return api.AppliedValue{Value: text, Source: source.String(), Brokers: append([]int32{}, brokers...)}
 }
 
 // sameText reports whether two values are equal, whatever their sources.
-func (v Value) sameText(other Value) bool {
+func sameText(v, other api.AppliedValue) bool {
 	if v.Value == nil || other.Value == nil {
 		return v.Value == other.Value
 	}
@@ -50,22 +35,22 @@ func (v Value) sameText(other Value) bool {
 }
 
 // newConfig returns a config that some brokers, or none, have described.
-func newConfig(d described, brokers ...int32) AppliedConfig {
+func newConfig(d described, brokers ...int32) api.AppliedConfig {
 	if d.IsSensitive {
 		d.Value = nil
 	}
-	return AppliedConfig{Name: d.Name, Value: newValue(d.Value, d.Source, brokers...), Sensitive: d.IsSensitive}
+	return api.AppliedConfig{Name: d.Name, AppliedValue: newValue(d.Value, d.Source, brokers...), Sensitive: d.IsSensitive}
 }
 
-func sortedByName(all map[string]AppliedConfig) []AppliedConfig {
-	sorted := slices.AppendSeq([]AppliedConfig{}, maps.Values(all))
-	slices.SortFunc(sorted, func(a, b AppliedConfig) int { return cmp.Compare(a.Name, b.Name) })
+func sortedByName(all map[string]api.AppliedConfig) []api.AppliedConfig {
+	sorted := slices.AppendSeq([]api.AppliedConfig{}, maps.Values(all))
+	slices.SortFunc(sorted, func(a, b api.AppliedConfig) int { return cmp.Compare(a.Name, b.Name) })
 	return sorted
 }
 
 // OfBroker returns the configs of a broker as it has described them. Without its answer, it returns the stored ones.
-func OfBroker(img *image.Image, broker int32, answers report.ConfigAnswers) []AppliedConfig {
-	all := map[string]AppliedConfig{}
+func OfBroker(img *image.Image, broker int32, answers report.ConfigAnswers) []api.AppliedConfig {
+	all := map[string]api.AppliedConfig{}
 	answer, answered := answers.Configs[broker]
 	if answered {
 		for _, d := range answer {
@@ -87,7 +72,7 @@ func OfBroker(img *image.Image, broker int32, answers report.ConfigAnswers) []Ap
 }
 
 // OfTopic returns the configs of a topic. brokers has those that hold its replicas, in ascending order.
-func OfTopic(img *image.Image, topic string, brokers []int32, answers report.ConfigAnswers) []AppliedConfig {
+func OfTopic(img *image.Image, topic string, brokers []int32, answers report.ConfigAnswers) []api.AppliedConfig {
 	all := storedConfigs(img, topic)
 	own := maps.Collect(img.Configs(image.ConfigTopic, topic))
 
@@ -97,7 +82,7 @@ func OfTopic(img *image.Image, topic string, brokers []int32, answers report.Con
 			continue
 		}
 		if len(def.Synonyms) == 0 { // No config of a broker can change its default.
-			all[def.Name] = AppliedConfig{Name: def.Name, Value: newValue(e.Value, e.Source)}
+			all[def.Name] = api.AppliedConfig{Name: def.Name, AppliedValue: newValue(e.Value, e.Source)}
 			continue
 		}
 
@@ -105,11 +90,11 @@ func OfTopic(img *image.Image, topic string, brokers []int32, answers report.Con
 		_, isStoredForAll := all[def.Name]
 		switch {
 		case len(values) > 0:
-			config := AppliedConfig{Name: def.Name, Value: values[0], OtherValues: values[1:]}
-			config.BrokersDisagree = slices.ContainsFunc(values, func(v Value) bool { return !v.sameText(values[0]) })
+			config := api.AppliedConfig{Name: def.Name, AppliedValue: values[0], OtherValues: values[1:]}
+			config.BrokersDisagree = slices.ContainsFunc(values, func(v api.AppliedValue) bool { return !sameText(v, values[0]) })
 			all[def.Name] = config
 		case !isStoredForAll || anyBrokerOverrides(img, def, brokers):
-			all[def.Name] = AppliedConfig{Name: def.Name, Value: newValue(nil, kmsg.ConfigSourceUnknown)}
+			all[def.Name] = api.AppliedConfig{Name: def.Name, AppliedValue: newValue(nil, kmsg.ConfigSourceUnknown)}
 		}
 	}
 	return sortedByName(all)
@@ -129,13 +114,13 @@ func hasKafka44(img *image.Image, answers report.ConfigAnswers) bool {
 }
 
 // storedConfigs returns those configs of a topic that follow from the metadata, as DescribeConfigs shows them.
-func storedConfigs(img *image.Image, topic string) map[string]AppliedConfig {
+func storedConfigs(img *image.Image, topic string) map[string]api.AppliedConfig {
 	noFile := func() (broker int32, properties map[string]string, known bool) { return 0, nil, false }
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}
 	resp := query.DescribeConfigs(&query.Context{Image: img, BrokerProperties: noFile}, req)
 
-	all := map[string]AppliedConfig{}
+	all := map[string]api.AppliedConfig{}
 	for _, d := range resp.(*kmsg.DescribeConfigsResponse).Resources[0].Configs {
 		all[d.Name] = newConfig(d)
 	}
@@ -151,7 +136,7 @@ func anyBrokerOverrides(img *image.Image, def *configs.Def, brokers []int32) boo
 }
 
 // reportedValues returns the different defaults that some brokers have for a topic config, the most common one first.
-func reportedValues(def *configs.Def, brokers []int32, answers report.ConfigAnswers) (values []Value) {
+func reportedValues(def *configs.Def, brokers []int32, answers report.ConfigAnswers) (values []api.AppliedValue) {
 	for _, broker := range brokers {
 		text, source, known := defaultIn(answers.Configs[broker], def)
 		if !known {
@@ -159,14 +144,14 @@ func reportedValues(def *configs.Def, brokers []int32, answers report.ConfigAnsw
 		}
 
 		value := newValue(text, source, broker)
-		i := slices.IndexFunc(values, func(v Value) bool { return v.sameText(value) && v.Source == value.Source })
+		i := slices.IndexFunc(values, func(v api.AppliedValue) bool { return sameText(v, value) && v.Source == value.Source })
 		if i < 0 {
 			values = append(values, value)
 		} else {
 			values[i].Brokers = append(values[i].Brokers, broker)
 		}
 	}
-	slices.SortStableFunc(values, func(a, b Value) int { return cmp.Compare(len(b.Brokers), len(a.Brokers)) })
+	slices.SortStableFunc(values, func(a, b api.AppliedValue) int { return cmp.Compare(len(b.Brokers), len(a.Brokers)) })
 	return values
 }
 

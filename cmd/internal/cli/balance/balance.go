@@ -20,7 +20,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/report"
-	"yakt/httpapi"
+	"yakt/httpapi/api"
 	"yakt/records/text/printed"
 )
 
@@ -126,8 +126,8 @@ func (*Options) Help() string {
 const waitHelp = "The exit code of --wait is 1 if the goals are paused, removed, impossible, or blocked for --timeout."
 
 // request returns a request that sets the limits.
-func (l Limits) request() httpapi.GoalsRequest {
-	request := httpapi.GoalsRequest{DiskLimit: l.DiskLimit, AcceptStalls: &l.AcceptStalls}
+func (l Limits) request() api.GoalsRequest {
+	request := api.GoalsRequest{DiskLimit: l.DiskLimit, AcceptStalls: &l.AcceptStalls}
 	if l.Rate != 0 {
 		request.Rate = new(int64(l.Rate))
 	}
@@ -177,14 +177,14 @@ func (o *Options) run(ctx context.Context, screen io.Writer, goals ...report.Goa
 }
 
 // newRequest returns the request for some goals. It refuses flags that contradict each other.
-func (o *Options) newRequest(goals []report.Goal) (httpapi.GoalsRequest, error) {
+func (o *Options) newRequest(goals []report.Goal) (api.GoalsRequest, error) {
 	wantsPlan := o.Plan != ""
 	stores := o.Yes || o.Undo // --yes consents to a new goal. An undo sets none, so it takes effect at once.
 	if wantsPlan && (stores || o.Wait) {
-		return httpapi.GoalsRequest{}, errors.New("--plan changes nothing, and cannot be combined with --yes, --wait or --undo")
+		return api.GoalsRequest{}, errors.New("--plan changes nothing, and cannot be combined with --yes, --wait or --undo")
 	}
 	if o.Wait && !stores {
-		return httpapi.GoalsRequest{}, errors.New("--wait needs --yes; to follow goals that are stored already, run `yakt goals --wait`")
+		return api.GoalsRequest{}, errors.New("--wait needs --yes; to follow goals that are stored already, run `yakt goals --wait`")
 	}
 
 	request := o.Limits.request()
@@ -206,8 +206,7 @@ const planOnStdout = "-"
 
 // exportPlan writes the moves of a preview to the file of --plan, and returns the result of the command.
 func (o *Options) exportPlan(result *preview) (cli.Result, error) {
-	// The list is never nil, so that a plan without moves has [] instead of null.
-	plan := planFile{Version: 1, Partitions: append([]report.PartitionOrder{}, result.Assignments...)}
+	plan := planFile{api.NewPlanFile(result.Assignments)}
 
 	// Another program reads the plan from standard output, so the preview goes to standard error.
 	if o.Plan == planOnStdout {
@@ -238,10 +237,7 @@ func (r *waitResult) Text(w io.Writer) {
 }
 
 // planFile is the file that Kafka's tool kafka-reassign-partitions reads.
-type planFile struct {
-	Version    int                     `json:"version"`
-	Partitions []report.PartitionOrder `json:"partitions"`
-}
+type planFile struct{ api.ReassignmentsRequest }
 
 // Text writes JSON too, since that is the format of the file.
 func (f planFile) Text(w io.Writer) {

@@ -17,7 +17,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/httpapi"
+	"yakt/httpapi/api"
 	"yakt/records/text/printed"
 )
 
@@ -68,7 +68,7 @@ func (c *SetPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 	if len(set) == 0 {
 		return nil, errors.New("no policy is given; add one, such as repair.after=30m")
 	}
-	return c.send(ctx, &httpapi.PoliciesRequest{Set: set})
+	return c.send(ctx, &api.PoliciesRequest{Set: set})
 }
 
 // parseValues returns the values of arguments such as repair.after=30m, by the name of their policy.
@@ -99,9 +99,9 @@ func (c *ExemptTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 		return nil, errors.New("no topic is given")
 	}
 	if c.Undo {
-		return c.send(ctx, &httpapi.PoliciesRequest{Unexempt: topics})
+		return c.send(ctx, &api.PoliciesRequest{Unexempt: topics})
 	}
-	return c.send(ctx, &httpapi.PoliciesRequest{Exempt: topics})
+	return c.send(ctx, &api.PoliciesRequest{Exempt: topics})
 }
 
 // HoldPolicies keeps the policies from starting moves for some time.
@@ -112,7 +112,7 @@ type HoldPolicies struct {
 
 // Run implements cli.Command.
 func (c *HoldPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	return c.send(ctx, &httpapi.PoliciesRequest{Hold: &c.Time})
+	return c.send(ctx, &api.PoliciesRequest{Hold: &c.Time})
 }
 
 // Protect keeps topics from being deleted.
@@ -129,13 +129,13 @@ func (c *Protect) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		return nil, errors.New("no topic is given")
 	}
 	if c.Undo {
-		return c.send(ctx, &httpapi.PoliciesRequest{Unprotect: topics})
+		return c.send(ctx, &api.PoliciesRequest{Unprotect: topics})
 	}
-	return c.send(ctx, &httpapi.PoliciesRequest{Protect: topics})
+	return c.send(ctx, &api.PoliciesRequest{Protect: topics})
 }
 
 // send makes a change, and returns the policies after it. If change is nil, it only reads them.
-func (f *PolicyFlags) send(ctx context.Context, change *httpapi.PoliciesRequest) (cli.Result, error) {
+func (f *PolicyFlags) send(ctx context.Context, change *api.PoliciesRequest) (cli.Result, error) {
 	cluster, err := f.HTTPClient()
 	if err != nil {
 		return nil, err
@@ -157,12 +157,12 @@ func (f *PolicyFlags) send(ctx context.Context, change *httpapi.PoliciesRequest)
 
 // policies is the response of /v1/policies, and the result of the commands in this file.
 type policies struct {
-	httpapi.PoliciesResponse
+	api.Policies
 
 	// onlyTopics says that the command concerns only protected topics, so the text leaves out the other policies.
 	onlyTopics bool
 	// change is the request, if the command has changed something.
-	change httpapi.PoliciesRequest
+	change api.PoliciesRequest
 }
 
 // policyMeanings has the explanation that is printed beside each policy.

@@ -12,7 +12,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/controller/report"
-	"yakt/httpapi"
+	"yakt/httpapi/api"
 	"yakt/records/text/escape"
 	"yakt/records/text/printed"
 	"yakt/records/text/shell"
@@ -163,7 +163,7 @@ func (p *preview) printHowToStore(w io.Writer) {
 
 // progress is the response of GET /v1/goals.
 type progress struct {
-	httpapi.GoalsResponse
+	api.GoalProgress
 
 	// uneven says what a rebalance that has ended could not change. Only --wait sets it.
 	uneven string

@@ -10,7 +10,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/controller/report"
-	"yakt/httpapi"
+	"yakt/httpapi/api"
 	"yakt/records/text/printed"
 )
 
@@ -47,7 +47,7 @@ func (c *TryPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 	}
 
 	result := new(trial)
-	if err := cluster.Change(ctx, "POST", trialPath, httpapi.TrialRequest{Set: set, Dead: c.Dead}, result); err != nil {
+	if err := cluster.Change(ctx, "POST", trialPath, api.TrialRequest{Set: set, Dead: c.Dead}, result); err != nil {
 		return nil, err
 	}
 	return result, nil

@@ -21,7 +21,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/report"
-	"yakt/httpapi"
+	"yakt/httpapi/api"
 	"yakt/records/text/escape"
 	"yakt/wire/minrate"
 )
@@ -158,7 +158,7 @@ func (p *progress) isStored(goal report.Goal) bool {
 // checkNoWorkLeft returns the preview of a goal that is no longer stored. It fails if the goal would still mean work.
 func checkNoWorkLeft(ctx context.Context, cluster *client.Client, goal report.Goal) (report.Preview, error) {
 	var remaining report.Preview
-	request := httpapi.GoalsRequest{Add: []report.Goal{goal}} // Without Store, the request changes nothing.
+	request := api.GoalsRequest{Add: []report.Goal{goal}} // Without Store, the request changes nothing.
 	err := cluster.Change(ctx, "POST", goalsPath, request, &remaining)
 
 	problem, _ := errors.AsType[*client.Problem](err)

@@ -16,7 +16,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/image"
-	"yakt/httpapi"
+	"yakt/httpapi/api"
 	"yakt/records/text/escape"
 	"yakt/records/text/shell"
 )
@@ -86,14 +86,14 @@ func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 // electWithRetries requests the elections, and repeats that while the controller expects more of them to succeed soon.
 // The result has the successes of all attempts, and the failures of the last one.
 func (c *Elect) electWithRetries(ctx context.Context, screen io.Writer) (*elections, error) {
-	request := httpapi.ElectionsRequest{
+	request := api.ElectionsRequest{
 		Topic:      c.Topic,
 		Partition:  c.Partition,
 		Unclean:    &c.Unclean,
 		AcceptLoss: &c.Yes,
 		Broker:     c.Broker,
 	}
-	// An older controller refuses these fields.
+	// The previous release refuses these fields.
 	if c.Restored || c.IncludeEmpty {
 		request.Restored, request.IncludeEmpty = &c.Restored, &c.IncludeEmpty
 	}
@@ -155,7 +155,7 @@ func sendChange(ctx context.Context, flags client.Flags, method, path string, bo
 
 // elections is the response of POST /v1/elections, and the result of Elect.
 type elections struct {
-	httpapi.ElectionsResponse
+	api.Elections
 
 	// unclean says that the operator has asked for unclean elections.
 	unclean bool

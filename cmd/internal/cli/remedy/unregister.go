@@ -7,7 +7,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/httpapi"
+	"yakt/httpapi/api"
 )
 
 // Unregister is `yakt unregister`, which removes the registration of a broker that will not return. The command only
@@ -35,7 +35,7 @@ func (c *Unregister) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 
 // unregistered is the controller's response, and the result of Unregister.
 type unregistered struct {
-	httpapi.RetiredBrokerResponse
+	api.RetiredBroker
 }
 
 func (u unregistered) Text(w io.Writer) {

@@ -9,6 +9,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
+	"yakt/httpapi/api"
 )
 
 // CheckAccess asks the controller's authorizer about one request. Its flags are lists, so that a repetition is refused:
@@ -49,7 +50,7 @@ func (c *CheckAccess) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 		return nil, errors.New("a check takes one principal, host, operation and resource; run the command once for each")
 	}
 	request := requests[0]
-	if request.Type == "" {
+	if request.ResourceType == "" {
 		return nil, errNoResource
 	}
 	request.PermissionType = ""
@@ -59,20 +60,14 @@ func (c *CheckAccess) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 		return nil, err
 	}
 	var decision accessDecision
-	if err := read(ctx, cluster, withQuery(aclsPath+"/check", request.query()), &decision); err != nil {
+	if err := read(ctx, cluster, withQuery(aclsPath+"/check", filterQuery(request)), &decision); err != nil {
 		return nil, err
 	}
 	return decision, nil
 }
 
 // accessDecision is the result of CheckAccess.
-type accessDecision struct{ object[accessDecisionFields] }
-
-type accessDecisionFields struct {
-	Allowed     bool
-	Explanation string
-	Notes       []string
-}
+type accessDecision struct{ object[api.AccessCheck] }
 
 func (d accessDecision) Text(w io.Writer) {
 	verdict := "Denied"

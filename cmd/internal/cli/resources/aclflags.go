@@ -11,6 +11,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/controller/access"
+	"yakt/httpapi/api"
 )
 
 // ACLFlags are the flags that all commands for ACLs share. No flag lets kong split its value, because kong would drop an
@@ -51,7 +52,7 @@ var (
 
 // combinations returns each combination of the flags, and of some principals without a permission type. A field is empty
 // if no flag gives it.
-func (f ACLFlags) combinations(patternType string, principals []string) ([]acl, error) {
+func (f ACLFlags) combinations(patternType string, principals []string) ([]api.ACLBinding, error) {
 	if err := f.checkNoneEmpty(principals); err != nil {
 		return nil, err
 	}
@@ -60,15 +61,15 @@ func (f ACLFlags) combinations(patternType string, principals []string) ([]acl, 
 		return nil, err
 	}
 
-	var all []acl
+	var all []api.ACLBinding
 	for _, resource := range orAny(f.resources(strings.ToUpper(patternType))) {
-		operations, err := f.operationsOn(resource.Type)
+		operations, err := f.operationsOn(resource.ResourceType)
 		if err != nil {
 			return nil, err
 		}
 		for _, entry := range orAny(selected) {
-			entry.pattern = resource
-			if resource.Type == "" {
+			entry.ResourceType, entry.ResourceName, entry.PatternType = resource.ResourceType, resource.ResourceName, resource.PatternType
+			if resource.ResourceType == "" {
 				entry.PatternType = strings.ToUpper(patternType)
 			}
 			for _, entry.Operation = range orAny(operations) {
@@ -93,9 +94,9 @@ func (f ACLFlags) checkNoneEmpty(principals []string) error {
 // selectedSubjects returns the principals of the flags, each with its hosts and its permission type.
 //
 // A host only ever narrows the principals. As an alternative to them, it would make a deletion hit other users' ACLs.
-func (f ACLFlags) selectedSubjects(ofEitherType []string) ([]acl, error) {
+func (f ACLFlags) selectedSubjects(ofEitherType []string) ([]api.ACLBinding, error) {
 	namesPrincipal := len(f.AllowPrincipal)+len(f.DenyPrincipal)+len(ofEitherType) > 0
-	ofType := func(permissionType string, principals, hosts []string) ([]acl, error) {
+	ofType := func(permissionType string, principals, hosts []string) ([]api.ACLBinding, error) {
 		if len(hosts) == 0 {
 			return subjects(permissionType, principals, nil)
 		}
@@ -116,19 +117,19 @@ func (f ACLFlags) selectedSubjects(ofEitherType []string) ([]acl, error) {
 }
 
 // subjects returns each combination of some principals and hosts, or nil if there are neither.
-func subjects(permissionType string, principals, hosts []string) ([]acl, error) {
+func subjects(permissionType string, principals, hosts []string) ([]api.ACLBinding, error) {
 	if len(principals)+len(hosts) == 0 {
 		return nil, nil
 	}
 
-	var all []acl
+	var all []api.ACLBinding
 	for _, name := range orAny(principals) {
 		principal, err := parsePrincipal(name)
 		if err != nil {
 			return nil, err
 		}
 		for _, host := range orAny(cli.Entries(hosts...)) {
-			all = append(all, acl{Principal: principal, Host: host, PermissionType: permissionType})
+			all = append(all, api.ACLBinding{Principal: principal, Host: host, PermissionType: permissionType})
 		}
 	}
 	return all, nil
@@ -148,13 +149,13 @@ func parsePrincipal(name string) (string, error) {
 	return "User:" + name, nil
 }
 
-// resources returns the patterns that the flags name. The cluster comes last, because a change of its ACLs can take away
-// the caller's permission for further changes.
-func (f ACLFlags) resources(patternType string) []pattern {
-	var all []pattern
+// resources returns an ACL with only its resource for each that the flags name. The cluster comes last, because a change of
+// its ACLs can take away the caller's permission for further changes.
+func (f ACLFlags) resources(patternType string) []api.ACLBinding {
+	var all []api.ACLBinding
 	add := func(t access.ResourceType, names []string) {
 		for _, name := range names {
-			all = append(all, pattern{Type: t.String(), Name: name, PatternType: patternType})
+			all = append(all, api.ACLBinding{ResourceType: t.String(), ResourceName: name, PatternType: patternType})
 		}
 	}
 	add(access.TopicType, cli.Entries(f.Topic...)) // Only a topic cannot have a comma in its name.

@@ -19,6 +19,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/access"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -33,39 +34,20 @@ type ACLs struct {
 	Check  CheckAccess `cmd:"" help:"Say whether a principal may do an operation on a resource, and which ACL or setting decides."`
 }
 
-// pattern is the part of an ACL that names its resources.
-type pattern struct {
-	Type        string `json:"resourceType"`
-	Name        string `json:"resourceName"`
-	PatternType string `json:"patternType"`
-}
-
-// acl is an entry of GET /v1/acls, and the body of a POST. As a filter, its empty fields match everything.
-type acl struct {
-	pattern
-	Principal      string `json:"principal"`
-	Host           string `json:"host"`
-	Operation      string `json:"operation"`
-	PermissionType string `json:"permissionType"`
-}
-
-// String describes the ACL in a sentence.
-func (a acl) String() string { return risks.DescribeACL(a.record()) }
-
-// record returns the ACL with Kafka's numbers, and without an id.
-func (a acl) record() *records.AccessControlEntry {
+// describeACL puts an ACL into words.
+func describeACL(a api.ACLBinding) string {
 	// A name that only a later Kafka has becomes UNKNOWN.
 	patternType, _ := kmsg.ParseACLResourcePatternType(a.PatternType)
 	permissionType, _ := kmsg.ParseACLPermissionType(a.PermissionType)
-	return &records.AccessControlEntry{
-		ResourceType:   enumNumber(access.TopicType, a.Type),
-		ResourceName:   a.Name,
+	return risks.DescribeACL(&records.AccessControlEntry{
+		ResourceType:   enumNumber(access.TopicType, a.ResourceType),
+		ResourceName:   a.ResourceName,
 		PatternType:    int8(patternType),
 		Principal:      a.Principal,
 		Host:           a.Host,
 		Operation:      enumNumber(access.All, a.Operation),
 		PermissionType: int8(permissionType),
-	}
+	})
 }
 
 // enumNumber returns the number of an operation or a type of resources, given the first value of its enumeration.
@@ -83,10 +65,10 @@ func enumNumber[E interface {
 	return int8(number)
 }
 
-// query returns the parameters of a filter.
-func (a acl) query() url.Values {
+// filterQuery returns the parameters of a filter, which is an ACL whose empty fields match everything.
+func filterQuery(a api.ACLBinding) url.Values {
 	parameters := url.Values{
-		"resourceType": {a.Type}, "resourceName": {a.Name}, "patternType": {a.PatternType},
+		"resourceType": {a.ResourceType}, "resourceName": {a.ResourceName}, "patternType": {a.PatternType},
 		"principal": {a.Principal}, "host": {a.Host}, "operation": {a.Operation}, "permissionType": {a.PermissionType},
 	}
 	maps.DeleteFunc(parameters, func(_ string, values []string) bool { return values[0] == "" })
@@ -94,13 +76,13 @@ func (a acl) query() url.Values {
 }
 
 // readACLs returns the ACLs that match any of some filters, each once. There must be at least one filter.
-func readACLs(ctx context.Context, cluster *client.Client, filters []acl) (list[acl], error) {
-	all := list[acl]{name: "acls", entries: []object[acl]{}, servers: cluster.Servers}
-	seen := map[acl]bool{}
+func readACLs(ctx context.Context, cluster *client.Client, filters []api.ACLBinding) (list[api.ACLBinding], error) {
+	all := list[api.ACLBinding]{name: "acls", entries: []object[api.ACLBinding]{}, servers: cluster.Servers}
+	seen := map[api.ACLBinding]bool{}
 	for _, filter := range filters {
-		matches, err := readList[acl](ctx, cluster, aclsPath, all.name, filter.query())
+		matches, err := readList[api.ACLBinding](ctx, cluster, aclsPath, all.name, filterQuery(filter))
 		if err != nil {
-			return list[acl]{}, err
+			return list[api.ACLBinding]{}, err
 		}
 		for _, entry := range matches.entries {
 			if !seen[entry.fields] {
@@ -119,7 +101,7 @@ type ACLFilter struct {
 	ResourcePatternType string   `aliases:"pattern-type" default:"any" placeholder:"any|literal|prefixed|match" help:"Select ACLs with exactly this name (literal), prefix (prefixed) or either (any, the default), or all that apply to the resource (match)."`
 }
 
-func (f ACLFilter) filters() ([]acl, error) {
+func (f ACLFilter) filters() ([]api.ACLBinding, error) {
 	if err := checkPatternType(f.ResourcePatternType, "any", "literal", "prefixed", "match"); err != nil {
 		return nil, err
 	}
@@ -155,20 +137,20 @@ func (c *ListACLs) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	namesResource := slices.ContainsFunc(filters, func(f acl) bool { return f.Name != "" })
+	namesResource := slices.ContainsFunc(filters, func(f api.ACLBinding) bool { return f.ResourceName != "" })
 	return aclList{list: matches, byExactName: namesResource && !strings.EqualFold(c.ResourcePatternType, "match")}, nil
 }
 
 // aclList is the result of ListACLs.
 type aclList struct {
-	list[acl]
+	list[api.ACLBinding]
 	// byExactName says that the list lacks the ACLs that apply to its resources by a prefix or a wildcard.
 	byExactName bool
 }
 
 func (l aclList) Text(w io.Writer) {
-	l.printTable(w, "ACLs", "PRINCIPAL\tHOST\tRESOURCE-TYPE\tRESOURCE-NAME\tPATTERN-TYPE\tOPERATION\tPERMISSION", func(a acl) []any {
-		return []any{a.Principal, a.Host, a.Type, a.Name, a.PatternType, a.Operation, a.PermissionType}
+	l.printTable(w, "ACLs", "PRINCIPAL\tHOST\tRESOURCE-TYPE\tRESOURCE-NAME\tPATTERN-TYPE\tOPERATION\tPERMISSION", func(a api.ACLBinding) []any {
+		return []any{a.Principal, a.Host, a.ResourceType, a.ResourceName, a.PatternType, a.Operation, a.PermissionType}
 	})
 	if len(l.entries) == 0 && l.byExactName {
 		cli.Line(w, "To include the ACLs that apply by a prefix or a wildcard, use --pattern-type match.")
@@ -202,31 +184,42 @@ func (c *CreateACLs) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		return nil, err
 	}
 
-	var applicable []acl
+	var applicable []api.ACLBinding
 	for _, a := range wanted {
-		applicable = append(applicable, acl{pattern: pattern{Type: a.Type, Name: a.Name, PatternType: "MATCH"}})
+		applicable = append(applicable, api.ACLBinding{ResourceType: a.ResourceType, ResourceName: a.ResourceName, PatternType: "MATCH"})
 	}
 	stored, err := readACLs(ctx, cluster, distinct(applicable))
 	if err != nil {
 		return nil, err
 	}
 	existing := stored.fields()
-	missing := slices.DeleteFunc(wanted, func(a acl) bool { return slices.Contains(existing, a) })
+	missing := slices.DeleteFunc(wanted, func(a api.ACLBinding) bool { return slices.Contains(existing, a) })
 
 	if len(missing) == 0 {
 		return c.unchanged(nil), nil
 	}
 
 	// After the first of several requests, the caller or the brokers could be locked out.
-	ch := requestChange(ctx, cluster, "POST", aclsPath+"/batch", map[string]any{"acls": missing})
+	ch := requestChange(ctx, cluster, "POST", aclsPath+"/batch", creationOf(missing))
 	ch.actions = describeACLs("create", missing)
 	return c.carryOut(ch)
+}
+
+// creationOf returns the body of the request that creates some ACLs.
+func creationOf(acls []api.ACLBinding) (body api.CreateACLsRequest) {
+	for _, a := range acls {
+		body.ACLs = append(body.ACLs, api.CreateACLRequest{
+			ResourceType: a.ResourceType, ResourceName: a.ResourceName, PatternType: &a.PatternType,
+			Principal: a.Principal, Host: &a.Host, Operation: a.Operation, PermissionType: a.PermissionType,
+		})
+	}
+	return body
 }
 
 var errNoResource = errors.New("no resource is given; add a flag such as --topic, --group or --cluster")
 
 // wanted returns the ACLs that the flags stand for.
-func (c *CreateACLs) wanted() ([]acl, error) {
+func (c *CreateACLs) wanted() ([]api.ACLBinding, error) {
 	if err := checkPatternType(c.ResourcePatternType, "literal", "prefixed"); err != nil {
 		return nil, err
 	}
@@ -241,7 +234,7 @@ func (c *CreateACLs) wanted() ([]acl, error) {
 			return nil, fmt.Errorf("--%s-host needs --%[1]s-principal", strings.ToLower(a.PermissionType))
 		case a.Principal == "":
 			return nil, errors.New("no principal is given; add --allow-principal or --deny-principal")
-		case a.Type == "":
+		case a.ResourceType == "":
 			return nil, errNoResource
 		case a.Operation == "":
 			return nil, errors.New("no operation is given; add --operation, --producer or --consumer")
@@ -252,10 +245,10 @@ func (c *CreateACLs) wanted() ([]acl, error) {
 	return distinct(all), nil
 }
 
-func describeACLs(verb string, acls []acl) []string {
+func describeACLs(verb string, acls []api.ACLBinding) []string {
 	var actions []string
 	for _, a := range acls {
-		actions = append(actions, fmt.Sprintf("%s the ACL %s", verb, a))
+		actions = append(actions, fmt.Sprintf("%s the ACL %s", verb, describeACL(a)))
 	}
 	return actions
 }
@@ -279,7 +272,7 @@ func (c *DeleteACLs) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(filters, func(f acl) bool { return f.Principal == "" && f.Name == "" }) {
+	if slices.ContainsFunc(filters, func(f api.ACLBinding) bool { return f.Principal == "" && f.ResourceName == "" }) {
 		return nil, errors.New("these flags could match all ACLs; name a principal or a resource")
 	}
 	cluster, err := clientForChange(c.Flags)
@@ -306,12 +299,12 @@ const (
 
 // aclDeletion returns the change that deletes the matches of some filters. It is one request, unless it is too large for that.
 // After the first of several, the caller could be locked out.
-func aclDeletion(ctx context.Context, cluster *client.Client, filters, matches []acl) change {
+func aclDeletion(ctx context.Context, cluster *client.Client, filters, matches []api.ACLBinding) change {
 	var queries []string
 	for _, filter := range filters {
-		queries = append(queries, filter.query().Encode())
+		queries = append(queries, filterQuery(filter).Encode())
 	}
-	ch := requestChange(ctx, cluster, "DELETE", aclsPath, map[string]any{"filters": queries})
+	ch := requestChange(ctx, cluster, "DELETE", aclsPath, api.DeleteACLsRequest{Filters: queries})
 	ch.actions = describeACLs("delete", matches)
 
 	isTooLarge := len(matches) > maxDeletedACLs || len(strings.Join(queries, "")) > maxACLFilterBytes
@@ -323,26 +316,26 @@ func aclDeletion(ctx context.Context, cluster *client.Client, filters, matches [
 }
 
 // previewEachFilter returns the risks that the controller finds for each filter by itself.
-func previewEachFilter(ctx context.Context, cluster *client.Client, filters []acl) (response, error) {
+func previewEachFilter(ctx context.Context, cluster *client.Client, filters []api.ACLBinding) (response, error) {
 	found := []risks.Risk{risks.Unchecked("the joint effect of the filters", "the deletion needs several requests")}
 	for _, filter := range filters {
 		var judgement responseFields
-		if err := validateOnly(ctx, cluster, "DELETE", withQuery(aclsPath, filter.query()), nil, &judgement); err != nil {
+		if err := validateOnly(ctx, cluster, "DELETE", withQuery(aclsPath, filterQuery(filter)), nil, &judgement); err != nil {
 			return response{}, err
 		}
 		found = append(found, judgement.Risks...)
 	}
-	return response{fields: responseFields{Risks: risks.Distinct(found)}}, nil
+	return previewWith(found), nil
 }
 
 // deleteACLs deletes the matches of one filter after the other, and stops at the first failure.
-func deleteACLs(ctx context.Context, cluster *client.Client, filters []acl) (response, error) {
-	deleted := []acl{}
+func deleteACLs(ctx context.Context, cluster *client.Client, filters []api.ACLBinding) (response, error) {
+	deleted := []api.ACLBinding{}
 	for _, filter := range filters {
-		var r struct{ Deleted []acl }
-		if err := cluster.ChangeOnce(ctx, "DELETE", withQuery(aclsPath, filter.query()), nil, &r); err != nil {
+		var r api.DeletedACLs
+		if err := cluster.ChangeOnce(ctx, "DELETE", withQuery(aclsPath, filterQuery(filter)), nil, &r); err != nil {
 			for _, a := range deleted {
-				err = fmt.Errorf("%w\ndeleted before that failure: %s", err, a)
+				err = fmt.Errorf("%w\ndeleted before that failure: %s", err, describeACL(a))
 			}
 			return response{}, err
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"yakt/cmd/internal/cmdtest"
+	"yakt/httpapi/api"
 )
 
 func newClusterWithAuthorizer(t *testing.T) *cluster {
@@ -16,7 +17,7 @@ func newClusterWithAuthorizer(t *testing.T) *cluster {
 
 func (c *cluster) wantACLs(filter string, n int) {
 	c.t.Helper()
-	var listed struct{ ACLs []acl }
+	var listed struct{ ACLs []api.ACLBinding }
 	if c.decode("acls list "+filter, &listed); len(listed.ACLs) != n {
 		c.t.Fatalf("%q: want %d ACLs, got %v", filter, n, listed.ACLs)
 	}

@@ -13,6 +13,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 )
 
 const clusterConfigsPath = "/v1/cluster/configs"
@@ -32,9 +33,6 @@ func ownerOfConfigs(id *int32) string {
 	}
 	return fmt.Sprintf("broker %d", *id)
 }
-
-// storedConfigs is the response to a GET of those paths.
-type storedConfigs struct{ Configs map[string]string }
 
 // ShowBrokerConfigs shows dynamic configs.
 type ShowBrokerConfigs struct {
@@ -58,7 +56,7 @@ func (c *ShowBrokerConfigs) Run(ctx context.Context, _ io.Writer) (cli.Result, e
 
 // configList is the result of ShowBrokerConfigs.
 type configList struct {
-	object[storedConfigs]
+	object[api.DynamicConfigs]
 	owner string
 }
 
@@ -111,11 +109,11 @@ func (c *AlterBrokers) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 		return nil, err
 	}
 
-	var stored storedConfigs
+	var stored api.DynamicConfigs
 	if err := read(ctx, cluster, pathOfConfigs(c.ID), &stored); err != nil {
 		return nil, err
 	}
-	ch := requestChange(ctx, cluster, "PATCH", pathOfConfigs(c.ID), map[string]any{"configs": edits})
+	ch := requestChange(ctx, cluster, "PATCH", pathOfConfigs(c.ID), api.PatchConfigsRequest{Configs: anyValues(edits)})
 	ch.actions = edits.actions(image.ConfigBroker, ownerOfConfigs(c.ID), stored.Configs)
 	return c.carryOut(ch)
 }

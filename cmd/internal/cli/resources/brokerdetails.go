@@ -9,6 +9,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
+	"yakt/httpapi/api"
 )
 
 // importantBrokerConfigs are shown even if they have their defaults.
@@ -45,17 +46,9 @@ func (c *DescribeBroker) Run(ctx context.Context, screen io.Writer) (cli.Result,
 	return result, nil
 }
 
-// brokerDetails is the response of GET /v1/brokers/{id}.
-type brokerDetails struct {
-	broker
-	sizesOrigin
-	effectiveConfigs
-	BrokerEpoch int64
-}
-
 // brokerDescription is the result of DescribeBroker.
 type brokerDescription struct {
-	object[brokerDetails]
+	object[api.BrokerDetail]
 	omitted    omissions
 	allConfigs bool
 }
@@ -66,20 +59,20 @@ func (d brokerDescription) Text(w io.Writer) {
 
 	cli.Line(table, "SUMMARY")
 	printRow(table, "ID", b.BrokerID)
-	printRow(table, "STATE", b.stateCell())
-	printRow(table, "MAINTENANCE", b.maintenance())
+	printRow(table, "STATE", stateCell(b.BrokerSummary))
+	printRow(table, "MAINTENANCE", maintenanceCell(b.BrokerSummary))
 	printRow(table, "EPOCH", b.BrokerEpoch)
-	printRow(table, "RACK", b.Rack)
+	printRow(table, "RACK", rackCell(b.BrokerSummary))
 	printRow(table, "REPLICAS", b.NumReplicas)
 	printRow(table, "LEADERS", b.NumLeaders)
-	printRow(table, "LISTENERS", b.listeners())
+	printRow(table, "LISTENERS", listenersCell(b.BrokerSummary))
 	if d.omitted.sizes == "" {
 		printRow(table, "DISK", bytesCell(b.DiskBytes))
-		b.sizesOrigin.print(table)
+		printSizesOrigin(table, b.SizesOrigin)
 	} else {
 		cli.Line(table, "Sizes are not shown: %s.", d.omitted.sizes)
 	}
 
-	b.effectiveConfigs.print(table, importantBrokerConfigs, d.allConfigs, d.omitted.configs)
+	printEffectiveConfigs(table, b.AppliedConfigs, importantBrokerConfigs, d.allConfigs, d.omitted.configs)
 	table.Flush()
 }

@@ -9,6 +9,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
+	"yakt/httpapi/api"
 )
 
 // ResumeQueries ends the suspension of the controller's queries to a broker.
@@ -38,11 +39,8 @@ func (c *ResumeQueries) Run(ctx context.Context, _ io.Writer) (cli.Result, error
 	return result, nil
 }
 
-// resumedQueries is the controller's response, and the result of ResumeQueries.
-type resumedQueries struct {
-	BrokerID int32 `json:"brokerId"`
-	Offset   int64 `json:"offset"`
-}
+// resumedQueries is the result of ResumeQueries.
+type resumedQueries struct{ api.ResumedQueries }
 
 func (r resumedQueries) Text(w io.Writer) {
 	fmt.Fprintf(w, "The queries to broker %d are not suspended now. Check `yakt status` in a minute, in case a disk still hangs.\n", r.BrokerID)

@@ -3,6 +3,7 @@ package resources
 // This file has `yakt brokers`.
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -14,6 +15,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/report"
+	"yakt/httpapi/api"
 	"yakt/httpapi/health"
 )
 
@@ -47,13 +49,13 @@ func (c *ListBrokers) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 	if err != nil {
 		return nil, err
 	}
-	brokers, err := readSizedList[broker](ctx, cluster, "/v1/brokers", "brokers", url.Values{}, c.Sizes)
+	brokers, err := readSizedList[api.BrokerSummary](ctx, cluster, "/v1/brokers", "brokers", url.Values{}, c.Sizes)
 	if err != nil {
 		return nil, err
 	}
 
 	result := brokerList{sizedList: brokers}
-	if slices.ContainsFunc(brokers.fields(), func(b broker) bool { return b.State == "fenced" }) {
+	if slices.ContainsFunc(brokers.fields(), func(b api.BrokerSummary) bool { return b.State == "fenced" }) {
 		result.starting = startingBrokers(ctx, cluster)
 	}
 	return result, nil
@@ -74,27 +76,9 @@ func startingBrokers(ctx context.Context, cluster *client.Client) map[int32]bool
 	return starting
 }
 
-// broker is an entry of GET /v1/brokers.
-type broker struct {
-	BrokerID    int32
-	State       string
-	Dummy       bool
-	Rack        string
-	NumReplicas int
-	NumLeaders  int
-	Endpoints   []struct {
-		Name string
-		Host string
-		Port int
-	}
-	DrainingBy []string
-	DemotedBy  []string
-	DiskBytes  *int64
-}
-
 // brokerList is the result of ListBrokers.
 type brokerList struct {
-	sizedList[broker]
+	sizedList[api.BrokerSummary]
 	// starting has the brokers that the table shows as starting. The JSON keeps the state of their registration.
 	starting map[int32]bool
 }
@@ -105,11 +89,11 @@ func (l brokerList) Text(w io.Writer) {
 		header += "\tDISK"
 	}
 
-	l.printTable(w, "brokers", header, func(b broker) []any {
+	l.printTable(w, "brokers", header, func(b api.BrokerSummary) []any {
 		if l.starting[b.BrokerID] {
 			b.State = "starting"
 		}
-		cells := []any{b.BrokerID, b.stateCell(), b.Rack, b.NumReplicas, b.NumLeaders, b.listeners(), b.maintenance()}
+		cells := []any{b.BrokerID, stateCell(b), rackCell(b), b.NumReplicas, b.NumLeaders, listenersCell(b), maintenanceCell(b)}
 		if l.origin != nil {
 			cells = append(cells, bytesCell(b.DiskBytes))
 		}
@@ -119,15 +103,18 @@ func (l brokerList) Text(w io.Writer) {
 }
 
 // stateCell returns a cell such as fenced or active(dummy).
-func (b broker) stateCell() string {
+func stateCell(b api.BrokerSummary) string {
 	if b.Dummy {
 		return b.State + "(dummy)"
 	}
 	return b.State
 }
 
-// maintenance returns a cell such as draining,demoted(demote.after). It is empty if the broker is neither.
-func (b broker) maintenance() string {
+// rackCell is empty for a broker without a rack.
+func rackCell(b api.BrokerSummary) string { return *cmp.Or(b.Rack, new("")) }
+
+// maintenanceCell returns a cell such as draining,demoted(demote.after). It is empty if the broker is neither.
+func maintenanceCell(b api.BrokerSummary) string {
 	var words []string
 	add := func(word string, authors []string) {
 		for _, author := range authors {
@@ -147,11 +134,11 @@ func (b broker) maintenance() string {
 	return strings.Join(words, ",")
 }
 
-// listeners returns the broker's listeners in the form of advertised.listeners.
-func (b broker) listeners() string {
+// listenersCell returns the broker's listeners in the form of advertised.listeners.
+func listenersCell(b api.BrokerSummary) string {
 	var listeners []string
 	for _, e := range b.Endpoints {
-		listeners = append(listeners, e.Name+"://"+net.JoinHostPort(e.Host, strconv.Itoa(e.Port)))
+		listeners = append(listeners, e.Name+"://"+net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
 	}
 	return orDash(strings.Join(listeners, ","))
 }

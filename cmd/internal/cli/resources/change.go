@@ -13,6 +13,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 )
 
@@ -62,11 +63,17 @@ type change struct {
 // response is the controller's response to a change.
 type response = object[responseFields]
 
+// responseFields has what the responses to all changes share.
 type responseFields struct {
 	// Warnings say why a stored change has no effect.
 	Warnings []string
-	// Risks is only in the response to a validation.
-	Risks []risks.Risk
+	api.Validation
+}
+
+// previewWith returns the preview of a change that consists of several requests, given the risks of all.
+func previewWith(found []risks.Risk) (preview response) {
+	preview.fields.Risks = risks.Distinct(found)
+	return preview
 }
 
 // send sends a request that must not be applied twice, and returns its response.

@@ -19,7 +19,7 @@ type ConfigFlags struct {
 	Delete []string `short:"d" aliases:"delete-config" sep:"none" placeholder:"KEY" help:"A config to remove, so that its default applies. Can be repeated."`
 }
 
-// configEdits has the new value of each config by name, or nil to remove it. That is also its JSON in a PATCH.
+// configEdits has the new value of each config by name, or nil to remove it.
 type configEdits map[string]*string
 
 // parseConfigs is parseKeyValues for the configs of a kind, such as image.ConfigTopic. It converts values with a unit.

@@ -17,6 +17,7 @@ import (
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/access"
+	"yakt/httpapi/api"
 	"yakt/integration/harness/testenv"
 	"yakt/integration/harness/tier"
 )
@@ -223,7 +224,7 @@ func contradiction(preview string, changed rule, stored []rule, before, after ma
 // compareCheck expects `acls check` to predict an attempt, and also whether a deletion by name works.
 func (c *cluster) compareCheck(a attempt, succeeds bool, stored []rule) {
 	out := c.wantRows(fmt.Sprintf("acls check --json --principal %s --host %s --operation %s %s", a.user, a.host, a.operation, a.resource))
-	var answer accessDecisionFields
+	var answer api.AccessCheck
 	if err := json.Unmarshal([]byte(out), &answer); err != nil || answer.Allowed != succeeds {
 		c.t.Fatalf("with the ACLs %v, the success of %v is %t, but the check says %s", stored, a, succeeds, out)
 	}
@@ -251,8 +252,8 @@ func TestCheckAndListNameTheWaysAroundAnACL(t *testing.T) {
 
 	// The web page shows these notes below the ACLs of a topic.
 	var listed struct{ Notes []string }
-	api, _ := client.Flags{Server: c.addr, Timeout: time.Minute}.HTTPClient()
-	err := read(t.Context(), api, aclsPath+"?resourceType=TOPIC&resourceName=orders&patternType=MATCH", &listed)
+	cluster, _ := client.Flags{Server: c.addr, Timeout: time.Minute}.HTTPClient()
+	err := read(t.Context(), cluster, aclsPath+"?resourceType=TOPIC&resourceName=orders&patternType=MATCH", &listed)
 	if err != nil || !slices.Equal(listed.Notes, []string{bypass}) {
 		t.Errorf("the list has the notes %q: %v", listed.Notes, err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
+	"yakt/httpapi/api"
 	"yakt/records"
 )
 
@@ -23,17 +24,11 @@ type Features struct {
 	Set  SetFeatures  `cmd:"" help:"Raise or lower feature levels."`
 }
 
-// feature is an entry of GET /v1/features.
-type feature struct {
-	Name, Release             string
-	Level, MinLevel, MaxLevel int16
-}
-
 // readFeatures returns all features. They fit on one page, so the route has no parameters for paging.
-func readFeatures(ctx context.Context, cluster *client.Client) (list[feature], error) {
-	var page struct{ Features []object[feature] }
+func readFeatures(ctx context.Context, cluster *client.Client) (list[api.FeatureLevel], error) {
+	var page struct{ Features []object[api.FeatureLevel] }
 	err := read(ctx, cluster, featuresPath, &page)
-	return list[feature]{name: "features", entries: page.Features, servers: cluster.Servers}, err
+	return list[api.FeatureLevel]{name: "features", entries: page.Features, servers: cluster.Servers}, err
 }
 
 // ListFeatures lists the features with their levels.
@@ -56,10 +51,10 @@ func (c *ListFeatures) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 }
 
 // featureList is the result of ListFeatures.
-type featureList struct{ list[feature] }
+type featureList struct{ list[api.FeatureLevel] }
 
 func (l featureList) Text(w io.Writer) {
-	l.printTable(w, "features", "FEATURE\tLEVEL\tRELEASE\tMIN\tMAX", func(f feature) []any {
+	l.printTable(w, "features", "FEATURE\tLEVEL\tRELEASE\tMIN\tMAX", func(f api.FeatureLevel) []any {
 		return []any{f.Name, f.Level, f.Release, f.MinLevel, f.MaxLevel}
 	})
 }
@@ -103,8 +98,8 @@ func (c *SetFeatures) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 	maps.Copy(wanted, given)
 
 	// Only the shown changes are sent. A downgrade is allowed only if one is shown, in case a level has risen meanwhile.
-	changed := map[string]int16{}
-	body := map[string]any{"features": changed}
+	changed := api.RequestedLevels{}
+	body := &api.PatchFeaturesRequest{Features: changed}
 	ch := requestChange(ctx, cluster, "PATCH", featuresPath, body)
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		from, isKnown := present[name]
@@ -118,7 +113,7 @@ func (c *SetFeatures) Run(ctx context.Context, _ io.Writer) (cli.Result, error) 
 		case to < from && !c.Downgrade:
 			return nil, fmt.Errorf("%s is %s, so %s is a downgrade; add --downgrade", name, levelText(name, from), levelText(name, to))
 		case to < from:
-			body["allowDowngrade"] = true
+			body.AllowDowngrade = new(true)
 			verb = "lower"
 		}
 

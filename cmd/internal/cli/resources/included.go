@@ -14,6 +14,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
+	"yakt/httpapi/api"
 	"yakt/records/text/printed"
 )
 
@@ -60,30 +61,18 @@ func (o omissions) warn(screen io.Writer) {
 	}
 }
 
-// sizes has the size of a topic, a partition or a broker. A nil field is unknown.
-type sizes struct {
-	SizeBytes *int64
-	DiskBytes *int64
-}
-
 // bytesCell returns the cell for a size. It has no space, so that a script can count the columns.
-func bytesCell(bytes *int64) string {
+func bytesCell(bytes *api.NumberOrNull) string {
 	if bytes == nil {
 		return "unknown"
 	}
-	return strings.ReplaceAll(printed.Bytes(*bytes), " ", "")
+	return strings.ReplaceAll(printed.Bytes(**bytes), " ", "")
 }
 
-// sizesOrigin is what a response says about all its sizes.
-type sizesOrigin struct {
-	SizesAgeMs      *int64 `json:"sizesAgeMs"`
-	WhySizesUnknown string `json:"whySizesUnknown,omitempty"`
-}
-
-// print writes the lines below the sizes, if there is anything to say.
-func (o sizesOrigin) print(w io.Writer) {
+// printSizesOrigin writes the lines below the sizes, if there is anything to say.
+func printSizesOrigin(w io.Writer, o api.SizesOrigin) {
 	if o.SizesAgeMs != nil {
-		age := time.Duration(*o.SizesAgeMs) * time.Millisecond
+		age := time.Duration(**o.SizesAgeMs) * time.Millisecond
 		cli.Line(w, "The sizes were collected %v ago.", age.Round(time.Second))
 	}
 	if o.WhySizesUnknown != "" {
@@ -95,7 +84,7 @@ func (o sizesOrigin) print(w io.Writer) {
 type sizedList[Fields any] struct {
 	list[Fields]
 	// origin is nil unless the list has sizes.
-	origin *sizesOrigin
+	origin *api.SizesOrigin
 }
 
 // readSizedList is readList, with sizes if withSizes is set. Their origin has the highest age, and the reasons of all pages.
@@ -110,7 +99,7 @@ func readSizedList[Fields any](
 		return sizedList[Fields]{list: all}, err
 	}
 
-	var origin sizesOrigin
+	var origin api.SizesOrigin
 	var reasons []string
 	for _, page := range all.pageFields {
 		// A missing or malformed field leaves its value unknown.
@@ -119,8 +108,8 @@ func readSizedList[Fields any](
 		_ = json.Unmarshal(page["sizesAgeMs"], &age)
 		_ = json.Unmarshal(page["whySizesUnknown"], &reason)
 
-		if age != nil && (origin.SizesAgeMs == nil || *age > *origin.SizesAgeMs) {
-			origin.SizesAgeMs = age
+		if age != nil && (origin.SizesAgeMs == nil || *age > **origin.SizesAgeMs) {
+			origin.SizesAgeMs = &age
 		}
 		if reason != "" && !slices.Contains(reasons, reason) {
 			reasons = append(reasons, reason)
@@ -146,7 +135,7 @@ func (l sizedList[Fields]) MarshalJSON() ([]byte, error) {
 func (l sizedList[Fields]) printOrigin(w io.Writer) {
 	if l.origin != nil && len(l.entries) > 0 {
 		fmt.Fprintln(w)
-		l.origin.print(w)
+		printSizesOrigin(w, *l.origin)
 	}
 }
 
@@ -156,41 +145,19 @@ const (
 	unknownSource = "UNKNOWN"
 )
 
-// effectiveConfigs has the configs that apply to a topic or a broker.
-type effectiveConfigs struct {
-	EffectiveConfigs  []effectiveConfig
-	WhyConfigsUnknown string
-}
-
-// effectiveConfig is one of them.
-type effectiveConfig struct {
-	Name string
-	effectiveValue
-	Sensitive       bool
-	BrokersDisagree bool
-	OtherValues     []effectiveValue
-}
-
-// effectiveValue is a value of a config, with the brokers that report it.
-type effectiveValue struct {
-	Value   *string
-	Source  string
-	Brokers []int32
-}
-
 // allValues returns the most common value, and then those of the other brokers.
-func (c effectiveConfig) allValues() []effectiveValue {
-	return slices.Concat([]effectiveValue{c.effectiveValue}, c.OtherValues)
+func allValues(c api.AppliedConfig) []api.AppliedValue {
+	return slices.Concat([]api.AppliedValue{c.AppliedValue}, c.OtherValues)
 }
 
 // isOverridden reports whether anybody has set the config, or its default differs between brokers.
-func (c effectiveConfig) isOverridden() bool {
+func isOverridden(c api.AppliedConfig) bool {
 	isSet := c.Source != defaultSource && c.Source != unknownSource && (c.Value != nil || c.Sensitive)
 	return isSet || len(c.OtherValues) > 0
 }
 
-// cell returns the text for one of the config's values.
-func (c effectiveConfig) cell(v effectiveValue) string {
+// configCell returns the text for one of a config's values.
+func configCell(c api.AppliedConfig, v api.AppliedValue) string {
 	switch {
 	case c.Sensitive:
 		return "hidden"
@@ -203,25 +170,25 @@ func (c effectiveConfig) cell(v effectiveValue) string {
 	}
 }
 
-// print writes the section of a description. Unless all is set, it has only the overridden configs and the important ones.
-// omission says why the controller has sent none, or is empty.
-func (e effectiveConfigs) print(table io.Writer, important []string, all bool, omission string) {
+// printEffectiveConfigs writes that section of a description. Unless all is set, it has only the overridden configs and the
+// important ones. omission says why the controller has sent none, or is empty.
+func printEffectiveConfigs(table io.Writer, e api.AppliedConfigs, important []string, all bool, omission string) {
 	cli.Line(table, "\nEFFECTIVE CONFIGS")
 	if omission != "" {
 		cli.Line(table, "Not shown: %s.", omission)
 		return
 	}
 
-	shown := slices.DeleteFunc(slices.Clone(e.EffectiveConfigs), func(c effectiveConfig) bool {
-		return !all && !c.isOverridden() && !slices.Contains(important, c.Name)
+	shown := slices.DeleteFunc(slices.Clone(e.EffectiveConfigs), func(c api.AppliedConfig) bool {
+		return !all && !isOverridden(c) && !slices.Contains(important, c.Name)
 	})
 	if len(shown) > 0 {
 		cli.Line(table, "KEY\tVALUE\tSOURCE\tBROKERS")
 	}
 	var disputed []string
 	for _, c := range shown {
-		for _, v := range c.allValues() {
-			printRow(table, c.Name, c.cell(v), v.Source, joinIDs(v.Brokers))
+		for _, v := range allValues(c) {
+			printRow(table, c.Name, configCell(c, v), v.Source, joinIDs(v.Brokers))
 		}
 		if c.BrokersDisagree {
 			disputed = append(disputed, c.Name)

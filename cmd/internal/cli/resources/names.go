@@ -7,6 +7,7 @@ import (
 	"net/url"
 
 	"yakt/cmd/internal/connect/client"
+	"yakt/httpapi/api"
 )
 
 // TopicNames returns the names of the topics that contain a text.
@@ -15,7 +16,7 @@ func TopicNames(ctx context.Context, flags client.Flags, search string) ([]strin
 	if err != nil {
 		return nil, err
 	}
-	topics, err := readList[struct{ Name string }](ctx, cluster, topicsPath, "topics", url.Values{"search": {search}})
+	topics, err := readList[api.TopicSummary](ctx, cluster, topicsPath, "topics", url.Values{"search": {search}})
 
 	var names []string
 	for _, t := range topics.fields() {

@@ -16,6 +16,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 	"yakt/records"
 	"yakt/records/text/printed"
@@ -35,7 +36,7 @@ type Quotas struct {
 	Delete DeleteQuotas `cmd:"" help:"Delete some or all quotas of a user, a client id, a pair of the two, or an IP address."`
 }
 
-// Entity is the owner of quotas, both as flags and as a part of an entry of GET /v1/quotas.
+// Entity is the owner of quotas, as flags. It has the fields of api.Entity.
 type Entity struct {
 	User            *string `xor:"user" placeholder:"NAME" help:"A user, such as alice for the principal User:alice."`
 	DefaultUser     bool    `xor:"user" aliases:"user-defaults" help:"Each user without a quota of its own."`
@@ -97,12 +98,6 @@ func (e Entity) inKafka() (entity risks.QuotaEntity) {
 // describe names the entity in a sentence.
 func (e Entity) describe() string { return e.inKafka().String() }
 
-// entityQuotas is an entry of GET /v1/quotas.
-type entityQuotas struct {
-	Entity
-	Quotas map[string]float64
-}
-
 func formatQuota(value float64) string { return strconv.FormatFloat(value, 'f', -1, 64) }
 
 // echoQuota is formatQuota, but repeats a rate of bytes with its unit.
@@ -127,7 +122,7 @@ func (c *ListQuotas) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	entities, err := readList[entityQuotas](ctx, cluster, quotasPath, "entities", c.query())
+	entities, err := readList[api.EntityQuotas](ctx, cluster, quotasPath, "entities", c.query())
 	if err != nil {
 		return nil, err
 	}
@@ -135,12 +130,12 @@ func (c *ListQuotas) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 }
 
 // quotaList is the result of ListQuotas.
-type quotaList struct{ list[entityQuotas] }
+type quotaList struct{ list[api.EntityQuotas] }
 
 func (l quotaList) Text(w io.Writer) {
-	l.printTable(w, "quotas", "USER\tCLIENT-ID\tIP\tQUOTAS", func(e entityQuotas) []any {
+	l.printTable(w, "quotas", "USER\tCLIENT-ID\tIP\tQUOTAS", func(e api.EntityQuotas) []any {
 		var cells []any
-		for _, part := range e.parts() {
+		for _, part := range Entity(e.Entity).parts() {
 			switch {
 			case part.isDefault:
 				cells = append(cells, "(default)")
@@ -183,15 +178,15 @@ func (c *SetQuotas) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		return nil, err
 	}
 
-	ch := requestChange(ctx, cluster, "PATCH", path, map[string]any{"quotas": quotas})
+	ch := requestChange(ctx, cluster, "PATCH", path, api.PatchQuotasRequest{Quotas: quotas})
 	for _, key := range slices.Sorted(maps.Keys(quotas)) {
-		ch.actions = append(ch.actions, fmt.Sprintf("set %s of %s to %s", key, c.describe(), echoQuota(key, quotas[key])))
+		ch.actions = append(ch.actions, fmt.Sprintf("set %s of %s to %s", key, c.describe(), echoQuota(key, *quotas[key])))
 	}
 	return c.carryOut(ch)
 }
 
 // parseQuotas returns the values of arguments such as producer_byte_rate=1048576, by key.
-func parseQuotas(args []string) (map[string]float64, error) {
+func parseQuotas(args []string) (map[string]*float64, error) {
 	texts, err := parseKeyValues("quota", cli.Entries(args...), "producer_byte_rate=1048576")
 	if err != nil {
 		return nil, err
@@ -200,11 +195,13 @@ func parseQuotas(args []string) (map[string]float64, error) {
 		return nil, errors.New("no quota is given; add one, such as producer_byte_rate=1048576")
 	}
 
-	quotas := map[string]float64{}
+	quotas := map[string]*float64{}
 	for key, text := range texts {
-		if quotas[key], err = parseQuota(key, text); err != nil {
+		value, err := parseQuota(key, text)
+		if err != nil {
 			return nil, fmt.Errorf("quota %.60q: %w", key, err)
 		}
+		quotas[key] = &value
 	}
 	return quotas, nil
 }
@@ -249,14 +246,14 @@ func (c *DeleteQuotas) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 	if err != nil {
 		return nil, err
 	}
-	matches, err := readList[entityQuotas](ctx, cluster, quotasPath, "entities", c.query())
+	matches, err := readList[api.EntityQuotas](ctx, cluster, quotasPath, "entities", c.query())
 	if err != nil {
 		return nil, err
 	}
 
 	var stored map[string]float64
 	for _, e := range matches.fields() { // A user also matches its pairs with client ids.
-		if e.describe() == c.describe() {
+		if Entity(e.Entity).describe() == c.describe() {
 			stored = e.Quotas
 		}
 	}
@@ -264,8 +261,8 @@ func (c *DeleteQuotas) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 		keys = slices.Sorted(maps.Keys(stored))
 	}
 
-	removals := map[string]any{}
-	ch := requestChange(ctx, cluster, "PATCH", path, map[string]any{"quotas": removals})
+	removals := map[string]*float64{}
+	ch := requestChange(ctx, cluster, "PATCH", path, api.PatchQuotasRequest{Quotas: removals})
 	for _, key := range distinct(keys) {
 		value, isSet := stored[key]
 		if isSet {

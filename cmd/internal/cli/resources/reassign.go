@@ -9,10 +9,10 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"slices"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
+	"yakt/httpapi/api"
 )
 
 const reassignmentsPath = "/v1/reassignments"
@@ -24,28 +24,9 @@ type Reassign struct {
 	Cancel CancelReassignments `cmd:"" help:"Cancel reassignments, and remove the replicas that they have added."`
 }
 
-// reassignment is an entry of GET /v1/reassignments, a partition of a topic, or an entry of a plan.
-type reassignment struct {
-	Topic     string  `json:"topic"`
-	Partition int32   `json:"partition"`
-	Replicas  []int32 `json:"replicas"`
-
-	AddingReplicas   []int32 `json:"addingReplicas,omitempty"`
-	RemovingReplicas []int32 `json:"removingReplicas,omitempty"`
-	// ISR is nil if the caller may not see it.
-	ISR        []int32 `json:"isr,omitempty"`
-	ByBalancer bool    `json:"byBalancer,omitempty"`
-}
-
-func (r reassignment) name() string { return fmt.Sprintf("%s-%d", r.Topic, r.Partition) }
-
-// original returns the replicas that remain after a cancellation, and target those that remain after the reassignment.
-func (r reassignment) original() []int32 { return except(r.Replicas, r.AddingReplicas) }
-func (r reassignment) target() []int32   { return except(r.Replicas, r.RemovingReplicas) }
-
-// except returns the brokers of a list that another list lacks.
-func except(ids, others []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return slices.Contains(others, id) })
+// partitionName returns a name such as orders-0.
+func partitionName(topic string, partition int32) string {
+	return fmt.Sprintf("%s-%d", topic, partition)
 }
 
 // ListReassignments lists the reassignments in progress.
@@ -69,28 +50,28 @@ func (c *ListReassignments) Run(ctx context.Context, _ io.Writer) (cli.Result, e
 }
 
 // readReassignments returns the reassignments of a topic, or of all if it is nil.
-func readReassignments(ctx context.Context, cluster *client.Client, topic *string) (list[reassignment], error) {
+func readReassignments(ctx context.Context, cluster *client.Client, topic *string) (list[api.Reassignment], error) {
 	filter := url.Values{"totals": {"false"}}
 	if topic != nil {
 		filter.Set("topic", *topic)
 	}
-	return readList[reassignment](ctx, cluster, reassignmentsPath, "reassignments", filter)
+	return readList[api.Reassignment](ctx, cluster, reassignmentsPath, "reassignments", filter)
 }
 
 // reassignmentList is the result of ListReassignments.
-type reassignmentList struct{ list[reassignment] }
+type reassignmentList struct{ list[api.Reassignment] }
 
 func (l reassignmentList) Text(w io.Writer) {
-	l.printTable(w, "reassignments", "TOPIC\tPARTITION\tTARGET\tADDING\tREMOVING\tISR\tSTARTED-BY", func(r reassignment) []any {
+	l.printTable(w, "reassignments", "TOPIC\tPARTITION\tTARGET\tADDING\tREMOVING\tISR\tSTARTED-BY", func(r api.Reassignment) []any {
 		startedBy := "request"
 		switch {
-		case r.ByBalancer:
-			startedBy = "balancer"
-		case r.ISR == nil:
+		case r.ByBalancer == nil:
 			startedBy = "unknown"
+		case *r.ByBalancer:
+			startedBy = "balancer"
 		}
 		return []any{
-			r.Topic, r.Partition, joinIDs(r.target()), joinIDs(r.AddingReplicas), joinIDs(r.RemovingReplicas), joinIDs(r.ISR), startedBy,
+			r.Topic, r.Partition, joinIDs(r.Target()), joinIDs(r.AddingReplicas), joinIDs(r.RemovingReplicas), joinIDs(r.ISR), startedBy,
 		}
 	})
 }

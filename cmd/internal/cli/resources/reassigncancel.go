@@ -12,6 +12,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 	"yakt/records/text/escape"
 )
@@ -51,13 +52,14 @@ func (c *CancelReassignments) Run(ctx context.Context, _ io.Writer) (cli.Result,
 		apply:    func() (response, error) { return response{}, cancelAll(ctx, cluster, selected) },
 	}
 	for _, r := range selected {
-		ch.actions = append(ch.actions, fmt.Sprintf("cancel the reassignment of %s, which keeps %s", r.name(), joinIDs(r.original())))
+		action := fmt.Sprintf("cancel the reassignment of %s, which keeps %s", partitionName(r.Topic, r.Partition), joinIDs(r.Original()))
+		ch.actions = append(ch.actions, action)
 	}
 	return c.carryOut(ch)
 }
 
 // selectRunning returns the reassignments that the arguments name. Only --all may find none.
-func (c *CancelReassignments) selectRunning(ctx context.Context, cluster *client.Client) ([]reassignment, error) {
+func (c *CancelReassignments) selectRunning(ctx context.Context, cluster *client.Client) ([]api.Reassignment, error) {
 	running, err := readReassignments(ctx, cluster, c.Topic)
 	if err != nil {
 		return nil, err
@@ -68,7 +70,7 @@ func (c *CancelReassignments) selectRunning(ctx context.Context, cluster *client
 		if err != nil {
 			return nil, err
 		}
-		selected = slices.DeleteFunc(selected, func(r reassignment) bool { return r.Partition != partition })
+		selected = slices.DeleteFunc(selected, func(r api.Reassignment) bool { return r.Partition != partition })
 	}
 	if len(selected) == 0 && !c.All {
 		return nil, errors.New("no such reassignment is in progress; see the topics and partitions in `yakt reassign list`")
@@ -77,7 +79,7 @@ func (c *CancelReassignments) selectRunning(ctx context.Context, cluster *client
 }
 
 // previewCancellations asks the controller for the risks of all cancellations.
-func previewCancellations(ctx context.Context, cluster *client.Client, selected []reassignment) (response, error) {
+func previewCancellations(ctx context.Context, cluster *client.Client, selected []api.Reassignment) (response, error) {
 	var found []risks.Risk
 	for chunk := range slices.Chunk(selected, cancellationsPerRequest) {
 		var judgement responseFields
@@ -86,34 +88,23 @@ func previewCancellations(ctx context.Context, cluster *client.Client, selected 
 		}
 		found = append(found, judgement.Risks...)
 	}
-	return response{fields: responseFields{Risks: risks.Distinct(found)}}, nil
+	return previewWith(found), nil
 }
 
 // cancellationsBody returns the body for cancellationsPath.
-func cancellationsBody(selected []reassignment) any {
-	type entry struct {
-		Topic     string `json:"topic"`
-		Partition int32  `json:"partition"`
-	}
-	var entries []entry
+func cancellationsBody(selected []api.Reassignment) (body api.CancellationsRequest) {
 	for _, r := range selected {
-		entries = append(entries, entry{Topic: r.Topic, Partition: r.Partition})
+		body.Partitions = append(body.Partitions, api.Cancellation{Topic: r.Topic, Partition: r.Partition})
 	}
-	return map[string][]entry{"partitions": entries}
-}
-
-// cancellationResult counts the successes of some cancellations, and has the reasons of those that were refused.
-type cancellationResult struct {
-	Cancelled int
-	Failures  []string
+	return body
 }
 
 // cancelAll cancels some reassignments, and goes on after the refusal of a partition.
-func cancelAll(ctx context.Context, cluster *client.Client, selected []reassignment) error {
+func cancelAll(ctx context.Context, cluster *client.Client, selected []api.Reassignment) error {
 	var failures []error
 	cancelled := 0
 	for chunk := range slices.Chunk(selected, cancellationsPerRequest) {
-		var result cancellationResult
+		var result api.CancelledReassignments
 		err := cluster.ChangeOnce(ctx, "POST", cancellationsPath, cancellationsBody(chunk), &result)
 		cancelled += result.Cancelled
 		for _, reason := range result.Failures {

@@ -9,12 +9,15 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+
+	"yakt/controller/report"
+	"yakt/httpapi/api"
 )
 
 // saveRollback writes a plan to a new file. It replaces none: after a first run of the same command, that file is the only
 // record of where the partitions were. A file that already contains this plan is fine, so a failed command can be repeated.
-func saveRollback(path string, partitions []reassignment) error {
-	content, err := json.Marshal(reassignmentPlan{Version: 1, Partitions: partitions})
+func saveRollback(path string, partitions []report.PartitionOrder) error {
+	content, err := json.Marshal(api.NewPlanFile(partitions))
 	if err != nil {
 		return err
 	}

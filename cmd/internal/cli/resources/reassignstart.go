@@ -8,12 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 	"strconv"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 )
 
@@ -31,12 +31,6 @@ type StartReassignments struct {
 	Wait         bool    `help:"Wait until the partitions are on their new replicas. Ctrl-C cancels nothing."`
 }
 
-// reassignmentPlan is the file of kafka-reassign-partitions.sh.
-type reassignmentPlan struct {
-	Version    int            `json:"version,omitempty"`
-	Partitions []reassignment `json:"partitions"`
-}
-
 // Run implements cli.Command.
 func (c *StartReassignments) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	body, err := c.requestBody()
@@ -49,14 +43,11 @@ func (c *StartReassignments) Run(ctx context.Context, screen io.Writer) (cli.Res
 	}
 
 	// The controller parses more strictly than encoding/json. A plan that it accepts has only one meaning.
-	var preview struct {
-		responseFields
-		Rollback []reassignment
-	}
+	var preview api.StartedReassignments
 	if err := validateOnly(ctx, cluster, "POST", reassignmentsPath, body, &preview); err != nil {
 		return nil, err
 	}
-	var wanted reassignmentPlan
+	var wanted api.ReassignmentsRequest
 	if err := json.Unmarshal(body, &wanted); err != nil {
 		return nil, err
 	}
@@ -72,7 +63,7 @@ func (c *StartReassignments) Run(ctx context.Context, screen io.Writer) (cli.Res
 		return nil, errors.New("the controller has sent no complete rollback plan; retry, or leave out --rollback-file")
 	}
 
-	ch := change{validate: func() (response, error) { return response{fields: preview.responseFields}, nil }}
+	ch := change{validate: func() (response, error) { return previewWith(preview.Risks), nil }}
 	for _, move := range moves {
 		ch.actions = append(ch.actions, move.action())
 	}
@@ -116,7 +107,7 @@ func (c *StartReassignments) requestBody() (json.RawMessage, error) {
 	if err != nil {
 		return nil, err
 	}
-	entry := reassignment{Topic: *c.Topic, Partition: partition}
+	entry := api.Assignment{Topic: *c.Topic, Partition: partition}
 	for _, text := range replicas {
 		id, err := parseID("broker", text)
 		if err != nil {
@@ -124,15 +115,20 @@ func (c *StartReassignments) requestBody() (json.RawMessage, error) {
 		}
 		entry.Replicas = append(entry.Replicas, id)
 	}
-	return json.Marshal(reassignmentPlan{Partitions: []reassignment{entry}})
+	return json.Marshal(api.ReassignmentsRequest{Partitions: []api.Assignment{entry}})
 }
 
 // plannedMove is an entry of a plan, with the present state of its partition.
-type plannedMove struct{ wanted, present reassignment }
+type plannedMove struct {
+	wanted  api.Assignment
+	present api.Reassignment
+}
 
-func (m plannedMove) changesFactor() bool { return len(m.wanted.Replicas) != len(m.present.target()) }
+func (m plannedMove) name() string { return partitionName(m.wanted.Topic, m.wanted.Partition) }
 
-func (m plannedMove) lowersFactor() bool { return len(m.wanted.Replicas) < len(m.present.target()) }
+func (m plannedMove) changesFactor() bool { return len(m.wanted.Replicas) != len(m.present.Target()) }
+
+func (m plannedMove) lowersFactor() bool { return len(m.wanted.Replicas) < len(m.present.Target()) }
 
 // missesLowerFactor reports whether the controller has judged the moves before a factor rose. They would then delete copies
 // without --yes.
@@ -142,29 +138,31 @@ func missesLowerFactor(judged []risks.Risk, moves []plannedMove) bool {
 }
 
 func (m plannedMove) action() string {
-	action := fmt.Sprintf("reassign %s from %s to %s", m.wanted.name(), joinIDs(m.present.original()), joinIDs(m.wanted.Replicas))
+	action := fmt.Sprintf("reassign %s from %s to %s", m.name(), joinIDs(m.present.Original()), joinIDs(m.wanted.Replicas))
 	if len(m.present.AddingReplicas)+len(m.present.RemovingReplicas) > 0 {
-		action += ", instead of its running reassignment to " + joinIDs(m.present.target())
+		action += ", instead of its running reassignment to " + joinIDs(m.present.Target())
 	}
 	return action
 }
 
 // readPlannedMoves reads the partitions of a valid plan.
-func readPlannedMoves(ctx context.Context, cluster *client.Client, wanted reassignmentPlan) ([]plannedMove, error) {
+func readPlannedMoves(ctx context.Context, cluster *client.Client, wanted api.ReassignmentsRequest) ([]plannedMove, error) {
 	var moves []plannedMove
-	partitionsOf := map[string][]reassignment{}
+	partitionsOf := map[string][]api.JudgedPartition{}
 	for _, entry := range wanted.Partitions {
 		if partitionsOf[entry.Topic] == nil {
-			var topic struct{ Partitions []reassignment }
-			if err := read(ctx, cluster, "/v1/topics/"+url.PathEscape(entry.Topic), &topic); err != nil {
+			var topic api.TopicDetail
+			if err := read(ctx, cluster, pathOfTopic(entry.Topic), &topic); err != nil {
 				return nil, err
 			}
 			partitionsOf[entry.Topic] = topic.Partitions
 		}
 		if int(entry.Partition) >= len(partitionsOf[entry.Topic]) {
-			return nil, fmt.Errorf("the controller does not know %s yet; retry in a moment", entry.name())
+			return nil, fmt.Errorf("the controller does not know %s yet; retry in a moment", partitionName(entry.Topic, entry.Partition))
 		}
-		moves = append(moves, plannedMove{wanted: entry, present: partitionsOf[entry.Topic][entry.Partition]})
+		p := partitionsOf[entry.Topic][entry.Partition]
+		present := api.Reassignment{Replicas: p.Replicas, AddingReplicas: p.AddingReplicas, RemovingReplicas: p.RemovingReplicas}
+		moves = append(moves, plannedMove{wanted: entry, present: present})
 	}
 	return moves, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
+	"yakt/httpapi/api"
 )
 
 // movePollInterval is the time between two looks at the running reassignments.
@@ -27,7 +28,7 @@ func (s shownResult) MarshalJSON() ([]byte, error) { return json.Marshal(s.resul
 
 // awaitReassignments waits until the partitions of a plan are on their targets. A cancelled move leaves the list too, so it
 // checks the replicas: a script must not go on to retire a broker that still holds them.
-func awaitReassignments(ctx context.Context, cluster *client.Client, wanted reassignmentPlan, screen io.Writer) error {
+func awaitReassignments(ctx context.Context, cluster *client.Client, wanted api.ReassignmentsRequest, screen io.Writer) error {
 	if err := awaitEndOfMoves(ctx, cluster, wanted, screen); err != nil {
 		return fmt.Errorf("stopped waiting, but the reassignments go on; see `yakt reassign list`\n%w", err)
 	}
@@ -39,7 +40,7 @@ func awaitReassignments(ctx context.Context, cluster *client.Client, wanted reas
 	for _, m := range moves {
 		if !slices.Equal(m.present.Replicas, m.wanted.Replicas) {
 			return fmt.Errorf("%s is on %s instead of %s, because its reassignment was cancelled or replaced; see `yakt events`",
-				m.wanted.name(), joinIDs(m.present.Replicas), joinIDs(m.wanted.Replicas))
+				m.name(), joinIDs(m.present.Replicas), joinIDs(m.wanted.Replicas))
 		}
 	}
 	cli.Line(screen, "Completed %s.", cli.Amount(len(moves), "reassignment"))
@@ -47,10 +48,10 @@ func awaitReassignments(ctx context.Context, cluster *client.Client, wanted reas
 }
 
 // awaitEndOfMoves waits until no partition of a plan is being reassigned, and shows how many are left.
-func awaitEndOfMoves(ctx context.Context, cluster *client.Client, wanted reassignmentPlan, screen io.Writer) error {
+func awaitEndOfMoves(ctx context.Context, cluster *client.Client, wanted api.ReassignmentsRequest, screen io.Writer) error {
 	planned := map[string]bool{}
 	for _, entry := range wanted.Partitions {
-		planned[entry.name()] = true
+		planned[partitionName(entry.Topic, entry.Partition)] = true
 	}
 
 	shown := 0
@@ -59,7 +60,8 @@ func awaitEndOfMoves(ctx context.Context, cluster *client.Client, wanted reassig
 		if err != nil {
 			return err
 		}
-		left := slices.DeleteFunc(running.fields(), func(r reassignment) bool { return !planned[r.name()] })
+		isOther := func(r api.Reassignment) bool { return !planned[partitionName(r.Topic, r.Partition)] }
+		left := slices.DeleteFunc(running.fields(), isOther)
 		if len(left) == 0 {
 			return nil
 		}

@@ -30,6 +30,15 @@ const pageSize = 1000
 // forbidden is the HTTP status of a missing permission.
 const forbidden = 403
 
+// anyValues converts a map for a field of a request that accepts values of several types.
+func anyValues[V any](values map[string]V) map[string]any {
+	converted := map[string]any{}
+	for key, value := range values {
+		converted[key] = value
+	}
+	return converted
+}
+
 // object is a JSON object from the controller. It keeps the original for --json, which therefore also has the fields that
 // no table shows.
 type object[Fields any] struct {

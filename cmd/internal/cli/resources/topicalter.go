@@ -11,6 +11,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 )
 
 // AlterTopic changes the configs of a topic, and adds partitions.
@@ -29,18 +30,6 @@ func (*AlterTopic) Help() string {
 		"    yakt topics alter orders --set retention.ms=1d --delete max.message.bytes --yes"
 }
 
-// alterRequest is the body of PATCH /v1/topics/{name}.
-type alterRequest struct {
-	NumPartitions *int32      `json:"numPartitions,omitempty"`
-	Configs       configEdits `json:"configs,omitempty"`
-}
-
-// alteredTopic has the fields of GET /v1/topics/{name} that a change replaces.
-type alteredTopic struct {
-	Configs    map[string]string
-	Partitions []struct{}
-}
-
 // Run implements cli.Command.
 func (c *AlterTopic) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	edits, err := c.edits(image.ConfigTopic, "retention.ms=7d")
@@ -55,7 +44,7 @@ func (c *AlterTopic) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		return nil, err
 	}
 
-	var current alteredTopic
+	var current api.TopicDetail
 	if err := read(ctx, cluster, pathOfTopic(c.Topic), &current); err != nil {
 		return nil, err
 	}
@@ -65,7 +54,8 @@ func (c *AlterTopic) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	}
 
 	owner := "topic " + c.Topic
-	ch := requestChange(ctx, cluster, "PATCH", pathOfTopic(c.Topic), alterRequest{NumPartitions: c.Partitions, Configs: edits})
+	body := api.PatchTopicRequest{NumPartitions: c.Partitions, Configs: anyValues(edits)}
+	ch := requestChange(ctx, cluster, "PATCH", pathOfTopic(c.Topic), body)
 	ch.actions = edits.actions(image.ConfigTopic, owner, current.Configs)
 	if c.Partitions != nil && int(*c.Partitions) != len(current.Partitions) {
 		ch.actions = append(ch.actions, fmt.Sprintf("change the partitions of %s from %d to %d", owner, len(current.Partitions), *c.Partitions))

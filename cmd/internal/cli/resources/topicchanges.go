@@ -13,6 +13,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
 )
 
@@ -22,18 +23,10 @@ type CreateTopics struct {
 	cli.Format
 	Topics      []string `arg:"" sep:"none" name:"TOPIC" help:"The names of the new topics."`
 	Partitions  *int32   `short:"p" placeholder:"N" help:"The number of partitions (default: the controller's num.partitions)."`
-	Replicas    *int32   `short:"r" aliases:"replication-factor" placeholder:"N" help:"The replication factor (default: the controller's default.replication.factor, or else up to 3)."`
+	Replicas    *int16   `short:"r" aliases:"replication-factor" placeholder:"N" help:"The replication factor (default: the controller's default.replication.factor, or else up to 3)."`
 	TopicConfig []string `short:"c" aliases:"config" sep:"none" placeholder:"KEY=VALUE" help:"A topic config, such as retention.ms=7d. Can be repeated."`
 	IfNotExists bool     `help:"Succeed if a topic exists already, and leave it as it is."`
 	DryRun      bool     `help:"Have the controller check the topics, and create nothing."`
-}
-
-// createRequest is the body of POST /v1/topics.
-type createRequest struct {
-	Name              string            `json:"name"`
-	NumPartitions     *int32            `json:"numPartitions,omitempty"`
-	ReplicationFactor *int32            `json:"replicationFactor,omitempty"`
-	Configs           map[string]string `json:"configs,omitempty"`
 }
 
 // Run implements cli.Command.
@@ -47,11 +40,10 @@ func (c *CreateTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 		return nil, err
 	}
 
-	result := createdTopics{Topics: []object[topic]{}, dryRun: c.DryRun, configs: configs}
+	result := createdTopics{Topics: []object[api.CreatedTopic]{}, dryRun: c.DryRun, configs: configs}
 	var found []risks.Risk
 	err = changeEach(c.Topics, func(name string) error {
-		request := createRequest{Name: name, NumPartitions: c.Partitions, ReplicationFactor: c.Replicas, Configs: configs}
-		created, itsRisks, err := c.create(ctx, cluster, request)
+		created, itsRisks, err := c.create(ctx, cluster, c.request(name, configs))
 
 		problem, isRefusal := errors.AsType[*client.Problem](err)
 		switch {
@@ -68,9 +60,16 @@ func (c *CreateTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 	return result, err
 }
 
+// request returns the body that creates one of the topics.
+func (c *CreateTopics) request(name string, configs map[string]string) api.CreateTopicRequest {
+	return api.CreateTopicRequest{Name: name, NumPartitions: c.Partitions, ReplicationFactor: c.Replicas, Configs: anyValues(configs)}
+}
+
 // create validates a topic, and creates it unless this is a dry run. Its risks are only warnings.
-func (c *CreateTopics) create(ctx context.Context, cluster *client.Client, request createRequest) (object[topic], []risks.Risk, error) {
-	var created object[topic]
+func (c *CreateTopics) create(
+	ctx context.Context, cluster *client.Client, request api.CreateTopicRequest,
+) (object[api.CreatedTopic], []risks.Risk, error) {
+	var created object[api.CreatedTopic]
 	var preview response
 	if err := validateOnly(ctx, cluster, "POST", topicsPath, request, &preview); err != nil {
 		return created, nil, err
@@ -85,7 +84,7 @@ func (c *CreateTopics) create(ctx context.Context, cluster *client.Client, reque
 
 // createdTopics is the result of CreateTopics.
 type createdTopics struct {
-	Topics []object[topic] `json:"topics"`
+	Topics []object[api.CreatedTopic] `json:"topics"`
 	// Existing has the topics that --if-not-exists has skipped.
 	Existing []string `json:"existing,omitempty"`
 	findings
@@ -102,7 +101,7 @@ func (c createdTopics) Text(w io.Writer) {
 	if c.dryRun {
 		status = "valid"
 	}
-	count := func(n int) any {
+	count := func(n int32) any {
 		if n < 0 { // The caller lacks DescribeConfigs.
 			return "unknown"
 		}
@@ -112,7 +111,7 @@ func (c createdTopics) Text(w io.Writer) {
 	table := newTable(w)
 	printRow(table, "TOPIC", "STATUS", "PARTITIONS", "REPLICAS")
 	for _, t := range c.Topics {
-		printRow(table, t.fields.Name, status, count(t.fields.NumPartitions), count(t.fields.ReplicationFactor))
+		printRow(table, t.fields.Name, status, count(t.fields.NumPartitions), count(int32(t.fields.ReplicationFactor)))
 	}
 	for _, name := range c.Existing {
 		printRow(table, name, "exists", "", "")
@@ -150,7 +149,7 @@ func (c *DeleteTopics) Run(ctx context.Context, screen io.Writer) (cli.Result, e
 		return c.preview(ctx, cluster)
 	}
 
-	result := deletedTopics{Topics: []object[topic]{}}
+	result := deletedTopics{Topics: []object[api.ChangedTopic]{}}
 	err = changeEach(c.Topics, func(name string) error {
 		deleted, err := deleteTopic(ctx, cluster, name, screen)
 		switch {
@@ -166,7 +165,7 @@ func (c *DeleteTopics) Run(ctx context.Context, screen io.Writer) (cli.Result, e
 }
 
 // deleteTopic deletes a topic, after it has printed the controller's warnings.
-func deleteTopic(ctx context.Context, cluster *client.Client, name string, screen io.Writer) (deleted object[topic], _ error) {
+func deleteTopic(ctx context.Context, cluster *client.Client, name string, screen io.Writer) (deleted object[api.ChangedTopic], _ error) {
 	var preview responseFields
 	if err := validateOnly(ctx, cluster, "DELETE", pathOfTopic(name), nil, &preview); err != nil {
 		return deleted, err
@@ -242,7 +241,7 @@ func changeEach(names []string, send func(name string) error) error {
 
 // deletedTopics is the result of DeleteTopics.
 type deletedTopics struct {
-	Topics []object[topic] `json:"topics"`
+	Topics []object[api.ChangedTopic] `json:"topics"`
 	// Missing has the topics that --if-exists has skipped.
 	Missing []string `json:"missing,omitempty"`
 }

@@ -15,6 +15,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
+	"yakt/httpapi/api"
 )
 
 const topicsPath = "/v1/topics"
@@ -69,13 +70,13 @@ func (c *ListTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	}
 
 	withSizes := c.Sizes || column == "size"
-	topics, err := readSizedList[topic](ctx, cluster, topicsPath, "topics", filter, withSizes)
+	topics, err := readSizedList[api.TopicSummary](ctx, cluster, topicsPath, "topics", filter, withSizes)
 	if err != nil {
 		return nil, err
 	}
 
 	if isSorted := c.Sort == "name" || column == "state"; !isSorted {
-		slices.SortFunc(topics.entries, func(a, b object[topic]) int {
+		slices.SortFunc(topics.entries, func(a, b object[api.TopicSummary]) int {
 			if order := compareTopics(&a.fields, &b.fields, column, reversed); order != 0 {
 				return order
 			}
@@ -86,7 +87,7 @@ func (c *ListTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 }
 
 // compareTopics orders two topics by a column. Unknown sizes come last in both directions.
-func compareTopics(a, b *topic, column string, reversed bool) int {
+func compareTopics(a, b *api.TopicSummary, column string, reversed bool) int {
 	if column == "size" && (a.SizeBytes == nil) != (b.SizeBytes == nil) {
 		if a.SizeBytes == nil {
 			return 1
@@ -103,26 +104,15 @@ func compareTopics(a, b *topic, column string, reversed bool) int {
 	case column == "partitions":
 		return cmp.Compare(a.NumPartitions, b.NumPartitions)
 	case column == "size" && a.SizeBytes != nil:
-		return cmp.Compare(*a.SizeBytes, *b.SizeBytes)
+		return cmp.Compare(**a.SizeBytes, **b.SizeBytes)
 	default:
 		return 0
 	}
 }
 
-// topic is an entry of GET /v1/topics.
-type topic struct {
-	Name              string
-	TopicID           string
-	Internal          bool
-	NumPartitions     int
-	ReplicationFactor int
-	State             string
-	sizes
-}
-
 // topicList is the result of ListTopics.
 type topicList struct {
-	sizedList[topic]
+	sizedList[api.TopicSummary]
 	// byState says that the list has only the topics in some states.
 	byState bool
 }
@@ -137,12 +127,12 @@ func (l topicList) Text(w io.Writer) {
 		header = "NAME\tPARTITIONS\tREPLICAS\tSIZE\tDISK\tSTATE" // The state comes last, because it may have spaces.
 	}
 
-	l.printTable(w, noun, header, func(t topic) []any {
+	l.printTable(w, noun, header, func(t api.TopicSummary) []any {
 		cells := []any{t.Name, t.NumPartitions, t.ReplicationFactor}
 		if l.origin != nil {
 			cells = append(cells, bytesCell(t.SizeBytes), bytesCell(t.DiskBytes))
 		}
-		state := orDash(t.State)
+		state := orDash(string(t.State))
 		if image.InternalTopic(t.Name) || t.Name == image.RemoteLogTopic {
 			state += " (internal topic)"
 		}
@@ -193,30 +183,9 @@ func (c *DescribeTopic) Run(ctx context.Context, screen io.Writer) (cli.Result, 
 	return result, nil
 }
 
-// topicDetails is the response of GET /v1/topics/{name}.
-type topicDetails struct {
-	topic
-	sizesOrigin
-	effectiveConfigs
-	// Configs is nil if the caller may not describe them.
-	Configs map[string]string
-	// Guarantee is nil in that case too.
-	Guarantee  *struct{ Status, Summary string }
-	Partitions []struct {
-		PartitionID            int32
-		Leader                 int32
-		LeaderEpoch            int32
-		Replicas               []int32
-		ISR                    []int32
-		EligibleLeaderReplicas []int32
-		State                  string
-		sizes
-	}
-}
-
 // topicDescription is the result of DescribeTopic.
 type topicDescription struct {
-	object[topicDetails]
+	object[api.TopicDetail]
 	omitted    omissions
 	allConfigs bool
 }
@@ -231,7 +200,7 @@ func (d topicDescription) Text(w io.Writer) {
 	cli.Line(table, "INTERNAL\t%t", t.Internal)
 	cli.Line(table, "PARTITIONS\t%d", t.NumPartitions)
 	cli.Line(table, "REPLICAS\t%d", t.ReplicationFactor)
-	cli.Line(table, "STATE\t%s", orDash(t.State))
+	cli.Line(table, "STATE\t%s", orDash(string(t.State)))
 	if t.Guarantee != nil {
 		cli.Line(table, "GUARANTEE\t%s. %s", t.Guarantee.Status, t.Guarantee.Summary)
 	}
@@ -239,7 +208,7 @@ func (d topicDescription) Text(w io.Writer) {
 	if hasSizes {
 		cli.Line(table, "SIZE\t%s", bytesCell(t.SizeBytes))
 		cli.Line(table, "DISK\t%s", bytesCell(t.DiskBytes))
-		t.sizesOrigin.print(table)
+		printSizesOrigin(table, t.SizesOrigin)
 	} else {
 		cli.Line(table, "Sizes are not shown: %s.", d.omitted.sizes)
 	}
@@ -257,7 +226,7 @@ func (d topicDescription) Text(w io.Writer) {
 		cli.Line(table, "%s\t%s", key, t.Configs[key])
 	}
 
-	t.effectiveConfigs.print(table, importantTopicConfigs, d.allConfigs, d.omitted.configs)
+	printEffectiveConfigs(table, t.AppliedConfigs, importantTopicConfigs, d.allConfigs, d.omitted.configs)
 
 	cli.Line(table, "\nPARTITIONS")
 	header := "PARTITION\tLEADER\tEPOCH\tREPLICAS\tISR\tELR\tSTATE"

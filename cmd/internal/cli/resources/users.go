@@ -19,6 +19,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/api"
 	"yakt/records/text/shell"
 )
 
@@ -35,15 +36,6 @@ type Users struct {
 	Delete DeleteUser `cmd:"" help:"Delete a SCRAM user. Its ACLs and quotas stay."`
 }
 
-// user is an entry of GET /v1/users.
-type user struct {
-	Name        string
-	Credentials []struct {
-		Mechanism  string
-		Iterations int32
-	}
-}
-
 // ListUsers lists the users with their mechanisms.
 type ListUsers struct {
 	client.Flags
@@ -56,7 +48,7 @@ func (c *ListUsers) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	users, err := readList[user](ctx, cluster, usersPath, "users", nil)
+	users, err := readList[api.User](ctx, cluster, usersPath, "users", nil)
 	if err != nil {
 		return nil, err
 	}
@@ -64,10 +56,10 @@ func (c *ListUsers) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 }
 
 // userList is the result of ListUsers.
-type userList struct{ list[user] }
+type userList struct{ list[api.User] }
 
 func (l userList) Text(w io.Writer) {
-	l.printTable(w, "SCRAM users", "USER\tMECHANISMS\tITERATIONS", func(u user) []any {
+	l.printTable(w, "SCRAM users", "USER\tMECHANISMS\tITERATIONS", func(u api.User) []any {
 		var mechanisms []string
 		var iterations []int32
 		for _, credential := range u.Credentials {
@@ -111,7 +103,7 @@ func (c *UserChange) lookUp(ctx context.Context) (*client.Client, iterationsByMe
 		return nil, nil, err
 	}
 
-	var stored user
+	var stored api.User
 	err = read(ctx, cluster, c.path(), &stored)
 	if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Name == kerr.ResourceNotFound.Message {
 		err = nil
@@ -189,18 +181,16 @@ func (c *PasswordChange) setPassword(ctx context.Context, cluster *client.Client
 }
 
 // salted returns the body of a request that gives these credentials a password.
-func (c iterationsByMechanism) salted(password string) (map[string]any, error) {
-	var credentials []map[string]any
+func (c iterationsByMechanism) salted(password string) (body api.PutUserRequest, _ error) {
 	for _, mechanism := range slices.Sorted(maps.Keys(c)) {
 		salt := []byte(rand.Text())
 		salted, err := plan.SaltPassword(scramMechanisms[mechanism], password, salt, c[mechanism])
 		if err != nil {
-			return nil, err
+			return body, err
 		}
-		credentials = append(credentials,
-			map[string]any{"mechanism": mechanism, "iterations": c[mechanism], "salt": salt, "saltedPassword": salted})
+		body.Salted = append(body.Salted, api.SaltedCredential{Mechanism: mechanism, Iterations: c[mechanism], Salt: salt, SaltedPassword: salted})
 	}
-	return map[string]any{"salted": credentials}, nil
+	return body, nil
 }
 
 // CreateUser creates a user.

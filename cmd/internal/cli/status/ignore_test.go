@@ -33,17 +33,6 @@ func TestIgnoreAcceptsWarningsButNoFailure(t *testing.T) {
 	expect(t, &Status{Flags: flags, Ignore: known}, 2, "FAILURE: Broker 101")
 }
 
-func TestReportOfAnEarlierReleaseIsPrintedWhole(t *testing.T) {
-	check := health.Check{Code: "DISK_LOW", Severity: "warning", Summary: "Little is free.", Remedy: "Free some."}
-	var out strings.Builder
-	outcome{Report: &health.Report{Verdict: "warning", Summary: check.Summary, Checks: []health.Check{check}}}.Text(&out)
-
-	want := "WARNING: Little is free.\n\n[warning] DISK_LOW: Little is free.\n    Remedy: Free some.\n"
-	if !strings.HasPrefix(out.String(), want) {
-		t.Errorf("got %q, want %q", &out, want)
-	}
-}
-
 func TestIgnoreKeepsTheCautionInTheSummary(t *testing.T) {
 	check := health.Check{Code: "BROKER_FENCED", Severity: "warning", Summary: "Broker 1 is fenced."}
 	r := outcome{Report: &health.Report{Verdict: "warning", Summary: check.Summary + " Copy first.", Checks: []health.Check{check}}}

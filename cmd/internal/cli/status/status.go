@@ -193,7 +193,7 @@ func (r outcome) fingerprint() string {
 	if r.err != nil {
 		return "no answer"
 	}
-	text := fmt.Sprint(r.headline(), r.LeaderID)
+	text := fmt.Sprint(r.Overview.Headline, r.LeaderID)
 	for _, check := range r.Checks {
 		text += check.Summary
 	}
@@ -217,10 +217,10 @@ func (c *Status) printChange(w io.Writer, latest outcome) error {
 }
 
 func (r outcome) Text(w io.Writer) {
-	headline := r.headline()
-	cli.Line(w, "%s: %s", strings.ToUpper(string(r.Verdict)), headline[0])
-	for _, line := range headline[1:] {
-		cli.Line(w, "%s", line)
+	verdict := strings.ToUpper(string(r.Verdict)) + ": "
+	for _, line := range r.Overview.Headline {
+		cli.Line(w, "%s%s", verdict, line)
+		verdict = "" // Only the first line has it.
 	}
 	printChecks(w, r.arrangedChecks())
 
@@ -233,7 +233,7 @@ func (r outcome) Text(w io.Writer) {
 	if hasMetadata {
 		r.printCounts(w)
 	}
-	if r.MetadataVersion != "" { // An earlier release does not report it.
+	if r.MetadataVersion != "" {
 		cli.Line(w, "metadata:    metadata.version %s", r.MetadataVersion)
 	}
 	printDisks(w, r.Disks)
@@ -244,28 +244,14 @@ func (r outcome) Text(w io.Writer) {
 	cli.Line(w, "source:      node %d of cluster %s, at offset %d", r.NodeID, r.ClusterID, r.Offset)
 }
 
-// headline returns the first lines of the status. An earlier release only sends a summary.
-func (r outcome) headline() []string {
-	if len(r.Overview.Headline) == 0 {
-		return []string{r.Summary}
-	}
-	return r.Overview.Headline
-}
-
-// arrangedChecks returns the checks in the order of the overview, and with its remedies. If the overview is missing or
-// does not fit, it returns them as they are.
-func (r outcome) arrangedChecks() []health.Check {
-	var arranged []health.Check
+// arrangedChecks returns the checks in the order of the overview, and with its remedies.
+func (r outcome) arrangedChecks() (arranged []health.Check) {
 	for _, section := range r.Overview.Sections {
 		if section.Check >= 0 && section.Check < len(r.Checks) {
 			check := r.Checks[section.Check]
 			check.Remedy = section.Remedy
 			arranged = append(arranged, check)
 		}
-	}
-
-	if len(arranged) != len(r.Checks) {
-		return r.Checks
 	}
 	return arranged
 }
@@ -302,7 +288,7 @@ func (r outcome) printVersions(w io.Writer) {
 	idsOf := map[string][]string{}
 	for _, controller := range r.Controllers {
 		if controller.Reachable {
-			version := cmp.Or(controller.Version, "not reported") // Earlier releases and new members tell none.
+			version := cmp.Or(controller.Version, "not reported") // A new member tells none.
 			idsOf[version] = append(idsOf[version], fmt.Sprint(controller.ID))
 		}
 	}

@@ -83,7 +83,7 @@ type Client struct {
 	// Waiting gets one line of text if Describe has to wait for a leader. It may be nil.
 	Waiting io.Writer
 
-	// ReadFromLeader has a standby forward reads over HTTP to the active controller. An older one answers itself.
+	// ReadFromLeader has a standby forward reads over HTTP to the active controller.
 	ReadFromLeader bool
 
 	// HasConfig says that the user gave a --command-config.
