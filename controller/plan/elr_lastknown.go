@@ -67,7 +67,7 @@ func (v *View) hasMark(kind lastknown.Kind, broker int32) bool {
 // election, the new leader may lose its own copy before another replica has joined its ISR.
 func PruneLastKnownELR(v *View) Result {
 	var unneeded map[int32]bool
-	for _, id := range lastknown.In(v.Image).Brokers(lastknown.Restarted) {
+	for _, id := range v.marks.get(v.Image, lastknown.In).Brokers(lastknown.Restarted) {
 		collections.Put(&unneeded, id, true)
 	}
 	if len(unneeded) == 0 {

@@ -66,7 +66,7 @@ func (c *partitionChange) mayHaveLostRecords(broker int32) bool {
 // too old for an outage that begins now. Only the controller calls it.
 func PruneRecentISR(v *View, expired []lastknown.Departure) Result {
 	var result Result
-	marks := lastknown.In(v.Image)
+	marks := v.marks.get(v.Image, lastknown.In)
 	for _, id := range marks.Brokers(lastknown.Crashed) {
 		if !v.anyLeaderlessOf(id, func(p *image.Partition) bool { return hasAnyClaim(p, id) }) {
 			result.Records = append(result.Records, lastknown.Crashed.Clear(id))

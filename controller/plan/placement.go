@@ -151,7 +151,8 @@ func newPlacementPool(img *image.Image, stopping stoppingRule) *placementPool {
 		// After a shutdown, a registration keeps its shutdown flag until the broker registers again. So a broker that is
 		// also fenced counts as fenced only. Otherwise a restart would block the creation of topics.
 		shuttingDown := broker.InControlledShutdown && !broker.Fenced
-		if (shuttingDown && stopping == withoutStopping) || broker.Cordoned() {
+		restarts := stopping == withStopping && !broker.Manual() // A broker without a process stays in its shutdown.
+		if (shuttingDown && !restarts) || broker.Cordoned() {
 			continue
 		}
 		if stored.OperatorDrains(broker.ID) {

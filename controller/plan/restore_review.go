@@ -37,7 +37,7 @@ func (v *View) restore() *image.Restore { return v.storedRestore.get(v.Image, (*
 func (v *View) continuityOf(id int32) Continuity {
 	b, registered := v.Image.Broker(id)
 	switch {
-	case registered && b.Manual():
+	case v.isDummy(id):
 		return MetadataKept
 	case !registered || v.Continuity == nil:
 		return ContinuityUnknown
