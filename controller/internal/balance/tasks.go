@@ -238,7 +238,7 @@ func (r *round) decideNewReplica(p partition, m goals.Move, announced *goals.Mov
 	if m.Automatic || r.failedTargets[m.Add] {
 		room, _ := r.sizes.Room(m.Add, r.state.DiskLimitOf(m))
 		if room < r.scan.Incoming[m.Add]+r.sizes.SpaceNeeded(p.at)+r.incomingBeside(m.Add) {
-			return r.awaitSharedDisk(m.Add)
+			return r.awaitSharedDisk(p, m)
 		}
 	}
 	return action{kind: actionAnnounce, move: m}
@@ -246,12 +246,20 @@ func (r *round) decideNewReplica(p partition, m goals.Move, announced *goals.Mov
 
 // awaitSharedDisk returns the action for a move that fits its target only if that shares no disk with the brokers that look
 // alike. The end of their copies will show that.
-func (r *round) awaitSharedDisk(target int32) action {
-	if len(r.state.Moves)+len(r.step.After.Moves) > 0 || r.scan.MovedLately {
+func (r *round) awaitSharedDisk(p partition, m goals.Move) action {
+	// A blocked move may never end, such as a stranded one. A wait for it would be endless, and would show no reason.
+	moves := max(len(r.state.Moves), len(r.step.After.Moves))
+	someProceed, allHaveJustEnded := moves > r.moveCounts[blocked], moves == 0 && r.scan.MovedLately
+	if someProceed || allHaveJustEnded {
 		return waitAs(proceeding)
 	}
-	return block(fmt.Sprintf("Broker %d may share its disk with brokers whose replicas are catching up, "+
-		"and that disk would have no room for all the new replicas.", target))
+
+	reason := fmt.Sprintf("Broker %d may share its disk with brokers whose replicas are catching up, "+
+		"and that disk would have no room for all the new replicas.", m.Add)
+	if m.Automatic {
+		r.noteFailure(p, m, reason) // The next plan tries another broker.
+	}
+	return block(reason)
 }
 
 // whyCopyIsUnsafe says why a partition must not get the new replica of a move now, or returns "".
