@@ -5,6 +5,7 @@ package controller
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,16 +21,27 @@ const (
 	restoreInterval = time.Second
 	// fetchesPerSession limits how long the review waits for the Fetch of a broker whose heartbeats have arrived.
 	fetchesPerSession = 3
+	// maxAskedBrokers is the number of brokers that the review asks for the lost metadata. Each response has all partitions.
+	maxAskedBrokers = 3
 )
 
 // restoreTasks returns the periodic tasks that review the partitions after a restore, and forget the restore in the end.
 func (c *Controller) restoreTasks() []*periodicTask {
 	// allHeardAt is since when each unfenced broker has sent a heartbeat in this term. A silent one is fenced in time.
 	var allHeardAt time.Time
+	var loss plan.LostMetadata
+	var isAsking bool
 	isReviewDue := func(now time.Time) bool {
 		head := c.writer.Head()
-		if restore := head.Restore(); restore == nil || restore.Reviewed || c.observers.AnyWaits(now) {
+		if restore := head.Restore(); restore == nil || restore.Reviewed {
 			return true
+		}
+		if !loss.AnyAhead && c.observers.AnyWaits(now) {
+			loss.AnyAhead, isAsking = true, true
+			c.askForLostMoves(head, now, func(moves map[image.PartitionKey][]int32) { loss.Moves, isAsking = moves, false })
+		}
+		if loss.AnyAhead {
+			return !isAsking
 		}
 		if !c.brokers.AllHeard(head) {
 			return false
@@ -43,8 +55,11 @@ func (c *Controller) restoreTasks() []*periodicTask {
 	review := &periodicTask{
 		name:     "ReviewRestore",
 		interval: restoreInterval,
-		plan:     func(v *plan.View) plan.Result { return plan.ReviewRestore(v, c.observers.AnyWaits(v.Now)) },
-		ready:    isReviewDue,
+		plan: func(v *plan.View) plan.Result {
+			loss.AnyAhead = loss.AnyAhead || c.observers.AnyWaits(v.Now)
+			return plan.ReviewRestore(v, loss)
+		},
+		ready: isReviewDue,
 		needed: func(time.Time) bool {
 			restore := c.writer.Head().Restore()
 			return restore != nil && !restore.Reviewed
@@ -57,6 +72,26 @@ func (c *Controller) restoreTasks() []*periodicTask {
 		needed:   func(time.Time) bool { return c.writer.Head().Restore() != nil },
 	}
 	return []*periodicTask{review, forget}
+}
+
+// askForLostMoves asks a few brokers in the background, and passes the result to done in the run loop.
+func (c *Controller) askForLostMoves(img *image.Image, now time.Time, done func(map[image.PartitionKey][]int32)) {
+	// The other brokers may be ahead too, and have yet to show it.
+	var ahead, others []*image.Broker
+	for b := range img.Brokers() {
+		if c.observers.IsWaiting(b.ID, now) {
+			ahead = append(ahead, b)
+		} else if !b.Manual() && !b.Fenced {
+			others = append(others, b)
+		}
+	}
+	brokers := slices.Concat(ahead, others)
+	brokers = brokers[:min(len(brokers), maxAskedBrokers)]
+
+	c.balancing.rounds.Go(func() {
+		moves := c.balancing.collector.LostMoves(img, brokers, c.querying.gate.DescribeTopics)
+		c.writer.Post(func() { done(moves) })
+	})
 }
 
 // allRanThroughout reports whether each unfenced broker has shown that it has run since before the restore.

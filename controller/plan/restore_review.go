@@ -45,14 +45,21 @@ func (v *View) continuityOf(id int32) Continuity {
 	return v.Continuity(b)
 }
 
-// ReviewRestore decides for each unreviewed partition whether it keeps its leader, in steps. anyAhead says that a running
-// broker, registered or not, has metadata that the log lacks. Only the controller calls it.
-func ReviewRestore(v *View, anyAhead bool) Result {
-	return reviewRestoreFrom(v, anyAhead, image.Place{})
+// LostMetadata is what the brokers have shown of the records that the log lacks.
+type LostMetadata struct {
+	// AnyAhead says that a running broker, registered or not, has such records.
+	AnyAhead bool
+	// Moves has the latest replicas of the partitions whose records may be only on brokers that the log does not name.
+	Moves map[image.PartitionKey][]int32
+}
+
+// ReviewRestore decides for each unreviewed partition whether it keeps its leader, in steps. Only the controller calls it.
+func ReviewRestore(v *View, loss LostMetadata) Result {
+	return reviewRestoreFrom(v, loss, image.Place{})
 }
 
 // reviewRestoreFrom plans the step of ReviewRestore that begins at a place.
-func reviewRestoreFrom(v *View, anyAhead bool, from image.Place) Result {
+func reviewRestoreFrom(v *View, loss LostMetadata, from image.Place) Result {
 	restore := v.restore()
 	if restore == nil || restore.Reviewed {
 		return Result{}
@@ -64,7 +71,7 @@ func reviewRestoreFrom(v *View, anyAhead bool, from image.Place) Result {
 	v.Image.EachPartitionFrom(from, func(t *image.Topic, id int32, p *image.Partition) bool {
 		here := image.Place{Topic: t.Name, Partition: id}
 		if room == 0 {
-			result.Rest = func(v *View) Result { return reviewRestoreFrom(v, anyAhead, here) }
+			result.Rest = func(v *View) Result { return reviewRestoreFrom(v, loss, here) }
 			return false
 		}
 		room--
@@ -76,13 +83,16 @@ func reviewRestoreFrom(v *View, anyAhead bool, from image.Place) Result {
 		reviewed.LeaderEpoch = restore.Epoch
 		reviewed.PartitionEpoch++
 		c := v.newPartitionChange(t, id, &reviewed, v.topicRules(t))
-		if !anyAhead && c.noOtherCanHaveLed(t) {
+		if !loss.AnyAhead && c.noOtherCanHaveLed(t) {
 			result.Records = c.appendKeptLeader(result.Records)
 			return true
 		}
 
+		if target, hasMoved := loss.Moves[c.key()]; hasMoved {
+			c.repeatMove(target)
+		}
 		result.Records = append(result.Records, c.withdrawClaims())
-		for _, replica := range p.Replicas {
+		for _, replica := range c.old.Replicas {
 			collections.Put(&lost, replica, true) // The winner may lose its log before another replica has joined its ISR.
 		}
 		return true
@@ -92,7 +102,7 @@ func reviewRestoreFrom(v *View, anyAhead bool, from image.Place) Result {
 	result.Records = v.appendMarks(result.Records, lost)
 	if result.Rest == nil {
 		done := *restore
-		done.Reviewed, done.SawLoss = true, anyAhead
+		done.Reviewed, done.SawLoss = true, loss.AnyAhead
 		result.Records = append(result.Records, done.Record())
 	}
 	return result
@@ -145,6 +155,19 @@ func (c *partitionChange) appendKeptLeader(recs []records.Record) []records.Reco
 		recs = append(recs, r)
 	}
 	return recs
+}
+
+// repeatMove gives the partition a reassignment to the replicas that it had in the lost metadata. Their logs then take part in
+// the election. Otherwise a stale replica of the backup would lead, and those brokers would set their folders aside.
+func (c *partitionChange) repeatMove(target []int32) {
+	c.moveTo(target)
+	moving := *c.old
+	moving.Replicas, moving.Adding, moving.Removing = c.replicas, c.adding, c.removing
+	moving.Directories = nil
+	for _, id := range c.replicas {
+		moving.Directories = append(moving.Directories, c.directory(id))
+	}
+	c.old = &moving
 }
 
 // withdrawClaims returns the record after which a partition awaits the logs. Its ISR remembers the backup's leader.

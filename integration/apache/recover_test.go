@@ -212,12 +212,12 @@ func TestRestoreElectsTheLogsThatHaveTheMessages(t *testing.T) {
 	})
 	produce(t, ctx, second.Client(t), "tail", 100)
 
+	second.Stop(t) // No broker can tell the restored controller of the move.
 	y.Kill()
 	y.Dir = filepath.Join(work, "new")
 	runYakt(t, "restore", file, "-d", y.Dir, "--yes")
 	y.Launch()
 	waitCheck(t, y, "RESTORE_AWAITS_LOGS")
-	second.Stop(t)
 	for _, b := range both {
 		if err := os.RemoveAll(filepath.Join(b.dataDir(), "__cluster_metadata-0")); err != nil {
 			t.Fatal(err)
@@ -255,7 +255,75 @@ func TestRestoreElectsTheLogsThatHaveTheMessages(t *testing.T) {
 	first.WaitUnfenced(t)
 	consume(t, ctx, first.Client(t, kgo.ConsumeTopics("moved")), 100)
 
-	// That partition waits only if broker 102 was stopped before the controller had asked it.
-	t.Log(runYakt(t, "elect", "--restored", "--include-empty", "--yes", "--server", y.Addr))
+	runYakt(t, "elect", "--restored", "--include-empty", "--yes", "--server", y.Addr)
 	waitSettled(t, y, "unused", 0)
+}
+
+// TestRestoreRepeatsTheMovesThatARunningBrokerKnows has two partitions whose latest messages are only on a broker that is newer
+// than the backup. One has moved there. The other has gained a replica, so no empty log shows it.
+func TestRestoreRepeatsTheMovesThatARunningBrokerKnows(t *testing.T) {
+	tier.Soak(t, "brokers")
+	needJava(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
+	defer cancel()
+	y := harness.StartYakt(t, "--config", propertiesFile(t, "min.insync.replicas=1"))
+	first, witness := StartBroker(t, Current, 101, y, ByBootstrapServers(y)), StartBroker(t, Current, 102, y, ByBootstrapServers(y))
+	first.WaitRunning(t)
+	witness.WaitRunning(t)
+	targets := map[string][]int32{"grown": {101, 103}, "moved": {103}}
+	for name := range targets {
+		create := kmsg.NewPtrCreateTopicsRequest()
+		create.Topics = []kmsg.CreateTopicsRequestTopic{{
+			Topic: name, NumPartitions: -1, ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{101}}},
+		}}
+		if _, err := create.RequestWith(ctx, first.Client(t)); err != nil {
+			t.Fatal(err)
+		}
+		produce(t, ctx, first.Client(t), name, 100)
+	}
+	work := harness.TempDir(t)
+	file := filepath.Join(work, "metadata.backup")
+	runYakt(t, "backup", "--server", y.Addr, file)
+
+	added := StartBroker(t, Current, 103, y, ByBootstrapServers(y))
+	added.WaitRunning(t)
+	var moves kadm.AlterPartitionAssignmentsReq
+	for name, replicas := range targets {
+		moves.Assign(name, 0, replicas)
+	}
+	if _, err := kadm.NewClient(first.Client(t)).AlterPartitionAssignments(ctx, moves); err != nil {
+		t.Fatal(err)
+	}
+	waitInSync(t, y, "grown", 2)
+	harness.Eventually(t, runningTimeout, "broker 103 leads the partition that has moved", func() error {
+		if leaders := leadersOf(t, y, "moved"); leaders[0] != added.ID {
+			return fmt.Errorf("the leader is %d", leaders[0])
+		}
+		return nil
+	})
+	first.Stop(t)
+	for name := range targets {
+		produce(t, ctx, added.Client(t), name, 100)
+	}
+
+	y.Kill()
+	y.Dir = filepath.Join(work, "new")
+	runYakt(t, "restore", file, "-d", y.Dir, "--yes")
+	y.Launch()
+	waitCheck(t, y, "RESTORE_AWAITS_LOGS")
+	witness.Kill()
+	added.Kill()
+	for _, b := range []*Broker{first, added} {
+		if err := os.RemoveAll(filepath.Join(b.dataDir(), "__cluster_metadata-0")); err != nil {
+			t.Fatal(err)
+		}
+		b.Start(t)
+		b.WaitUnfenced(t)
+	}
+
+	for name, replicas := range targets {
+		consume(t, ctx, added.Client(t, kgo.ConsumeTopics(name)), 200)
+		waitInSync(t, y, name, len(replicas))
+	}
 }

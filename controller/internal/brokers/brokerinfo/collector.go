@@ -17,6 +17,7 @@
 //	configreader.go asks for all configs, for people
 //	offsets.go    asks where logs start and end; poller.go does so without waiting for slow brokers
 //	logs.go       asks what an election must know about a log; epochs.go finds the epoch of its last record
+//	lostmoves.go  asks where partitions have moved in the metadata that a restore has lost
 //	disks.go      polls how full the disks are; forecast.go says when one will be full
 //	errors.go     what to expect of a broker that has not answered
 //	reachability.go whether it can be asked, and how long it takes
