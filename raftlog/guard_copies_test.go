@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,8 +12,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"yakt/raftlog/link"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"yakt/integration/harness/tier"
@@ -320,53 +317,20 @@ func TestRemovedNodeDoesNotFollowACopy(t *testing.T) {
 	})
 }
 
-// TestCopyWaitsUntilAnOlderReleaseCallsIt covers an original that cannot protect itself.
-func TestCopyWaitsUntilAnOlderReleaseCallsIt(t *testing.T) {
-	tier.Gate(t)
-	for _, list := range [][]string{stagingAddrs, stagingAddrs[:2]} {
-		synctest.Test(t, func(t *testing.T) {
-			original, copies := copiedCluster(t)
-			copies.runAsStaging(list...)
-			if copies.nodes[0].contacts.CheckCallee(link.Hello{From: serverID(original.nodes[2].self)}, address(2)) == nil {
-				t.Errorf("with the list %v, the copy speaks raft with the original", list)
-			}
-		})
-	}
-}
-
-// olderReleaseConn leads to a node that hangs up on version 2 of the handshake, as an older release does.
-type olderReleaseConn struct{ net.Conn }
-
-func (c olderReleaseConn) Write(p []byte) (int, error) {
-	if bytes.HasPrefix(p, []byte("YAKtraft\x02")) {
-		c.Close()
-	}
-	return c.Conn.Write(p)
-}
-
-// TestAddedNodeOfAnOlderReleaseGetsTheLog prevents a leader that takes itself for a copy, because its settings lack the
-// address of a node that it has just added. It would wait for a call from that node, which waits for the leader's entries.
-func TestAddedNodeOfAnOlderReleaseGetsTheLog(t *testing.T) {
+// TestCallerThatNamesNoProcessGetsNoRaftConnection keeps a copy from passing the checks by the handshake of tools.
+func TestCallerThatNamesNoProcessGetsNoRaftConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const added = 3
-		seesOlderRelease := wrapDialed(address(added), func(conn net.Conn) net.Conn { return olderReleaseConn{conn} })
-
-		c := emptyCluster(t, 3)
-		leader := c.awaitQuorum(
-			c.startListed(0, seesOlderRelease),
-			c.startListed(1, seesOlderRelease),
-			c.startListed(2, seesOlderRelease),
-		)
-
-		c.disks = append(c.disks, vfs.NewMem())
-		c.nodes = append(c.nodes, nil)
-		n := c.startWaiting(added, 0)
-		c.net.block(address(added), leader.config.Advertise) // An older release makes no periodic calls.
-
-		if err := leader.add(n); err != nil {
-			t.Fatal(err)
+		c := newCluster(t)
+		l := c.leader(0, 1, 2)
+		hello := c.nodes[c.others(l)[0]].hello()
+		if err := l.contacts.CheckCaller(t.Context(), hello); err != nil {
+			t.Errorf("the member is refused: %v", err)
 		}
-		n.awaitEndOf(leader)
+
+		hello.Process = ""
+		if err := l.contacts.CheckCaller(t.Context(), hello); !mentions(err, "names no address and no process") {
+			t.Errorf("without its process, the error is %v", err)
+		}
 	})
 }
 

@@ -8,7 +8,7 @@ package raftlog
 //
 // So a leader sends a fingerprint of its log up to the previous entry. It does that only outside raft's pipeline, which
 // begins after such a request has succeeded. The fingerprint travels in the deprecated field Leader, which raft does not
-// read beside the address in the header. So older releases ignore it.
+// read beside the address in the header.
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// fingerprintMark begins a fingerprint. An older release sends its own id and address in that field.
+	// fingerprintMark begins a fingerprint. Without one, that field has the address which raft has put there.
 	fingerprintMark = "entry "
 	// maxEmptyEntries limits the search for an entry with data. Each election leaves two entries without any.
 	maxEmptyEntries = 100

@@ -8,15 +8,14 @@ package raftlog
 // latest continuation, its "origin", and two checks keep different logs apart:
 //
 //   - The leader adds a node only if that has the same origin, or no log.
-//   - A node stops if the committed log shows that it has another one. This covers older releases,
-//     which neither ask nor answer.
+//   - A node stops if the committed log shows that it has another one. This covers a node that was never
+//     asked, such as a member that returns with an old volume.
 
 import (
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"time"
@@ -125,9 +124,6 @@ func (l *Log) checkOrigin(ctx context.Context, server records.ReplicaKey, addres
 	defer stopClosing()
 
 	theirs, err := askOrigin(conn)
-	if err == io.EOF {
-		return nil // An older release hangs up. It is added unchecked.
-	}
 	if err != nil {
 		return fmt.Errorf("raftlog: cannot check whether the log of node %d has diverged: %w", server.ID, err)
 	}
@@ -143,8 +139,7 @@ func (l *Log) checkOrigin(ctx context.Context, server records.ReplicaKey, addres
 	return nil
 }
 
-// askOrigin sends rpckind.Origin after the handshake, and reads the answer. The error is io.EOF itself only if the
-// other node has hung up without any answer.
+// askOrigin sends rpckind.Origin after the handshake, and reads the answer.
 func askOrigin(conn net.Conn) (records.Origin, error) {
 	var origin records.Origin
 	deadlineErr := conn.SetDeadline(time.Now().Add(originTimeout))

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -57,11 +58,24 @@ func TestNodeWithAnotherLogIsNotAdded(t *testing.T) {
 	})
 }
 
-// hideOrigin lets a node hang up on the question for its origin, as an older release does. The leader
-// then adds it.
+// hideOrigin lets a node claim that it has no log. The leader then adds it.
 func hideOrigin(c *Config) {
-	c.Questions = map[byte]Answerer{rpckind.Origin: func(context.Context, net.Conn, Sender) {}}
+	c.Questions = map[byte]Answerer{rpckind.Origin: func(_ context.Context, conn net.Conn, _ Sender) {
+		_ = binary.Write(conn, binary.BigEndian, records.Origin{Empty: true})
+	}}
 	c.Peers = peersOf(2)
+}
+
+func TestNodeThatHangsUpOnTheQuestionForItsOriginIsNotAdded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader, stale := afterRecovery(t, true, func(c *Config) {
+			hideOrigin(c)
+			c.Questions[rpckind.Origin] = func(context.Context, net.Conn, Sender) {}
+		})
+		if err := leader.AddVoter(t.Context(), 1, stale.self.DirectoryID, address(0)); !mentions(err, "cannot check whether the log") {
+			t.Errorf("the error is %v", err)
+		}
+	})
 }
 
 // TestNodeThatHasMissedARecoveryKeepsItsChanges adds a node that has committed entries in the place of

@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"time"
 
@@ -38,8 +37,6 @@ func AskReadmit(c net.Conn, node int32) error {
 	}
 	reply, err := exchange(c, quorum.Request{Kind: quorum.Readmit})
 	switch {
-	case errors.Is(err, io.EOF):
-		return errors.New("it closed the connection, as older releases without this command do; upgrade that node first")
 	case err != nil:
 		return err
 	case reply.Outcome != quorum.Done:

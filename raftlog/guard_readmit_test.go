@@ -61,7 +61,7 @@ func TestDroppedConnectionsQuarantineNobody(t *testing.T) {
 	for name, drops := range map[string]func([]byte) bool{
 		"half of them": share(50),
 		"most of them": share(85),
-		"all that an older release would refuse": func(first []byte) bool {
+		"all that name a process": func(first []byte) bool {
 			return bytes.HasPrefix(first, []byte("YAKtraft\x02"))
 		},
 	} {

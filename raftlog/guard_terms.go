@@ -8,7 +8,7 @@ package raftlog
 // with its snapshot, and guard_committed.go compares it with the follower's log.
 //
 // The history travels as JSON in the request's field Peers, which raft reads only for snapshots of version
-// 0. So older releases ignore it, and their own snapshots come without one.
+// 0.
 
 import (
 	"encoding/json"

@@ -522,38 +522,6 @@ func TestLeaderRegainsItsLeaseWhenAFollowerHasRestarted(t *testing.T) {
 	})
 }
 
-// TestOutdatedCandidateCostsNoTimeout has a voter that lacks an entry and stands without a poll, as older releases do.
-// Of five voters another one is lost too, so that nobody can prove that the quorum has no leader.
-func TestOutdatedCandidateCostsNoTimeout(t *testing.T) {
-	tier.Gate(t)
-	for _, voters := range []int{3, 5} {
-		for _, standsAfter := range []time.Duration{0, 5 * time.Millisecond} { // The second one splits the vote.
-			t.Run(fmt.Sprintf("%d voters, after %v", voters, standsAfter), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					c, l := distantCluster(t, voters, equalDistances(2*time.Millisecond), withLongTimeout)
-					others := c.others(l)
-					if voters == 5 {
-						defer c.net.freeze(address(others[3]))()
-					}
-					outdated := c.nodes[others[0]]
-					c.net.block(address(c.index(l)), address(others[0]))
-					l.set("a", "1")
-					time.Sleep(time.Second)
-
-					began := time.Now()
-					c.net.endProcess(address(c.index(l)))
-					time.Sleep(standsAfter)
-					outdated.transport.Elect()
-					c.elected(others[1:]...)
-					if took := time.Since(began); took > time.Second {
-						t.Errorf("the election took %v", took)
-					}
-				})
-			})
-		}
-	}
-}
-
 // TestOutdatedCandidateThatWinsStays has five voters, of which only one follower has the last entry.
 func TestOutdatedCandidateThatWinsStays(t *testing.T) {
 	tier.Gate(t)

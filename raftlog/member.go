@@ -189,17 +189,13 @@ func (l *Log) AddVoter(ctx context.Context, id int32, directory records.UUID, ad
 }
 
 // askAdvertisedAddress dials an address, and returns the one that the node there advertises. It returns the given
-// address if no node answers, or one of an older release, which names none.
+// address if no node answers.
 func (l *Log) askAdvertisedAddress(ctx context.Context, address string) string {
 	conn, peer, err := l.conns.Ask(ctx, address, l.hello())
 	if err != nil {
 		return address
 	}
 	conn.Close()
-
-	if peer.Address == "" {
-		return address
-	}
 	return peer.Address
 }
 

@@ -89,10 +89,6 @@ func (n contactNode) Open(ctx context.Context, address string) (net.Conn, link.H
 	if err != nil {
 		return conn, peer, err
 	}
-	// An older release names no process, and does not know that RPC.
-	if peer.Process == "" {
-		return conn, peer, nil
-	}
 
 	err = BeginQuestion(conn, rpckind.Contact)
 	if err != nil {

@@ -286,9 +286,7 @@ func (n localNode) Reach(ctx context.Context, server records.ReplicaKey, address
 	return originErr
 }
 
-// Learn implements quorum.Network. It stores where a server runs, and notes that the server knows this node's address.
+// Learn implements quorum.Network. It stores where a server runs.
 func (n localNode) Learn(server records.ReplicaKey, address string) {
-	id := serverID(server)
-	n.log.transport.Learn(id, address)
-	n.log.contacts.NoteKnowsOurAddress(id)
+	n.log.transport.Learn(serverID(server), address)
 }

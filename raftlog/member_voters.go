@@ -162,7 +162,7 @@ func (l *Log) MayNameOtherVoters() bool {
 		if recorded != nil && *recorded == l.config.Advertise {
 			return false
 		}
-		return l.contacts.AwaitsNewAddress()
+		return l.contacts.Moving()
 	}
 
 	// The node has not caught up, so its metadata may be that of the other cluster. If it has a leader or needs none, it

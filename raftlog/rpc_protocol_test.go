@@ -147,7 +147,7 @@ func TestToolReportsSuccessOnlyAfterTheRightNodeHasConfirmedIt(t *testing.T) {
 		"it confirms":         {0, done, ""},
 		"it is another node":  {1, done, "node 0 runs at that address"},
 		"it refuses":          {0, appendReply(nil, quorum.Reply{Outcome: quorum.Refused, Why: "no"}), "no"},
-		"it is an older one":  {0, nil, "upgrade"},
+		"it hangs up":         {0, nil, "EOF"},
 		"its reply is broken": {0, []byte{9, 9}, "version 9"},
 	} {
 		err := AskReadmit(scriptedNode(t, test.reply, new(quorum.Request)), test.node)

@@ -11,7 +11,7 @@ import (
 )
 
 // AskForRaft asks the node to speak raft on a new connection, as docs/design/formats.md describes it. It
-// returns the reason if the node refuses the credentials. It names no member, which a node only notices
+// returns the reason if the node refuses the credentials. It names no process, which a node only notices
 // after it has accepted those.
 func (y *Yakt) AskForRaft(conn net.Conn) (refusal string, err error) {
 	if err := conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
@@ -43,7 +43,7 @@ func (y *Yakt) AskForRaft(conn net.Conn) (refusal string, err error) {
 		}
 		refusal = string(part)
 	}
-	if strings.HasPrefix(refusal, "node 9 of an older release answers neither at its address") {
+	if refusal == "the handshake names no address and no process" {
 		return "", nil
 	}
 	return refusal, nil

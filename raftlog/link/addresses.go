@@ -74,8 +74,7 @@ func (t *Transport) Learn(id raft.ServerID, address string) {
 		return
 	}
 
-	// A caller of an older release names no address, so its connections stay.
-	t.conns.hangUpIf(id, func(c *conn) bool { return c.address != "" && c.address != address })
+	t.conns.hangUpIf(id, func(c *conn) bool { return c.address != address })
 	t.node.Moved(id, address)
 }
 

@@ -104,9 +104,7 @@ type Connections struct {
 	// goroutines has the accept loop, and the goroutine of each accepted connection.
 	goroutines sync.WaitGroup
 
-	// speaksVersion2 has a key for each dialed address that has last answered in version 2 of the handshake.
-	speaksVersion2 sync.Map
-	setUpTimes     setUpTimes
+	setUpTimes setUpTimes
 
 	handshakeLimit connLimit
 	requestLimit   connLimit

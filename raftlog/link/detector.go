@@ -35,8 +35,8 @@ const (
 	drainPollInterval = time.Millisecond
 )
 
-// detectLoop starts an election each time the leader's process has ended, a majority finds the leader silent, an
-// outdated candidate has lost, or ProposeElection asks for it. It runs until Close.
+// detectLoop starts an election each time the leader's process has ended, a majority finds the leader silent, or
+// ProposeElection asks for it. It runs until Close.
 func (t *Transport) detectLoop() {
 	for {
 		select {
@@ -44,8 +44,6 @@ func (t *Transport) detectLoop() {
 			t.replaceIfEnded(disconnected)
 		case <-t.silence.limitReached:
 			t.replaceIfSilent()
-		case term := <-t.outdatedCandidacy:
-			t.replaceOutdatedCandidate(term)
 		case newestTerm := <-t.proposedElection:
 			t.standIfSupported(newestTerm)
 		case <-t.done:
@@ -73,7 +71,7 @@ func (t *Transport) replaceIfEnded(server raft.ServerID) {
 		return
 	}
 
-	// No majority is needed, because voters of older releases refuse a pre-vote here, but grant the vote.
+	// No majority is needed, because a voter that has not noticed the end refuses a pre-vote, but probes the port before a vote.
 	if _, isOwnTurn := t.awaitOwnTurn(leader, epoch); isOwnTurn {
 		t.logger.Info("raftlog: leader's process ended; standing for election", "leader", string(leader), "epoch", epoch)
 		t.stand()

@@ -1,23 +1,16 @@
 package link
 
-// This file opens connections to other controllers, and chooses the version of the handshake (handshake.go).
-// Version 2 has the address and the process id of each side, and a Hello without a process id is sent as version 1.
-// An older release hangs up on version 2, so the dialer then tries again with version 1.
+// This file opens connections to other controllers. handshake.go has the first message in each direction.
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
-
-// hangUpsBeforeDowngrade is how often in a row an address must hang up on version 2, after it has spoken
-// that, until it is taken for an older release. A proxy that drops connections looks the same.
-const hangUpsBeforeDowngrade = 5
 
 // Ask dials an address and introduces this node as self, to send a request about the quorum. It returns the Hello of
 // the node that answers. The caller closes the connection.
@@ -73,8 +66,7 @@ func (s *Connections) dialRaft(ctx context.Context, id raft.ServerID, address st
 // a connection: the one to use, or after an error the one to close.
 type handshakeFunc func(c net.Conn, self Hello) (net.Conn, Hello, error)
 
-// dialAndHandshake dials an address and does a handshake. If the other end hangs up on version 2, it dials again with
-// version 1. A broken connection has the same effect, so an answer without a process id does not prove an older release.
+// dialAndHandshake dials an address and does a handshake.
 func (s *Connections) dialAndHandshake(
 	ctx context.Context, address string, self Hello, handshake handshakeFunc,
 ) (net.Conn, Hello, error) {
@@ -82,42 +74,17 @@ func (s *Connections) dialAndHandshake(
 		return nil, Hello{}, errors.New("this node cannot connect to other controllers, because the program has given it no dialer")
 	}
 
-	// All attempts share one timeout, and Close ends them too.
+	// Both share one timeout, and Close ends them too.
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	stopCancelling := context.AfterFunc(s.ctx, cancel)
 	defer stopCancelling()
 
-	beganWithVersion2 := self.isVersion2()
-	hangUpsLeft := 1
-	if _, ok := s.speaksVersion2.Load(address); ok {
-		hangUpsLeft = hangUpsBeforeDowngrade
+	dialed, err := s.dial(ctx, address)
+	if err != nil {
+		return nil, Hello{}, err
 	}
-
-	for {
-		dialed, err := s.dial(ctx, address)
-		if err != nil {
-			return nil, Hello{}, err
-		}
-
-		c, callee, err := handshakeWithin(ctx, dialed, self, handshake)
-		if err == nil {
-			if beganWithVersion2 {
-				s.noteVersion(address, callee)
-			}
-			return c, callee, nil
-		}
-
-		hungUp := isBrokenConnection(err) && !errors.Is(err, os.ErrDeadlineExceeded)
-		if !hungUp || !self.isVersion2() {
-			return nil, Hello{}, err
-		}
-
-		hangUpsLeft--
-		if hangUpsLeft == 0 {
-			self.Process = "" // The next attempt uses version 1.
-		}
-	}
+	return handshakeWithin(ctx, dialed, self, handshake)
 }
 
 // handshakeWithin does a handshake that the end of ctx interrupts. It closes the connection after any error.
@@ -137,13 +104,4 @@ func handshakeWithin(
 		return nil, Hello{}, err
 	}
 	return c, callee, nil
-}
-
-// noteVersion remembers in which version of the handshake an address has answered.
-func (s *Connections) noteVersion(address string, callee Hello) {
-	if callee.isVersion2() {
-		s.speaksVersion2.Store(address, true)
-	} else {
-		s.speaksVersion2.Delete(address)
-	}
 }

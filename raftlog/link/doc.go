@@ -5,7 +5,7 @@
 //
 //	connections.go  accepts connections, and keeps track of all that are open
 //	limit.go        bounds the connections of callers that are not identified yet
-//	dial.go         opens connections, also to older releases
+//	dial.go         opens connections
 //	handshake.go    proves on each connection which server is at the other end
 //	addresses.go    knows where each server runs now
 //	minrate.go      gives a large request the time that its bytes need
@@ -22,7 +22,6 @@
 //	inbound.go      checks the requests of other nodes, and passes them to raft
 //	compacted.go    handles entries that a snapshot has replaced here
 //	progress.go     knows how far each follower is, from the responses to raft's entries
-//	position.go     asks a server of any release where its log ends
 //	logger.go       passes raft's log lines to slog
 //
 // Changes of the leader:
@@ -31,7 +30,6 @@
 //	detector.go     starts an election as soon as the leader's process ends
 //	silence.go      starts an election when a majority no longer hears the leader
 //	election.go     lets only the best candidate stand
-//	outdated.go     holds a second election if a candidate with an outdated log has lost the first
 //	undelivered.go  lets a leader fall silent if its entries do not get through
 //
 // The files votes.go, reach.go, stale.go and snapshotreceiver.go work around hashicorp/raft 1.8.0.

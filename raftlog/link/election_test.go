@@ -210,47 +210,6 @@ func TestProposedElectionDeposesNobody(t *testing.T) {
 	}
 }
 
-func TestOutdatedCandidateIsReplacedOnlyIfItHasLostAndTheLeaderHasEnded(t *testing.T) {
-	nothing := func(*network) {}
-	voter := func(change func(*state)) func(*network) { return func(n *network) { n.members[2].change(change) } }
-	for name, test := range map[string]struct {
-		lastIndex, term uint64
-		meanwhile       func(*network)
-		stood           int
-	}{
-		"it has lost":           {9, testTerm + 1, nothing, 1},
-		"its log is as new":     {10, testTerm + 1, nothing, 0},
-		"it is a later attempt": {9, testTerm + 2, nothing, 0},
-		"it has won":            {9, testTerm + 1, voter(func(s *state) { s.leader, s.epoch = "3", testTerm+1 }), 0},
-		"another one stands":    {9, testTerm + 1, voter(func(s *state) { s.term++ }), 0},
-		"the leader runs":       {9, testTerm + 1, func(n *network) { n.members[1].change(func(s *state) { s.dialError = nil }) }, 0},
-		"no majority is left":   {9, testTerm + 1, func(n *network) { n.members[3].change(func(s *state) { s.dialError = io.EOF }) }, 0},
-		"it wins during the poll": {9, testTerm + 1, func(n *network) {
-			n.members[3].change(func(s *state) {
-				s.answer = grantsPreVotes(func() { voter(func(s *state) { s.epoch = testTerm + 1 })(n) })
-			})
-		}, 0},
-		"another one stands during the poll": {9, testTerm + 1, func(n *network) {
-			n.members[3].change(func(s *state) {
-				s.answer = grantsPreVotes(func() { voter(func(s *state) { s.term = testTerm + 2 })(n) })
-			})
-		}, 0},
-	} {
-		inNetwork(t, 3, func(t *testing.T, n *network) {
-			n.endLeader(syscall.ECONNREFUSED)
-			n.each(func(s *state) { s.term, s.answer = test.term, grantsPreVotes(func() {}) })
-			req := &raft.RequestVoteRequest{RPCHeader: n.members[3].rpcHeader(), Term: test.term, LastLogIndex: test.lastIndex, LastLogTerm: testTerm}
-			n.members[3].RequestVote("2", "", req, new(raft.RequestVoteResponse))
-			pass(answerGrace / 2)
-			test.meanwhile(n)
-			pass(testTimeout)
-			if got := n.members[2].stood(); got != test.stood {
-				t.Errorf("%s: the voter stands %d times", name, got)
-			}
-		})
-	}
-}
-
 func TestVoterBelievesATransferOnlyOnEvidence(t *testing.T) {
 	announce := func(successor raft.ServerID) func(*network) {
 		return func(n *network) {

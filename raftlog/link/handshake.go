@@ -7,8 +7,8 @@ package link
 //	receiver:  "YAKtraft" │ version u8 │ cluster id │ own server id │ refusal, or empty
 //	version 2 adds, on both sides:     │ own address │ own process id
 //
-// Tools and older releases speak version 1, and the receiver answers them in it. An older release
-// hangs up on version 2.
+// Tools and the requests of package quorum speak version 1, and the receiver answers them in it. The guard admits no such
+// caller to raft.
 //
 // A caller that wants a certain server speaks raft afterwards. A caller that names no server sends
 // one request about the quorum instead; it may leave out the cluster id. A receiver with an empty
@@ -34,7 +34,7 @@ import (
 const (
 	// handshakeMagic begins both messages of a handshake.
 	handshakeMagic = "YAKtraft"
-	// version1 is the handshake of tools and older releases.
+	// version1 has only the ids.
 	version1 = 1
 	// version2 adds the address and the process id of each side.
 	version2 = 2

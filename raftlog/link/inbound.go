@@ -110,7 +110,6 @@ func (t *Transport) askRaft(request any) (_ raft.RPCResponse, open bool) {
 // relayResponse learns from a response who leads, and sends it.
 func (t *Transport) relayResponse(rpc raft.RPC, resp raft.RPCResponse) {
 	t.noteLeader(rpc.Command, resp.Response)
-	t.noteVoteRequest(rpc.Command)
 	rpc.RespChan <- resp // The channel has room for one response, so this does not block.
 }
 

@@ -155,8 +155,7 @@ func TestRequestAboutTheQuorumNeedsNeitherAControllerNorACluster(t *testing.T) {
 	}
 }
 
-// TestOlderReleaseIsAnsweredInItsVersion prevents a rolling upgrade in which the older controllers cannot read the answer.
-func TestOlderReleaseIsAnsweredInItsVersion(t *testing.T) {
+func TestCallerOfVersion1IsAnsweredInIt(t *testing.T) {
 	self := Hello{Cluster: "c", From: "1:a", Process: "p"}
 	answer := appendHello(nil, helloFor(Hello{Cluster: "c", From: "2:b"}, self), "")
 	if version := answer[len(handshakeMagic)]; version != version1 {

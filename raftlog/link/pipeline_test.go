@@ -21,6 +21,29 @@ type deposableNode struct {
 
 func (n *deposableNode) Leading() (int32, bool) { return 1, !n.deposed.Load() }
 
+// singleConnLayer is a raft.StreamLayer that answers each dial with one open connection, and accepts none.
+type singleConnLayer struct {
+	conn net.Conn
+	// closed ends the wait in Accept.
+	closed chan struct{}
+}
+
+func (l singleConnLayer) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
+	return l.conn, nil
+}
+
+func (l singleConnLayer) Addr() net.Addr { return l.conn.LocalAddr() }
+
+func (l singleConnLayer) Accept() (net.Conn, error) {
+	<-l.closed
+	return nil, net.ErrClosed
+}
+
+func (l singleConnLayer) Close() error {
+	close(l.closed)
+	return nil
+}
+
 // acceptOnce is a raft.StreamLayer that accepts one connection.
 type acceptOnce struct {
 	singleConnLayer

@@ -5,7 +5,7 @@ package link
 // raft looks for a silent leader only every one to two timeouts, and each voter refuses candidates
 // until its own look. So the transport measures the silence itself. A voter whose leader is silent
 // votes as if it had none, and asks the others for their pre-votes (election.go). It stands only if a majority
-// grants them. A voter of an older release grants one only after raft's timeout.
+// grants them.
 //
 // Silence is counted in ticks, and only while raft waits for a request. So a pause of this process,
 // a slow disk and a long snapshot add nothing to it. An epoch is the term of a leader.

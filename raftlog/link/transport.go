@@ -132,8 +132,6 @@ type Transport struct {
 	preVotesGranted atomic.Int64
 	// proposedElection passes the argument of ProposeElection to the detector.
 	proposedElection chan uint64
-	// outdatedCandidacy passes the term of a candidate whose log is older than this node's to the detector.
-	outdatedCandidacy chan uint64
 
 	// postponed has the requests that have arrived during the installation of a snapshot. Only receiveLoop uses it.
 	postponed []raft.RPC
@@ -183,8 +181,7 @@ func NewTransport(conns *Connections, address string, node Node, leaderTimeout t
 		started:       make(chan struct{}),
 		done:          make(chan struct{}),
 
-		proposedElection:  make(chan uint64),
-		outdatedCandidacy: make(chan uint64, 1),
+		proposedElection: make(chan uint64),
 		progress: progressTracker{
 			lastIndex: node.LastIndex,
 			known:     map[raft.ServerID]Progress{},

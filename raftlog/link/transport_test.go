@@ -328,25 +328,6 @@ func TestFollowerWithACompactedLogAnswersAProbe(t *testing.T) {
 	})
 }
 
-func TestPositionAsksTheGivenAddressAndEndsWithItsContext(t *testing.T) {
-	inNetwork(t, 2, func(t *testing.T, n *network) {
-		asker, other := n.members[1], n.members[2]
-		if term, index, err := asker.Position(t.Context(), "2", "node2"); term != testTerm || index != 10 || err != nil {
-			t.Errorf("the position is %d and %d with %v", term, index, err)
-		}
-		if _, _, err := asker.Position(t.Context(), "2", "node1"); err == nil || other.connections(asker) > 0 {
-			t.Errorf("another server answers with %v, and %d connections are left", err, other.connections(asker))
-		}
-
-		other.change(func(s *state) { s.answer = func(any) any { <-other.done; return nil } })
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if _, _, err := asker.Position(ctx, "2", "node2"); err == nil {
-			t.Error("a server that hangs has a position")
-		}
-	})
-}
-
 func TestHangingUpClosesExactlyTheConnectionsThatAreMeant(t *testing.T) {
 	for name, test := range map[string]struct {
 		hangUp       func(*member)
@@ -380,24 +361,6 @@ func TestHangingUpClosesExactlyTheConnectionsThatAreMeant(t *testing.T) {
 			}
 		})
 	}
-}
-
-// TestMoveKeepsTheConnectionOfAnOlderRelease prevents a hang-up on a caller that names no address, and may be at the new one.
-func TestMoveKeepsTheConnectionOfAnOlderRelease(t *testing.T) {
-	inNetwork(t, 2, func(t *testing.T, n *network) {
-		m := n.members[1]
-		older := m.listener.Dial()
-		defer older.Close()
-		if _, err := dialHandshake(older, Hello{Cluster: "c", From: "2", to: "1"}); err != nil {
-			t.Fatal(err)
-		}
-		pass(0)
-
-		m.Learn("2", "node9")
-		if !staysOpen(older) {
-			t.Error("the connection is closed")
-		}
-	})
 }
 
 // staysOpen reports whether the other end leaves a silent connection open for a millisecond.
@@ -546,36 +509,8 @@ func TestDoubtIsResolvedOnlyForAServer(t *testing.T) {
 	}
 }
 
-func TestAddressThatHasSpokenVersion2IsNotDowngradedByOneHangUp(t *testing.T) {
-	inNetwork(t, 0, func(t *testing.T, _ *network) {
-		isOld, dials := false, 0
-		dial := func(context.Context, string) (net.Conn, error) {
-			dials++
-			a, b := net.Pipe()
-			go func() {
-				defer b.Close()
-				if caller, _, _ := readHello(b); !isOld || !caller.isVersion2() {
-					b.Write(appendHello(nil, Hello{Process: caller.Process}, ""))
-					io.Copy(io.Discard, b)
-				}
-			}()
-			return a, nil
-		}
-		conns := Listen(nil, dial, Hello{}, nil, Anyone, slog.New(slog.DiscardHandler))
-		defer conns.Close()
-		for i, want := range []int{1, hangUpsBeforeDowngrade + 1, 2} {
-			isOld, dials = i > 0, 0
-			c, _, err := conns.Ask(t.Context(), "address", Hello{Process: "p"})
-			if err != nil || dials != want {
-				t.Fatalf("request %d takes %d dials with %v, expected %d", i, dials, err, want)
-			}
-			c.Close()
-		}
-	})
-}
-
-// TestPeerThatAlwaysHangsUpIsDialedOncePerVersion prevents a storm of dials against a proxy that drops each connection.
-func TestPeerThatAlwaysHangsUpIsDialedOncePerVersion(t *testing.T) {
+// TestPeerThatAlwaysHangsUpIsDialedOnce prevents a storm of dials against a proxy that drops each connection.
+func TestPeerThatAlwaysHangsUpIsDialedOnce(t *testing.T) {
 	dials := 0
 	dial := func(context.Context, string) (net.Conn, error) {
 		dials++
@@ -591,7 +526,7 @@ func TestPeerThatAlwaysHangsUpIsDialedOncePerVersion(t *testing.T) {
 	}
 	conns := Listen(nil, dial, Hello{}, nil, Anyone, slog.New(slog.DiscardHandler))
 	defer conns.Close()
-	if _, _, err := conns.Ask(t.Context(), "node2", Hello{Process: "p"}); err == nil || dials != 2 {
+	if _, _, err := conns.Ask(t.Context(), "node2", Hello{Process: "p"}); err == nil || dials != 1 {
 		t.Errorf("the error is %v after %d dials", err, dials)
 	}
 }

@@ -19,6 +19,8 @@ import (
 const (
 	// pollInterval is how often the loop looks for calls that are due.
 	pollInterval = 100 * time.Millisecond
+	// pauseDuringCall is longer than any call takes, so no second one starts. The end of the call schedules the next.
+	pauseDuringCall = 30 * time.Second
 	// localCallbackTimeout is how long a callback may take on a local network, and so how long the other node waits for it.
 	localCallbackTimeout = 500 * time.Millisecond
 	// transferDelay is how long a leader must see a better one before it hands over. By then the evidence comes
@@ -76,8 +78,7 @@ func (m *Monitor) takeDueCalls() []raft.ServerID {
 	others, _ := m.otherMembers()
 	var due []raft.ServerID
 	for _, member := range others {
-		// This is longer than any call takes, so no second one starts. The end of the call sets the real time.
-		if m.takeDueCall(member.ID, olderReleaseCallInterval) {
+		if m.takeDueCall(member.ID, pauseDuringCall) {
 			due = append(due, member.ID)
 		}
 	}
@@ -122,7 +123,7 @@ func (m *Monitor) callAndRecord(ctx context.Context, id raft.ServerID, kind call
 	if ctx.Err() != nil {
 		return m.record(id), false
 	}
-	if err == nil && resp != nil {
+	if err == nil {
 		err = rejectionIn(resp)
 	}
 
@@ -140,9 +141,8 @@ func (m *Monitor) callAndRecord(ctx context.Context, id raft.ServerID, kind call
 		after = *r
 	})
 
-	// If another process is the member now, raft must stop talking to the earlier one. But an answer without a
-	// process id may follow a broken handshake, which must not end working connections.
-	if after.process != before.process && after.process != "" {
+	// If another process is the member now, raft must stop talking to the earlier one.
+	if after.process != before.process {
 		m.transport.HangUpOnOthers(id, after.process)
 	}
 
@@ -156,11 +156,11 @@ func (m *Monitor) callAndRecord(ctx context.Context, id raft.ServerID, kind call
 			"node", string(id), "out", err, "in", after.inboundErr, "advice", "check that controller and the network path to it")
 	}
 
-	if err == nil && resp != nil {
+	if err == nil {
 		m.learnAddresses(id, resp.NodeState)
 		m.compareLogs(ctx, id, req, resp, kind)
 	}
-	if err == nil && resp != nil && kind == periodicCall {
+	if err == nil && kind == periodicCall {
 		m.node.LearnSuperseded(resp.Superseded)
 	}
 	if other, ok := errors.AsType[otherServerError](err); ok && kind == periodicCall {

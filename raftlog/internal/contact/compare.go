@@ -47,7 +47,7 @@ type Checksum struct {
 	Sum uint64 `json:"sum"`
 }
 
-// Extent says how much of its committed log a node has applied. An older release sends the zero value.
+// Extent says how much of its committed log a node has applied.
 type Extent struct {
 	// Offsets is the range for which the node can compute a checksum.
 	Offsets Range `json:"offsets"`
@@ -171,7 +171,7 @@ func (m *Monitor) quarantineIfMajorityDiffers(ctx context.Context, req request) 
 // It returns nil unless there is a difference that can show with whom the member agrees.
 func (m *Monitor) callForDifference(ctx context.Context, member Member, req request) *logDifference {
 	_, resp, err := m.callServer(ctx, member.ID, member.Address, req)
-	if err != nil || resp == nil || resp.Refusal != "" {
+	if err != nil || resp.Refusal != "" {
 		return nil
 	}
 

@@ -43,8 +43,7 @@ import (
 
 // Node is the local node. Before Monitor.Run, only Open and Quarantine may be called.
 type Node interface {
-	// Open connects to an address, and begins the RPC of this package. If an older release answers, which does not
-	// know that RPC, the Hello has no process id and Open sends nothing after the handshake.
+	// Open connects to an address, and begins the RPC of this package.
 	Open(ctx context.Context, address string) (net.Conn, link.Hello, error)
 	// Identify returns how the node at an address introduces itself, even if it has this node's ids.
 	Identify(ctx context.Context, address string) (link.Hello, error)

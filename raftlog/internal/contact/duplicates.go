@@ -86,10 +86,7 @@ func (m *Monitor) callFindsAnotherProcess(ctx context.Context, caller link.Hello
 
 	record, fresh := m.callBack(ctx, caller.From, m.callbackTimeout(caller.From))
 	answered := fresh && record.outboundErr == nil
-	// The handshake of older releases names no process, and a broken connection makes any node fall back to it.
-	// Such an answer may therefore come from the caller itself.
-	namedItself := record.process != ""
-	return answered && namedItself && record.process != caller.Process
+	return answered && record.process != caller.Process
 }
 
 // countDuplicateProof notes what a member's response shows about the process at this node's address. It quarantines this
@@ -100,7 +97,7 @@ func (m *Monitor) countDuplicateProof(ctx context.Context, witness raft.ServerID
 		return
 	}
 
-	// DuplicateSeen alone is no proof, since the release of commit 4171c717 also sets it after a broken handshake.
+	// DuplicateSeen alone is no proof, since the member may only remember it from an earlier call.
 	// This node then dials its own address, to see which process answers there.
 	proven := resp.DuplicateSeenNow
 	if !proven && resp.DuplicateSeen {
@@ -146,6 +143,5 @@ func (m *Monitor) quarantineIfProvenDuplicate() {
 // with this node's ids answers there.
 func (m *Monitor) ownAddressLeadsToOtherProcess(ctx context.Context) bool {
 	hello := m.identify(ctx, m.config.Address)
-	isOtherProcess := hello.Process != "" && hello.Process != m.config.ProcessID
-	return hello.From == m.self && isOtherProcess
+	return hello.From == m.self && hello.Process != m.config.ProcessID
 }

@@ -77,13 +77,13 @@ func (m *Monitor) standIfLeaderless(ctx context.Context) {
 	}
 }
 
-// askVoter calls a voter. An older release that does not know the RPC cannot say whether it leads, so it allows no election.
+// askVoter calls a voter. One that runs and gives no answer may be the leader, so it allows no election.
 func (m *Monitor) askVoter(ctx context.Context, voter Member) voterReport {
 	_, resp, err := m.callServer(ctx, voter.ID, m.transport.Address(voter.ID), request{NoCallback: true})
 	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, errStarting) {
 		return voterReport{allowsElection: true}
 	}
-	if err != nil || resp == nil {
+	if err != nil {
 		return voterReport{}
 	}
 	return voterReport{allowsElection: resp.Leader == "" && resp.Refusal == "", term: resp.Term}

@@ -15,9 +15,6 @@ package contact
 // The other nodes get the address from the leader. Two cases are no real move, and need none of these: a server that
 // has joined while this node was away (isNewcomer), and a member that only spells its address differently
 // (spellings.go). See docs/design/raft-quorum.md#limits-of-the-checks-for-clones, which names the copies that still pass.
-//
-// An "older release" is a YAKt from before the handshake named an address and a process (see isOlderRelease). It does
-// not answer this package's RPC, so it tells no NodeState.
 
 import (
 	"context"
@@ -73,7 +70,7 @@ type move struct {
 	// term. It is 0 if this node does not know one.
 	acknowledged uint64
 
-	// mover is what the mover says about itself. An older release only gives Term and LastIndex.
+	// mover is what the mover says about itself.
 	mover NodeState
 	// moverHello is how the mover introduces itself.
 	moverHello link.Hello
@@ -83,13 +80,11 @@ type move struct {
 func (m *Monitor) ChangeAddress(ctx context.Context, id raft.ServerID, address string, source AddressSource) error {
 	own := m.ownState()
 	thirdNodeLeads := own.Leader != "" && own.Leader != m.self && own.Leader != id
-
-	var err error
 	if thirdNodeLeads {
-		err = m.checkAddressChangeAsFollower(ctx, own, id, address)
-	} else {
-		err = m.checkAddressChange(ctx, own, id, address, source)
+		// Only the leader knows what the member has acknowledged.
+		return fmt.Errorf("node %d has a new address, %s, and only the leader can confirm a new address", nodeID(id), address)
 	}
+	err := m.checkAddressChange(ctx, own, id, address, source)
 
 	// Health checks show a node that may be a copy. Other failures, such as a timeout, only go to the caller.
 	mayBeCopy := err == errUnlisted || errors.As(err, new(copyError))
@@ -101,24 +96,7 @@ func (m *Monitor) ChangeAddress(ctx context.Context, id raft.ServerID, address s
 	}
 
 	m.transport.Learn(id, address)
-
-	// CheckCallee keeps this node from calling an older release that may belong to another cluster. An admitted mover
-	// belongs to this cluster, so this note lifts that guard for it.
-	m.NoteKnowsOurAddress(id)
 	return nil
-}
-
-// checkAddressChangeAsFollower leaves the decision to the leader, which knows what the member has acknowledged.
-// There is one exception. A leader of an older release does not notice another spelling of an address. In a
-// rolling upgrade it stops at some point, and its upgraded followers must know each other by then to elect a new one.
-func (m *Monitor) checkAddressChangeAsFollower(
-	ctx context.Context, own NodeState, id raft.ServerID, address string,
-) error {
-	leaderIsOlder := m.record(own.Leader).runsOlderRelease()
-	if leaderIsOlder && m.isOtherSpelling(ctx, own, id, address) {
-		return nil
-	}
-	return fmt.Errorf("node %d has a new address, %s, and only the leader can confirm a new address", nodeID(id), address)
 }
 
 // checkAddressChange calls the member's old and new address, and returns nil if the member may move. It is for a node
@@ -147,11 +125,11 @@ func (m *Monitor) checkAddressChange(
 		}
 	}
 
-	var err error
-	mv.moverHello, mv.mover, err = m.callMover(ctx, id, address)
+	hello, resp, err := m.callServer(ctx, id, address, request{NoCallback: true})
 	if err != nil {
 		return fmt.Errorf("node %d does not answer at %s: %w", nodeID(id), address, err)
 	}
+	mv.moverHello, mv.mover = hello, resp.NodeState
 	return m.checkMover(ctx, mv)
 }
 
@@ -161,28 +139,11 @@ func (m *Monitor) checkAddressChange(
 //   - A refusal of this node. This node may be part of a copied cluster: it then reaches the original member at the
 //     known address, and must still find the member's copy.
 //   - Another spelling of the address, which may be no move at all.
-//   - That of an older release, which accepts copies too. See docs/design/raft-quorum.md#limits-of-the-checks-for-clones.
 //   - That the member is starting. This is a limit: a mover can pass while the original restarts.
 func (m *Monitor) stillAnswers(ctx context.Context, id raft.ServerID) bool {
 	record, finishedInTime := m.callBack(ctx, id, m.callbackTimeout(id))
 	acceptsThisNode := record.outboundErr == nil // A refusal and another spelling are both errors of the call.
-	hasToldItsState := record.state != nil       // An older release tells none.
-	return finishedInTime && acceptsThisNode && hasToldItsState
-}
-
-// callMover returns the Hello and the state of the server at a new address.
-func (m *Monitor) callMover(ctx context.Context, id raft.ServerID, address string) (link.Hello, NodeState, error) {
-	hello, resp, err := m.callServer(ctx, id, address, request{NoCallback: true})
-	if err != nil {
-		return hello, NodeState{}, err
-	}
-	if resp != nil {
-		return hello, resp.NodeState, nil
-	}
-
-	// An older release does not know the RPC. But its raft tells the term, and where its log ends.
-	term, lastIndex, err := m.transport.Position(ctx, id, address)
-	return hello, NodeState{Term: term, LastIndex: lastIndex}, err
+	return finishedInTime && acceptsThisNode
 }
 
 // checkMover returns nil if the mover may take the place of a member that is silent at its old address.
@@ -223,9 +184,8 @@ func (mv move) leaderVouches() bool {
 	}
 
 	// The mover's log must have the member at the address where this node has it. A copy that has served in another
-	// cluster has another address there. An older release cannot tell its addresses, so for it the two other conditions
-	// have to do. Limit: the same goes for any mover whose handshake has broken; see isOlderRelease.
-	comesFromOldAddress := isOlderRelease(mv.moverHello) || sameAddress(mv.mover.addressOf(mv.id), mv.oldAddress)
+	// cluster has another address there.
+	comesFromOldAddress := sameAddress(mv.mover.addressOf(mv.id), mv.oldAddress)
 	progressIsKnown := mv.acknowledged > 0
 
 	// checkMover has compared only indexes. A mover of another term has not been following this leader, and may have
@@ -264,9 +224,8 @@ func (m *Monitor) checkMoverBySettings(ctx context.Context, mv move) error {
 	isKnownMember := mv.oldAddress != ""
 	isBehind := !mv.mover.hasLogAsNewAs(mv.own)
 
-	// An unknown server can only have joined by an entry that this node lacks, so its log cannot be behind. An older
-	// release does not tell the term of its last entry, so its log only looks as if it were.
-	if !isKnownMember && isBehind && !isOlderRelease(mv.moverHello) {
+	// An unknown server can only have joined by an entry that this node lacks, so its log cannot be behind.
+	if !isKnownMember && isBehind {
 		return fmt.Errorf("%s is not a member", mv.id)
 	}
 
@@ -302,8 +261,6 @@ func (m *Monitor) isListedUnderAlias(ctx context.Context, mv move) bool {
 		return false
 	}
 
-	// The mover has told its ListedAddresses, so it has named its Process too. That never equals the empty Process that
-	// findListed returns if no listed address answers.
 	helloAtAlias, alias := m.findListed(ctx, mv.moverHello.From)
 	return helloAtAlias.Process == mv.moverHello.Process && !sameAddress(alias, mv.oldAddress)
 }
@@ -334,14 +291,4 @@ func (m *Monitor) learnAddresses(reporter raft.ServerID, theirs NodeState) {
 func (m *Monitor) Moving() bool {
 	addressInLog := addressOf(m.node.Members(), m.self)
 	return addressInLog != "" && !sameAddress(addressInLog, m.config.Address)
-}
-
-// AwaitsNewAddress reports whether this node is Moving, and has yet to be accepted by a leader. It does not wait
-// under a leader of an older release: if that reaches this node under another spelling, it never corrects the log.
-func (m *Monitor) AwaitsNewAddress() bool {
-	if !m.Moving() {
-		return false
-	}
-	leader := m.node.State().Leader
-	return !m.record(leader).runsOlderRelease()
 }

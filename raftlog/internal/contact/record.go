@@ -3,8 +3,7 @@ package contact
 // Each node calls each member of the quorum every few seconds, and is called by it. This file has what a node
 // remembers of those calls: whether they work in both directions, which process is the member, and when to call again.
 //
-// A process is named by a random id that is new at each start. An older release is one whose handshake has no such
-// id. It does not know the RPC of this package either, so a call to it ends after the handshake, without a response.
+// A process is named by a random id that is new at each start.
 
 import (
 	"time"
@@ -17,8 +16,6 @@ import (
 const (
 	// callInterval is the time between two calls to a member.
 	callInterval = 2 * time.Second
-	// olderReleaseCallInterval is the time between two calls to an older release, which logs a warning at each call.
-	olderReleaseCallInterval = 30 * time.Second
 	// firstRetryBackoff is the time until the next call after a first failure. It doubles with each further
 	// failure, up to callInterval.
 	firstRetryBackoff = pollInterval
@@ -56,7 +53,7 @@ type memberRecord struct {
 	difference *logDifference
 
 	// process is the id of the process that counts as the member: the last one that has answered at its address, or
-	// whose call was accepted. It is empty if there was none, or if that was an older release.
+	// whose call was accepted. It is empty if there was none.
 	process string
 	// lastSeen is when that process has last answered or called.
 	lastSeen time.Time
@@ -64,8 +61,6 @@ type memberRecord struct {
 	lastCalled time.Time
 	// duplicateProcess is the id of a process that has claimed the member's address, while another one answered there.
 	duplicateProcess string
-	// knowsOurAddress is set once the member is known to have this node's address, as after a call from it.
-	knowsOurAddress bool
 
 	// duplicateProofs counts the calls in which the member has found another process at this node's address,
 	// since it last accepted this node.
@@ -117,11 +112,7 @@ func (r *memberRecord) noteCall(began time.Time, hello link.Hello, resp *respons
 
 	r.failures = 0
 	r.everWorked = true
-	interval := callInterval
-	if resp == nil { // Only an older release lets a call succeed without a response.
-		interval = olderReleaseCallInterval
-	}
-	r.nextCall = time.Now().Add(interval)
+	r.nextCall = time.Now().Add(callInterval)
 }
 
 // retryBackoff returns the time until the next call after a failure that follows a number of earlier ones.
@@ -148,12 +139,5 @@ func (r memberRecord) keepsFailing() bool { return r.failures > toleratedFailure
 // worksBothWays reports whether the member and this node can call each other.
 func (r memberRecord) worksBothWays() bool { return r.everWorked && !r.keepsFailing() }
 
-// callIsOverdue reports whether the member's periodic calls have stopped arriving. An older release makes none.
-func (r memberRecord) callIsOverdue() bool {
-	return time.Since(r.lastCalled) > overdueCall && !r.runsOlderRelease()
-}
-
-// runsOlderRelease reports whether the member has last answered with the handshake of an older release.
-func (r memberRecord) runsOlderRelease() bool {
-	return r.everWorked && r.outboundErr == nil && r.state == nil
-}
+// callIsOverdue reports whether the member's periodic calls have stopped arriving.
+func (r memberRecord) callIsOverdue() bool { return time.Since(r.lastCalled) > overdueCall }

@@ -2,9 +2,6 @@ package contact
 
 // This file has both ends of a call between two controllers. A call has a connection of its own: the handshake of
 // package link, in which each side introduces itself with a Hello, then one request and one response (messages.go).
-//
-// An older release does not know this RPC. Its Hello has no process id, and a call to it ends after the handshake,
-// with neither a response nor an error.
 
 import (
 	"context"
@@ -43,7 +40,7 @@ var padding = strings.Repeat(" ", paddingBytes)
 var errStarting = errors.New("it is starting")
 
 // callAddress calls whichever node runs at an address. The Hello is empty if the handshake has failed. The response
-// is nil after an error, and if that node is an older release.
+// is nil after an error.
 func (m *Monitor) callAddress(ctx context.Context, address string, req request) (link.Hello, *response, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -53,9 +50,6 @@ func (m *Monitor) callAddress(ctx context.Context, address string, req request) 
 		return link.Hello{}, nil, err
 	}
 	defer conn.Close()
-	if isOlderRelease(hello) {
-		return hello, nil, nil
-	}
 
 	stopClosing := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stopClosing()
@@ -97,7 +91,7 @@ type callResult struct {
 	address string
 	// hello is how the node at the address has introduced itself. It is empty if the handshake has failed.
 	hello link.Hello
-	// response is nil if the call has failed, or has reached an older release.
+	// response is nil if the call has failed.
 	response *response
 }
 
@@ -139,11 +133,6 @@ func (m *Monitor) identify(ctx context.Context, address string) link.Hello {
 	}
 	return hello
 }
-
-// isOlderRelease reports whether a Hello has the form of an older release, which names no process and no address.
-// Limit: any node falls back to this form if its connection breaks during the handshake (link/dial.go), and then gets
-// the weaker checks of an older release in moves.go.
-func isOlderRelease(hello link.Hello) bool { return hello.Process == "" }
 
 // ServeRPC reads the request of a call that this node has accepted, and writes the response.
 func (m *Monitor) ServeRPC(ctx context.Context, conn net.Conn, caller link.Hello) {

@@ -33,7 +33,7 @@ func (m *Monitor) isOtherSpelling(ctx context.Context, own NodeState, id raft.Se
 	// The name may be stale in this node's DNS cache. So the other node must reach itself at the known address too.
 	known := m.transport.Address(id)
 	atKnown, resp, err := m.callAddress(ctx, known, request{NoCallback: true, ConfirmAddress: known})
-	if err != nil || resp == nil || !resp.AddressConfirmed {
+	if err != nil || !resp.AddressConfirmed {
 		return false
 	}
 
@@ -89,8 +89,8 @@ func (m *Monitor) hasAllCommittedEntries(ctx context.Context, own, theirs NodeSt
 		return false
 	}
 
-	// A leader has all committed entries. A follower stands in for it, although it may lag. It decides only under a
-	// leader of an older release, or if the node in question is the leader itself.
+	// A leader has all committed entries. A follower stands in for it, although it may lag. It decides only if
+	// the node in question is the leader itself.
 	if own.Leader != "" {
 		return true
 	}
@@ -143,7 +143,7 @@ func (m *Monitor) anyLeadsToAMember(ctx context.Context, addresses []string) boo
 		calls.Go(func() {
 			hello := m.identify(ctx, address)
 			if hello.Process == "" {
-				return // The handshake has failed, or has not said which process answers.
+				return // The handshake has failed.
 			}
 			if hello.Process == m.config.ProcessID || hello.Process == m.record(hello.From).process {
 				found.Store(true)

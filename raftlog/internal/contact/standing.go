@@ -59,7 +59,7 @@ type refusal struct {
 func (m *Monitor) Standing() Standing {
 	standing := Standing{
 		Connected: m.isConnected(),
-		Moving:    m.AwaitsNewAddress(),
+		Moving:    m.Moving(),
 		Uncalled:  map[int32]string{},
 		Unheard:   map[int32]string{},
 		Differing: map[int32]string{},

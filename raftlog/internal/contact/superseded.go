@@ -62,7 +62,7 @@ func (m *Monitor) rejoinIfSuperseded(ctx context.Context, member Member, answeri
 	req := m.comparingRequest(callback)
 	req.WantsLastBatch = true
 	_, resp, err := m.callServer(ctx, answering, member.Address, req)
-	if err != nil || resp == nil {
+	if err != nil {
 		return
 	}
 
@@ -125,7 +125,7 @@ func (m *Monitor) checkOnlyBehind(id raft.ServerID, req request, resp *response)
 // The batch need not be marked as committed there, because a node that crashes forgets its latest commits.
 func (m *Monitor) checkHasBatch(last BatchID) error {
 	if last == (BatchID{}) {
-		return errors.New("its log cannot be compared with the leader's: it has only a snapshot, or runs an older release")
+		return errors.New("its log cannot be compared with the leader's: it has only a snapshot")
 	}
 	if m.node.LastBatch(last.Index) != last {
 		return fmt.Errorf("that directory may have changes that the quorum is missing: its last batch (entry %d of term %d) is not "+

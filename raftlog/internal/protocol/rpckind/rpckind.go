@@ -32,7 +32,6 @@ const (
 // All other RPCs, called "questions", have kinds from 128 on.
 const (
 	// Origin asks a node for the origin of its log, before the leader adds it. The answer is a records.Origin.
-	// Older releases close the connection, and are added unchecked.
 	Origin = 161
 	// Contact is the call that each member makes of each other one, see package contact.
 	//
