@@ -38,11 +38,11 @@ func BenchmarkBalance(b *testing.B) {
 	})
 }
 
-// BenchmarkHealthyDrain empties one of four brokers while nothing fails, with this program and with a release
-// that went by the ISR alone. Use -benchtime 1x.
+// BenchmarkHealthyDrain empties one of four brokers while nothing fails, with this program and with the
+// previous release. Use -benchtime 1x.
 func BenchmarkHealthyDrain(b *testing.B) {
 	for _, access := range []struct{ name, listener string }{{"asked", "PLAINTEXT"}, {"unasked", "MISSING"}} {
-		for _, program := range []string{harness.BinaryOf(b, "6b80c1f"), harness.Binary(b)} {
+		for _, program := range []string{harness.BinaryOf(b, harness.PreviousRelease()), harness.Binary(b)} {
 			b.Run(access.name+"/"+filepath.Base(program), func(b *testing.B) {
 				for b.Loop() {
 					b.StopTimer()

@@ -231,14 +231,11 @@ func askAsClient(t *testing.T, y *harness.Yakt, req kmsg.Request) (kmsg.Response
 	return conn.RequestWithin(req, clientTimeout)
 }
 
-// startDummyQuorum starts three controllers with three dummies. programs has the binaries of the first ones.
-func startDummyQuorum(t *testing.T, programs ...string) *harness.Quorum {
+// startDummyQuorum starts three controllers with three dummies.
+func startDummyQuorum(t *testing.T) *harness.Quorum {
 	q := harness.ListedQuorum(t)
-	for i, y := range q.Nodes {
+	for _, y := range q.Nodes {
 		y.Args = append(y.Args, "--dummy-brokers", "3", "--override", harness.SteadyLeader)
-		if i < len(programs) {
-			y.Program = programs[i]
-		}
 	}
 	q.StartAll(t)
 	return q
@@ -302,26 +299,6 @@ func createAt(t *testing.T, y *harness.Yakt, topic string) error {
 		return err
 	}
 	return kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
-}
-
-func TestEachDummyAcceptsChangesBesideAnOlderRelease(t *testing.T) {
-	tier.Soak(t, "releases")
-	t.Parallel()
-	const withoutDummiesAtStandbys = "67d8eef6" // the last such release
-	q := startDummyQuorum(t, harness.BinaryOf(t, withoutDummiesAtStandbys))
-	older, newer := q.Nodes[:1], q.Nodes[1:]
-
-	// Node 1 leads first, and then node 2.
-	for i, hosts := range [][]*harness.Yakt{older, newer} {
-		harness.Eventually(t, clientTimeout, "the transfer", func() error {
-			_, err := harness.RunYakt(t, "quorum", "transfer", strconv.Itoa(i+1), "--server", q.Nodes[i].Addr)
-			return err
-		})
-		awaitDummiesAt(t, hosts)
-		for j, y := range hosts {
-			harness.Eventually(t, clientTimeout, "a change", func() error { return createAt(t, y, fmt.Sprint("orders-", i, "-", j)) })
-		}
-	}
 }
 
 func TestDummyBrokersMakeWayForARealOne(t *testing.T) {

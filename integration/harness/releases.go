@@ -1,10 +1,6 @@
 package harness
 
-import (
-	"slices"
-
-	"yakt/integration/harness/tier"
-)
+import "slices"
 
 // releases contains the released commits, from the oldest. docs/reference/compatibility.md says how to add one.
 var releases = []string{
@@ -21,10 +17,7 @@ var releases = []string{
 	"449b95c0",
 }
 
-// FirstRelease returns the oldest released commit.
-func FirstRelease() string { return releases[0] }
-
-// PreviousRelease returns the latest released commit.
+// PreviousRelease returns the latest released commit. It is the only one that tests build; the others have left archives.
 func PreviousRelease() string { return releases[len(releases)-1] }
 
 // ReleasesFrom returns a released commit and all later ones.
@@ -34,9 +27,4 @@ func ReleasesFrom(first string) []string {
 		panic(first + " is not a released commit")
 	}
 	return slices.Clone(releases[i:])
-}
-
-// ReleasesToRun is [ReleasesFrom] in the soak. The gate gets only the previous release, because each build takes a minute.
-func ReleasesToRun(first string) []string {
-	return tier.Size([]string{PreviousRelease()}, ReleasesFrom(first))
 }

@@ -16,11 +16,9 @@ const chart = "../../docs/deploy/chart"
 // secured is the flag of Helm for the least values with which the chart renders a cluster that is not open.
 const secured = "--set=tls.secretName=tls"
 
-// firstRelease is the first commit with a chart.
-const firstRelease = "d1c5545"
-
-func firstChart(t *testing.T) string {
-	return filepath.Join(harness.KeptSourceOf(t, firstRelease), "docs/deploy/chart")
+// previousChart returns the chart of the previous release.
+func previousChart(t *testing.T) string {
+	return filepath.Join(harness.KeptSourceOf(t, harness.PreviousRelease()), "docs/deploy/chart")
 }
 
 func TestChartPassesLintAndRefusesMistakes(t *testing.T) {
@@ -190,25 +188,4 @@ func TestKubernetesAcceptsTheChart(t *testing.T) {
 	o.refused(upgrade+"replicas=3,shrinkFrom=4", "shrinkFrom=5")
 	o.refused(upgrade+"firstNodeId=7", "firstNodeId cannot change")
 	o.sh(upgrade + "replicas=3,shrinkFrom=5")
-}
-
-// The first chart has left its update strategy to Kubernetes, whose defaults contradict OnDelete.
-func TestEachToolTurnsOffTheRolloutsOfTheFirstChart(t *testing.T) {
-	tier.Soak(t, "containers")
-	o := startAPIServer(t)
-	const (
-		maintenance = "helm upgrade NAME docs/deploy/chart --reuse-values --set insecure=true,maintenance=true"
-		apply       = "helm template NAME docs/deploy/chart --set insecure=true | kubectl apply -f -"
-		applyFirst  = "helm template NAME FIRST | kubectl apply -f -"
-	)
-	for name, script := range map[string][]string{
-		"helm-later":   {"helm install NAME FIRST", "helm upgrade NAME docs/deploy/chart --reuse-values --set insecure=true", maintenance},
-		"helm-at-once": {"helm install NAME FIRST", maintenance + " --server-side=false"},
-		"helm-client":  {"helm install NAME FIRST --server-side=false", maintenance},
-		"client":       {applyFirst, apply},
-		"server":       {applyFirst + " --server-side", apply, apply + " --server-side"},
-	} {
-		o.sh(strings.NewReplacer("NAME", "yakt-"+name, "FIRST", firstChart(t)).Replace(strings.Join(script, "\n")))
-		mustContain(t, o.sh("kubectl get statefulset yakt-"+name+" -o yaml"), "type: OnDelete")
-	}
 }

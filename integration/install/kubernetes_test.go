@@ -91,14 +91,14 @@ func TestRolloutsKeepTheMajority(t *testing.T) {
 	tier.Soak(t, "kubernetes")
 	c := startCluster(t, 1)
 	first := filepath.Join(c.dir, "yakt-first")
-	if out, err := harness.GoIn(t, firstRelease, "build", "-o", first, "./cmd/yakt").CombinedOutput(); err != nil {
-		t.Fatalf("build commit %s: %v\n%s", firstRelease, err, out)
+	if out, err := harness.GoIn(t, harness.PreviousRelease(), "build", "-o", first, "./cmd/yakt").CombinedOutput(); err != nil {
+		t.Fatalf("build commit %s: %v\n%s", harness.PreviousRelease(), err, out)
 	}
 	c.rig.BuildYakt(t, "local/yakt:first", first)
 	// This image runs, but opens no port.
 	c.sh(`printf '%s\n' 'FROM busybox' 'ENTRYPOINT ["tini", "--", "sh", "-c", "exec sleep 1d"]' | docker build -t local/yakt:broken -`)
 	c.rig.Load(t, "local/yakt:first", "local/yakt:broken")
-	c.install("", "docs/deploy/chart", firstChart(t), "TAG", "first", ",tls.secretName=SECRET", "")
+	c.install("", "docs/deploy/chart", previousChart(t), "TAG", "first", ",tls.secretName=SECRET", "")
 	check := c.keepChanging()
 
 	c.refused(c.commands("Upgrade", 0, "TAG", "1"), "--set insecure=true")

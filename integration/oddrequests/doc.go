@@ -21,8 +21,7 @@
 //	YAKT_SEED=7 go test ./integration/oddrequests -run TestOddRequests -round 3           # repeat a finding
 //	go test ./integration/oddrequests -run TestOddRequests -duration 1m -commit COMMIT    # or -program FILE
 //
-// The gate sends a few hundred cases. The soak runs rounds for twenty minutes, and checks that they still crash an
-// earlier release with a known bug.
+// The gate sends a few hundred cases. The soak runs rounds for twenty minutes.
 //
 // A round fails, and prints the command that repeats it, if:
 //

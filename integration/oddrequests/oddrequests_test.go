@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"os"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -103,27 +102,6 @@ func (r *round) report(t *testing.T) {
 		command += " -program " + *builtProgram
 	}
 	t.Log("to repeat it:", command)
-}
-
-// In this release, a long topic name in a Metadata request ends the process.
-func TestGeneratorEndsTheProcessOfAnEarlierRelease(t *testing.T) {
-	tier.Soak(t, "defects")
-	path := harness.BinaryOf(t, "4171c717")
-
-	const seed, maxRounds = 1, 20
-	found := false
-	for number := uint64(0); number < maxRounds && !found; number++ {
-		t.Run(fmt.Sprint("round ", number), func(t *testing.T) {
-			r := &round{program: path, seed: seed, number: number, size: casesPerRound}
-			r.run(t)
-			found = slices.ContainsFunc(r.findings, func(f finding) bool {
-				return f.kind == processEnded && strings.Contains(f.detail, "controller/query")
-			})
-		})
-	}
-	if !found {
-		t.Errorf("%d rounds have not ended the process", maxRounds)
-	}
 }
 
 // If a plausible request were refused, its odd variants would only test that first refusal.

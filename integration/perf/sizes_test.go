@@ -16,23 +16,20 @@ import (
 )
 
 const (
-	// withoutSizes is the last release whose list of topics had no sizes.
-	withoutSizes = "80a4d7ec"
 	// listedTopics is the number of topics, each with one partition on three brokers.
 	listedTopics = 100_000
 	// listedPage is the size of the pages that `yakt topics` reads.
 	listedPage = 1000
 )
 
-// BenchmarkTopicsWithSizes compares a list of topics with cached sizes to the plain list of an earlier release. It measures
+// BenchmarkTopicsWithSizes compares a list of topics with cached sizes to the plain list. It measures
 // single pages over HTTP, and the whole command. The variants take turns, so that a busy machine slows them all alike.
 func BenchmarkTopicsWithSizes(b *testing.B) {
 	const maxRatio = 2
-	earlier := startWithTopics(b, harness.BinaryOf(b, withoutSizes))
 	current := startWithTopics(b, harness.Binary(b))
 
 	variants := []*topicLister{
-		{name: "earlier", node: earlier},
+		{name: "plain", node: current},
 		{name: "sizes", node: current, parameters: "&include=sizes", flags: []string{"--sizes"}},
 		{name: "sorted", node: current, parameters: "&sort=-size", flags: []string{"--sort=-size"}},
 	}
@@ -48,14 +45,14 @@ func BenchmarkTopicsWithSizes(b *testing.B) {
 	}
 
 	base := variants[0]
-	b.ReportMetric(base.pageMillis.median(), "earlier-page-ms")
-	b.ReportMetric(base.commandMillis.median(), "earlier-command-ms")
+	b.ReportMetric(base.pageMillis.median(), "plain-page-ms")
+	b.ReportMetric(base.commandMillis.median(), "plain-command-ms")
 	for _, v := range variants[1:] {
 		pageRatio := v.pageMillis.median() / base.pageMillis.median()
 		b.ReportMetric(pageRatio, v.name+"-page-ratio")
 		b.ReportMetric(v.commandMillis.median()/base.commandMillis.median(), v.name+"-command-ratio")
 		if pageRatio > maxRatio {
-			b.Errorf("%s: a page takes %.2f times as long as a plain one of %s", v.name, pageRatio, withoutSizes)
+			b.Errorf("%s: a page takes %.2f times as long as a plain one", v.name, pageRatio)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "build the releases that -run selects, and let them write their archives")
 
-// A format is one kind of stored data. Its check runs on the archive of each release, and on what a build of it has just written.
+// A format is one kind of stored data. Its check runs on the archive of each release, and on what the previous one has just written.
 type format struct {
 	// name is that of its folder in an archive.
 	name string
@@ -85,9 +85,9 @@ func (f format) written(t *testing.T, commit, dir string) sample {
 	return s
 }
 
-// checkLive checks the format as builds of the releases write it.
+// checkLive checks the format as a build of the previous release writes it.
 func (f format) checkLive(t *testing.T) {
-	eachReleaseFrom(t, f.since, func(t *testing.T, commit string) { f.check(t, f.written(t, commit, newDir(t))) })
+	f.check(t, f.written(t, previous, newDir(t)))
 }
 
 // A sample is a directory with what one release has written in one format.

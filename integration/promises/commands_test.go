@@ -20,16 +20,9 @@ var (
 func TestReleasedCommandsAndFlagsAreAccepted(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
-	eachRelease(t, acceptsCommands)
-}
-
-func acceptsCommands(t *testing.T, commit string) {
-	old, current := programOf(t, commit), todaysProgram(t)
+	old, current := programOf(t, previous), todaysProgram(t)
 	commands := helpCommand.FindAllStringSubmatch(old.run(t, "--help"), -1)
-	want := leastIn(commit, map[string]int{
-		released: 16, withHistory: 24, withBalancer: 32, withPolicies: 37, withJavaHome: 40, withRecovery: 42, withIncidents: 47,
-		withDemotions: 67,
-	})
+	const want = 67
 	if len(commands) < want {
 		t.Fatalf("found %d commands in the released help, want at least %d", len(commands), want)
 	}

@@ -117,28 +117,21 @@ func hasRecords(t *testing.T, dumped, types string) {
 const firstRecords = `RegisterBroker UnregisterBroker BrokerRegistrationChange Topic RemoveTopic Partition
 	PartitionChange Config FeatureLevel ProducerIds RegisterController`
 
-func TestDirectoryOfTheFirstReleaseOpensWhole(t *testing.T) {
-	tier.Soak(t, "releases")
-	checkData(t, dataDirectory.written(t, firstReleased, newDir(t)))
-}
-
 // TestTransactionOfAReleaseOpensWhole covers a topic that is too large for one batch.
 func TestTransactionOfAReleaseOpensWhole(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
-	eachReleaseFrom(t, firstReleased, func(t *testing.T, commit string) {
-		y := programOf(t, commit).serve(t, newDir(t))
-		harness.RegisterForLarge(t, y)
-		must(t, harness.CreateLarge(t.Context(), y.Addr, "large"))
-		want := y.MustMetadata(t).Topics
-		y.Kill()
-		if !strings.Contains(y.Process().Output().String(), "metadata transaction") || len(want) != 1 {
-			t.Fatalf("commit %s has written no transaction:\n%s", commit, y.Process().Output())
-		}
-		if got := todaysProgram(t).serve(t, y.Dir).MustMetadata(t).Topics; !reflect.DeepEqual(got, want) {
-			t.Errorf("the topic that commit %s has written has changed", commit)
-		}
-	})
+	y := programOf(t, previous).serve(t, newDir(t))
+	harness.RegisterForLarge(t, y)
+	must(t, harness.CreateLarge(t.Context(), y.Addr, "large"))
+	want := y.MustMetadata(t).Topics
+	y.Kill()
+	if !strings.Contains(y.Process().Output().String(), "metadata transaction") || len(want) != 1 {
+		t.Fatalf("commit %s has written no transaction:\n%s", previous, y.Process().Output())
+	}
+	if got := todaysProgram(t).serve(t, y.Dir).MustMetadata(t).Topics; !reflect.DeepEqual(got, want) {
+		t.Errorf("the topic that commit %s has written has changed", previous)
+	}
 }
 
 // TestReleaseOpensTodaysDirectory keeps the way back open. A newer Pebble format would end it.
@@ -147,13 +140,7 @@ func TestReleaseOpensTodaysDirectory(t *testing.T) {
 	t.Parallel()
 	dir := newDir(t)
 	metadata := store(t, todaysProgram(t), dir, false)
-	eachRelease(t, func(t *testing.T, commit string) {
-		mayChange := byRestart
-		if !isSince(commit, withBalancer) { // Such a release lists the controller's own state among the configs.
-			mayChange = regexp.MustCompile(byRestart.String() + `|^\.configs`)
-		}
-		opensWhole(t, programOf(t, commit), copyDir(t, dir, newDir(t)), metadata, mayChange)
-	})
+	opensWhole(t, programOf(t, previous), dir, metadata, byRestart)
 }
 
 // readHistory returns the events that a program finds in a directory.
@@ -184,7 +171,7 @@ const keepEvents = "yakt.history.retention.ms=" + centuryMs
 func TestDataOfTheReleaseOpensWhole(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, commit string) { checkData(t, dataDirectory.written(t, commit, newDir(t))) })
+	dataDirectory.checkLive(t)
 }
 
 // dataDirectory has a node's directory with its history, a backup of it, and each stage of its migration by hand.

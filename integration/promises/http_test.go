@@ -38,49 +38,24 @@ var undocumented = []request{
 func TestReleasedRoutesFieldsAndMetricsAreServed(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
-	eachRelease(t, servesRoutes)
-}
-
-func servesRoutes(t *testing.T, commit string) {
-	source := harness.KeptSourceOf(t, commit)
 	curl := regexp.MustCompile(`curl (?:-X (\w+) )?"?http://127.0.0.1:5010([^\s"]+)"?(?:[\s\\]+-d '([^']*)')?`)
-	manual := commit
-	if isSince(commit, withIncidents) {
-		manual = withRecovery // Later manuals leave most examples to /openapi.json.
-	}
+	const manual = withRecovery // Later manuals leave most examples to /openapi.json.
 	var requests []request
 	for _, match := range curl.FindAllStringSubmatch(referencePage(t, manual, "http.md"), -1) {
 		requests = append(requests, request{cmp.Or(match[1], "GET"), match[2], match[3]})
 	}
 	requests = append(requests, undocumented...)
 
-	old := observe(t, programOf(t, commit), commit, requests)
-	old.keptIn(t, observe(t, todaysProgram(t), commit, requests), "today's program lacks")
-	if commit != released { // its /openapi.json has all routes and fields
-		matches(t, `"((?:yakt|kafka)_\w+)"`, sourceFiles(t, source, "cmd/internal/observe/metrics/*.go")).
-			keptIn(t, matches(t, `"(\w+)"`, sourceTree(t, today, "cmd")), "today's source lacks the metric")
-		return
-	}
+	old := observe(t, programOf(t, previous), requests)
+	old.keptIn(t, observe(t, todaysProgram(t), requests), "today's program lacks")
 
-	// The requests are enough if they have shown every name that the released source has.
-	seen := names{}
-	for _, r := range requests {
-		old[r.body] = true
-	}
-	for fact := range old {
-		for _, word := range regexp.MustCompile(`\w+`).FindAllString(fact, -1) {
-			seen[word] = true
-		}
-	}
-	httpapi, commands := sourceFiles(t, source, "httpapi/*.go"), sourceFiles(t, source, "cmd/yakt/*.go")
-	withJSON := append(sourceFiles(t, source, "cmd/yakt/quorum*.go"), httpapi...)
-	matches(t, `r\.(?:Get|Put|Post)\("/(\w+)`, httpapi).keptIn(t, seen, "this test misses the route")
-	matches(t, `json:"(\w+)`, withJSON).keptIn(t, seen, "this test misses the field")
-	matches(t, `"(yakt_\w+)"`, commands).keptIn(t, seen, "this test misses the metric")
+	// /openapi.json has all routes and fields, but some metrics appear only in rare situations.
+	matches(t, `"((?:yakt|kafka)_\w+)"`, sourceFiles(t, harness.KeptSourceOf(t, previous), "cmd/internal/metrics/*.go")).
+		keptIn(t, matches(t, `"(\w+)"`, sourceTree(t, today, "cmd")), "today's source lacks the metric")
 }
 
 // observe returns what the scripts for a release can rely on in the answers of a program.
-func observe(t *testing.T, p program, commit string, requests []request) names {
+func observe(t *testing.T, p program, requests []request) names {
 	facts := names{}
 	// With this minimum, the topics are outside the guarantee in each release, so their descriptions have reasons.
 	y := p.serve(t, newDir(t), append([]string{"min.insync.replicas=1"}, withSecurity...)...)
@@ -110,18 +85,14 @@ func observe(t *testing.T, p program, commit string, requests []request) names {
 	})
 	facts.addMetrics(t, page)
 	facts.addFields(t, "quorum status", p.run(t, "quorum", "status", "--json", "--server", y.Addr))
-	if commit != released {
-		for _, r := range readsOfV1 {
-			send(r)
-		}
-		facts.addOpenAPI(t, y)
-		facts.addResultsOfRunning(t, p, y)
+	for _, r := range readsOfV1 {
+		send(r)
 	}
+	facts.addOpenAPI(t, y)
+	facts.addResultsOfRunning(t, p, y)
 	y.Stop(t)
 	facts.addFields(t, "dump", p.run(t, "dump", y.Dir))
-	if commit != released {
-		facts.addResultsOfStopped(t, p, y)
-	}
+	facts.addResultsOfStopped(t, p, y)
 
 	// A NoOpRecord with an unknown tagged field, and a value that is too short.
 	hex := exec.CommandContext(t.Context(), string(p), "dump", "--hex")

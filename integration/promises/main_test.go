@@ -1,6 +1,5 @@
-// Package promises checks today's code against the released commits, which it takes from git. See
-// docs/reference/compatibility.md for what is promised. The gate builds only the previous release, and opens the archives of all.
-// The soak builds each release.
+// Package promises checks today's code against the previous release, which it takes from git. See
+// docs/reference/compatibility.md for what is promised. Of earlier releases it opens only the stored data, from archives.
 //
 //	commands_test.go    commands and flags
 //	properties_test.go  keys of the properties file
@@ -33,12 +32,14 @@ import (
 	"yakt/integration/harness"
 )
 
+// previous is the release whose interfaces are promised.
+var previous = harness.PreviousRelease()
+
+// These releases were the first to store some format.
 const (
-	// firstReleased has the promised data directory and package records.
+	// firstReleased has the data directory.
 	firstReleased = "6af455c"
-	// released has the promised interfaces, backups, seals and migration notes.
-	released = "4080192"
-	// withHistory adds /v1, --json and the history to these.
+	// withHistory adds the history, and the notes of a take-over and of a rollback.
 	withHistory = "d1c5545"
 	// withBalancer adds the balancer, and the history's frames R.
 	withBalancer = "6b80c1f"
@@ -59,28 +60,6 @@ const (
 // isSince reports whether a commit is a certain release, or a later one.
 func isSince(commit, release string) bool {
 	return slices.Contains(harness.ReleasesFrom(release), commit)
-}
-
-// leastIn returns how many things a commit must have, from the counts of some releases. No release has fewer than an earlier one.
-func leastIn(commit string, counts map[string]int) (least int) {
-	for release, count := range counts {
-		if isSince(commit, release) {
-			least = max(least, count)
-		}
-	}
-	return least
-}
-
-// eachRelease runs a test for each commit whose interfaces are promised. The gate has only the previous one.
-func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
-	eachReleaseFrom(t, released, test)
-}
-
-// eachReleaseFrom runs a test for one release and for all later ones.
-func eachReleaseFrom(t *testing.T, first string, test func(t *testing.T, commit string)) {
-	for _, commit := range harness.ReleasesToRun(first) {
-		t.Run(commit, func(t *testing.T) { test(t, commit) })
-	}
 }
 
 // today is the root of the module.

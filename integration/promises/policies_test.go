@@ -143,22 +143,3 @@ func (n names) addResultsOfExemptions(t *testing.T, p program, y *harness.Yakt) 
 		n.addResult(t, p, command+" --server ADDR", "ADDR", y.Addr)
 	}
 }
-
-// TestAvailabilityPoliciesSurviveADowngrade sets demote.after and max.shutdown.delay with today's program. The last release
-// without them must open that data, and change other policies without touching these.
-func TestAvailabilityPoliciesSurviveADowngrade(t *testing.T) {
-	tier.Soak(t, "releases")
-	old, current := programOf(t, withIncidents), todaysProgram(t)
-	y := current.serve(t, newDir(t))
-	current.setPolicies(t, y, "demote.after=20s", "max.shutdown.delay=2m")
-	y.Stop(t)
-
-	y = old.serve(t, y.Dir)
-	call(t, y, "POST", "/register_broker", `{"brokerId":501,"brokerHost":"broker.invalid","brokerPort":501}`)
-	old.run(t, "topics", "create", "orders", "--server", y.Addr)
-	old.run(t, "policy", "set", "repair.after=30m", "--server", y.Addr)
-	y.Stop(t)
-
-	names{".values.demote.after = 20s": true, ".values.max.shutdown.delay = 2m": true, ".values.repair.after = 30m": true}.
-		keptIn(t, storedPolicies(t, current.serve(t, y.Dir)), "after a downgrade and an upgrade, today's program lacks")
-}

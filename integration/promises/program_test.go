@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"io/fs"
 	"maps"
 	"os"
@@ -14,7 +11,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -124,11 +120,7 @@ func readFile(t *testing.T, path ...string) string {
 
 // referencePage returns a page of a release's reference manual.
 func referencePage(t *testing.T, commit, name string) string {
-	folder := "docs"
-	if isSince(commit, withRecovery) {
-		folder = "docs/reference"
-	}
-	return readFile(t, harness.KeptSourceOf(t, commit), folder, name)
+	return readFile(t, harness.KeptSourceOf(t, commit), "docs/reference", name)
 }
 
 // names is a set of things that users rely on.
@@ -175,37 +167,6 @@ func matches(t *testing.T, expression string, files []string) names {
 	for _, file := range files {
 		for _, match := range regexp.MustCompile(expression).FindAllStringSubmatch(readFile(t, file), -1) {
 			found[match[1]] = true
-		}
-	}
-	return found
-}
-
-// declared returns the strings in some variables of a package: elements of slices and keys of maps.
-func declared(t *testing.T, dir string, variables ...string) names {
-	values := map[string]ast.Expr{}
-	for _, file := range sourceFiles(t, dir, "*.go") {
-		tree, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
-		must(t, err)
-		ast.Inspect(tree, func(n ast.Node) bool {
-			if spec, ok := n.(*ast.ValueSpec); ok && len(spec.Values) == 1 {
-				values[spec.Names[0].Name] = spec.Values[0]
-			}
-			_, isFunction := n.(*ast.FuncDecl)
-			return !isFunction
-		})
-	}
-	found := names{}
-	for _, variable := range variables {
-		for _, e := range values[variable].(*ast.CompositeLit).Elts {
-			if pair, ok := e.(*ast.KeyValueExpr); ok {
-				e = pair.Key
-			}
-			if constant, ok := e.(*ast.Ident); ok {
-				e = values[constant.Name]
-			}
-			text, err := strconv.Unquote(e.(*ast.BasicLit).Value)
-			must(t, err)
-			found[text] = true
 		}
 	}
 	return found

@@ -2,7 +2,6 @@ package promises
 
 import (
 	"context"
-	"maps"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -17,42 +16,13 @@ import (
 func TestReleasedPropertiesAreNotIgnored(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
-	eachRelease(t, ignoresNoKey)
-}
-
-// keysOf returns the keys that have an effect in a release.
-func keysOf(t *testing.T, commit string) names {
-	source := harness.KeptSourceOf(t, commit)
-	if commit != released { // this page is generated from the table
-		page := referencePage(t, commit, "settings.md")
-		keys := names{}
-		for _, listed := range regexp.MustCompile("(?m)^\\| `[a-z0-9.]+`|^(`[a-z0-9.]+` ?)+$").FindAllString(page, -1) {
-			for _, key := range regexp.MustCompile(`[a-z0-9.]+`).FindAllString(listed, -1) {
-				keys[key] = true
-			}
-		}
-		return keys
-	}
-	keys := declared(t, filepath.Join(source, "cmd/yakt"),
-		"supported", "listenerKeys", "authorizerKeys", "dirKeys", "topicDefaults")
-	maps.Copy(keys, declared(t, filepath.Join(source, "wire/ssl"), "setters"))
-	maps.Copy(keys, declared(t, filepath.Join(source, "wire/sasl"), "bearerKeys", "otherKeys"))
-	return keys
-}
-
-func ignoresNoKey(t *testing.T, commit string) {
-	promised := keysOf(t, commit)
-	files := sourceFiles(t, "testdata", "*.properties")
-	for _, earlier := range harness.ReleasesFrom(released) {
-		if isSince(commit, earlier) {
-			files = append(files, sourceFiles(t, "testdata", earlier, "*.properties")...)
-		}
-	}
+	promised := releasedKeys(t)
+	files := append(sourceFiles(t, "testdata", "*.properties"), sourceFiles(t, "testdata", "*", "*.properties")...)
 	promised.keptIn(t, matches(t, `(?m)^(?:listener\.name\.controller\.plain\.)?([a-z0-9.]+)=`, files),
 		"testdata has no value for the key")
 
 	for _, file := range files {
-		for _, p := range []program{programOf(t, commit), todaysProgram(t)} {
+		for _, p := range []program{programOf(t, previous), todaysProgram(t)} {
 			// The warning about this key shows that the test would see one about the others.
 			const unknown = "an.unknown.key"
 			server := p.launch(t, "--config", writeProperties(t, []string{fillIn(t, file), unknown + "=1"}))
@@ -78,6 +48,18 @@ func ignoresNoKey(t *testing.T, commit string) {
 			}
 		}
 	}
+}
+
+// releasedKeys returns the keys that have an effect in the previous release. Its page is generated from its table.
+func releasedKeys(t *testing.T) names {
+	page := referencePage(t, previous, "settings.md")
+	keys := names{}
+	for _, listed := range regexp.MustCompile("(?m)^\\| `[a-z0-9.]+`|^(`[a-z0-9.]+` ?)+$").FindAllString(page, -1) {
+		for _, key := range regexp.MustCompile(`[a-z0-9.]+`).FindAllString(listed, -1) {
+			keys[key] = true
+		}
+	}
+	return keys
 }
 
 // fillIn returns a properties file with new keys, a free address and an empty directory.

@@ -31,22 +31,15 @@ func TestReleasedCodesAndFieldsAreInTheSource(t *testing.T) {
 	t.Parallel()
 	current := sourceTree(t, today, "cmd", "controller", "httpapi")
 	const code, field = `"([A-Z]+(?:_[A-Z]+)+)"`, `json:"(\w+)`
-	for _, commit := range harness.ReleasesToRun(withHistory) {
-		rehearsal := "cmd/internal/rehearsal"
-		if isSince(commit, withBalancer) {
-			rehearsal = "cmd/internal/migration"
-		}
-		source := harness.KeptSourceOf(t, commit)
-		matches(t, code, sourceTree(t, source, "httpapi/internal/health")).
-			keptIn(t, matches(t, code, current), "no check has the code")
-		results := sourceTree(t, source, "cmd/internal/cli", "cmd/internal/connect/client", rehearsal)
-		if isSince(commit, withRecovery) {
-			results = append(results, sourceTree(t, source, "cmd/internal/shadow")...)
-		}
-		matches(t, field, results).keptIn(t, matches(t, field, current), "no result has the field")
-		matches(t, field, sourceTree(t, source, "raftlog/migrate")).
-			keptIn(t, matches(t, field, sourceTree(t, today, "raftlog/migrate")), "no note of a migration has the field")
-	}
+	source := harness.KeptSourceOf(t, previous)
+
+	codes := matches(t, code, sourceTree(t, source, "httpapi/internal/health"))
+	codes.keptIn(t, matches(t, code, current), "no check has the code")
+
+	results := sourceTree(t, source, "cmd/internal/cli", "cmd/internal/client", "cmd/internal/migration", "cmd/internal/shadow")
+	matches(t, field, results).keptIn(t, matches(t, field, current), "no result has the field")
+	matches(t, field, sourceTree(t, source, "raftlog/migrate")).
+		keptIn(t, matches(t, field, sourceTree(t, today, "raftlog/migrate")), "no note of a migration has the field")
 }
 
 // addResultsOfRunning adds the fields of the commands that ask a running node.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -208,47 +207,5 @@ func TestHandBackNeedsPermission(t *testing.T) {
 			handBack(t, q.Nodes[1], true, as("admin"),
 				"handed back  "+q.Nodes[0].Dir, "handed back  "+q.Nodes[1].Dir, "handed back  "+q.Nodes[2].Dir)
 		})
-	}
-}
-
-// TestHandBackNeedsItsReleaseOnAllNodes has a node of the last release without it: as a follower, as
-// the leader, and down.
-func TestHandBackNeedsItsReleaseOnAllNodes(t *testing.T) {
-	tier.Soak(t, "releases")
-	t.Parallel()
-	q := harness.ListedQuorum(t)
-	old := q.Nodes[2]
-	old.Program = harness.BinaryOf(t, "4080192")
-	q.StartAll(t)
-	u := &upgrade{Quorum: q, t: t}
-	u.lead(2)
-	handBack(t, q.Nodes[0], false, yes, old.Addr+": the node does not accept rollback requests")
-	u.lead(0)
-	handBack(t, q.Nodes[0], false, yes, "node 3: the node does not accept rollback requests", "NOT READY")
-	old.Stop(t)
-	handBack(t, q.Nodes[0], false, yes, "node 3: it does not answer, and may have a release", "NOT READY")
-	register(t, q, q.Leader(t), 101)
-	old.Program = ""
-	old.Start(t)
-	q.WaitVoters(t, 3)
-	handBack(t, q.Nodes[0], true, yes, "handed back  "+old.Dir)
-}
-
-// TestOlderReleaseStopsAtTheLastEntry covers a node that was downgraded while it was down.
-func TestOlderReleaseStopsAtTheLastEntry(t *testing.T) {
-	tier.Soak(t, "releases")
-	t.Parallel()
-	y := harness.StartYakt(t)
-	handBack(t, y, true, yes, "handed back")
-	y.Stop(t)
-	dir := filepath.Join(y.Dir, "yakt")
-	if out, err := harness.RunYakt(t, "migrate", "seal", dir, "--undo"); err != nil {
-		t.Fatal(out, err)
-	}
-	old := harness.StartProcess(t, "yakt", exec.Command(harness.BinaryOf(t, "4080192"), "-a", y.Addr, "-d", dir))
-	err := old.Wait(stepTimeout)
-	if out := old.Output().String(); err == nil || !strings.Contains(out, "panic: image:") ||
-		strings.Contains(out, "now the active controller") {
-		t.Errorf("%v:\n%s", err, out)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -160,53 +159,6 @@ func TestControllersWithOneNameJoinFromAnyAddress(t *testing.T) {
 				y.Start(t)
 			}
 			q.WaitVoters(t, 2)
-		})
-	}
-}
-
-// TestUpgradeKeepsAQuorumWithASharedName begins with a release for which the name alone was enough.
-func TestUpgradeKeepsAQuorumWithASharedName(t *testing.T) {
-	tier.Soak(t, "releases")
-	t.Parallel()
-	for name, properties := range map[string][]string{
-		"SSL": withMapping(nameOfUnit, "super.users=User:admin;User:kafka"),
-		"SASL_SSL": withMapping(nameOfUnit, "yakt.controller.principals=User:kafka",
-			"listener.security.protocol.map=CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms=PLAIN",
-			"listener.name.controller.plain.sasl.jaas.config="+plainLogin+`user_admin="admin-secret";`),
-	} {
-		t.Run(name, func(t *testing.T) {
-			ca := harness.NewCA(t)
-			q := mappedQuorum(t, ca, properties)
-			for _, y := range q.Nodes {
-				y.Program = harness.BinaryOf(t, "039352a4")
-				if name == "SASL_SSL" {
-					y.Login = y.WithPlain("admin", "admin-secret")
-				}
-			}
-			q.StartAll(t)
-
-			for i, y := range q.Nodes {
-				y.Stop(t)
-				y.Program = harness.Binary(t)
-				ca.Issue(t, "node"+strconv.Itoa(i+1)) // It returns with a key that the others have not seen.
-				y.Start(t)
-				q.WaitVoters(t, 3)
-				forwards(t, q, 100+10*i)
-			}
-			if name == "SASL_SSL" {
-				return // There, a controller at a new address has to be listed.
-			}
-
-			fourth := ca.Yakt(t, "node4", properties...)
-			all := fmt.Sprintf("1/%s,2/%s,3/%s", q.Nodes[0].Addr, q.Nodes[1].Addr, q.Nodes[2].Addr)
-			fourth.Args = append(fourth.Args, "-i", "4", "--wait", "-e", all)
-			fourth.Launch()
-			admin := toolConfig(t, ca, "admin")
-			harness.Eventually(t, stepTimeout, "the fourth node is added", func() error {
-				_, err := quorumCommand(t, q.Nodes[0], "add", "4/"+fourth.Addr, admin)
-				return err
-			})
-			q.WaitVoters(t, 4)
 		})
 	}
 }

@@ -2,6 +2,9 @@ package quorum
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,35 +16,77 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-// withNotes is the first release that takes over and hands back by itself.
+// withNotes is the first release that takes over by itself.
 const withNotes = "d1c5545"
 
-// startRelease is start with the released program.
-func (h *apacheHosts) startRelease(indexes ...int) {
+var rewrite = flag.Bool("rewrite", false, "build "+withNotes+", and let it write the archive of its notes")
+
+// startRelease is start with the program of a released commit.
+func (h *apacheHosts) startRelease(commit string, indexes ...int) {
 	for _, i := range indexes {
-		cmd := exec.Command(harness.BinaryOf(h.t, withNotes), "--config", h.files[i], "--take-over")
+		cmd := exec.Command(harness.BinaryOf(h.t, commit), "--config", h.files[i], "--take-over")
 		p := harness.StartProcess(h.t, "yakt", cmd)
 		h.nodes[i] = harness.Login{}.Adopt(h.t, p, h.addrs[i], filepath.Join(h.dirs[i], "yakt"))
 	}
 }
 
-// takenOverByRelease returns three hosts. The released program has continued the log of the first,
-// and has joined it on the third.
-func takenOverByRelease(t *testing.T) *apacheHosts {
+// takenOverBy returns three hosts. A released program has continued the log of the first, and has joined it on the third.
+func takenOverBy(t *testing.T, commit string) *apacheHosts {
 	h := newApacheHosts(t)
-	h.startRelease(0, 2)
+	h.startRelease(commit, 0, 2)
 	h.waitServing(0, 2)
 	return h
 }
 
-// interrupt leaves a node with the note of an earlier phase, and without a data directory.
-func (h *apacheHosts) interrupt(i int, phase string) {
-	h.nodes[i].Kill()
-	h.must(os.RemoveAll(h.nodes[i].Dir))
-	file := filepath.Join(h.dirs[i], "take-over.json")
-	text, err := os.ReadFile(file)
-	h.must(err)
-	h.must(os.WriteFile(file, bytes.ReplaceAll(text, []byte(`"done"`), []byte(`"`+phase+`"`)), 0o600))
+// withoutData is takenOverBy after both nodes have stopped and lost their data directories. The seals and the notes remain.
+func withoutData(t *testing.T, commit string) *apacheHosts {
+	h := takenOverBy(t, commit)
+	for _, i := range []int{0, 2} {
+		h.nodes[i].Kill()
+		h.must(os.RemoveAll(h.nodes[i].Dir))
+	}
+	return h
+}
+
+// archivedWithoutData is withoutData for the release withNotes, from its archive.
+func archivedWithoutData(t *testing.T) *apacheHosts {
+	archive := filepath.Join("testdata", withNotes+".tar.gz")
+	const addrsFile = "addrs.json" // harness.Unpack replaces the addresses in it as it does in the notes.
+	if *rewrite {
+		h := withoutData(t, withNotes)
+		root := filepath.Dir(filepath.Dir(h.dirs[0]))
+		addrs, err := json.Marshal(h.addrs)
+		h.must(cmp.Or(err, os.WriteFile(filepath.Join(root, addrsFile), addrs, 0o600)))
+		harness.Pack(t, root, archive)
+	}
+
+	root := harness.Unpack(t, archive)
+	var addrs []string
+	text, err := os.ReadFile(filepath.Join(root, addrsFile))
+	if err := cmp.Or(err, json.Unmarshal(text, &addrs)); err != nil {
+		t.Fatal(err)
+	}
+	return apacheHostsIn(t, root, addrs)
+}
+
+// eachInterrupted runs a test on the notes of the first and of the previous release. The first and the third host have stopped in
+// these phases, before they had data directories.
+func eachInterrupted(t *testing.T, firstPhase, thirdPhase string, test func(*testing.T, *apacheHosts)) {
+	for commit, prepare := range map[string]func(*testing.T) *apacheHosts{
+		withNotes:                 archivedWithoutData,
+		harness.PreviousRelease(): func(t *testing.T) *apacheHosts { return withoutData(t, harness.PreviousRelease()) },
+	} {
+		t.Run(commit, func(t *testing.T) {
+			h := prepare(t)
+			for i, phase := range map[int]string{0: firstPhase, 2: thirdPhase} {
+				file := filepath.Join(h.dirs[i], "take-over.json")
+				text, err := os.ReadFile(file)
+				h.must(err)
+				h.must(os.WriteFile(file, bytes.ReplaceAll(text, []byte(`"done"`), []byte(`"`+phase+`"`)), 0o600))
+			}
+			test(t, h)
+		})
+	}
 }
 
 // TestUpgradeAgreesWithAReleasedNodeThatWaits lets each program win once. The third log is the older one.
@@ -51,7 +96,7 @@ func TestUpgradeAgreesWithAReleasedNodeThatWaits(t *testing.T) {
 	for _, released := range []int{0, 2} {
 		t.Run(fmt.Sprint(released), func(t *testing.T) {
 			h := newApacheHosts(t)
-			h.startRelease(released)
+			h.startRelease(harness.PreviousRelease(), released)
 			h.waitStatus(released, "waiting: ")
 			h.start(2 - released)
 			h.waitServing(0, 2)
@@ -66,9 +111,10 @@ func TestUpgradeAgreesWithAReleasedNodeThatWaits(t *testing.T) {
 func TestUpgradeGivesBackOnlyWhatNoVoteBinds(t *testing.T) {
 	tier.Soak(t, "releases")
 	t.Parallel()
-	h := takenOverByRelease(t)
-	h.interrupt(0, "sealed")
-	h.interrupt(2, "sealed")
+	eachInterrupted(t, "sealed", "sealed", checkOnlyTheCandidateIsGivenBack)
+}
+
+func checkOnlyTheCandidateIsGivenBack(t *testing.T, h *apacheHosts) {
 	page, err := harness.RunYakt(t, "migrate", "seal", h.dirs[2], "--undo")
 	if err == nil || !strings.Contains(page, "has agreed that node 1") || !h.sealed(2) {
 		t.Errorf("the voter's directory was given back: %v: %s", err, page)
@@ -89,7 +135,7 @@ func TestUpgradeGivesBackOnlyWhatNoVoteBinds(t *testing.T) {
 func TestUpgradeHandsBackAReleasedTakeOver(t *testing.T) {
 	tier.Soak(t, "releases")
 	t.Parallel()
-	h := takenOverByRelease(t)
+	h := takenOverBy(t, harness.PreviousRelease())
 	h.nodes[2].Stop(t)
 	h.start(2)
 	h.waitServing(0, 2)
@@ -110,7 +156,7 @@ func TestUpgradeHandsBackAReleasedTakeOver(t *testing.T) {
 func TestUpgradeContinuesAFinishedTakeOver(t *testing.T) {
 	tier.Soak(t, "releases")
 	t.Parallel()
-	h := takenOverByRelease(t)
+	h := takenOverBy(t, harness.PreviousRelease())
 	body := `{"brokerId":101,"brokerHost":"h","brokerPort":1}`
 	resp, err := h.nodes[0].Do("POST", "/register_broker", strings.NewReader(body))
 	h.must(err)
@@ -132,9 +178,10 @@ func TestUpgradeContinuesAFinishedTakeOver(t *testing.T) {
 func TestUpgradeContinuesAnInterruptedTakeOver(t *testing.T) {
 	tier.Soak(t, "releases")
 	t.Parallel()
-	h := takenOverByRelease(t)
-	h.interrupt(0, "won")
-	h.interrupt(2, "sealed")
+	eachInterrupted(t, "won", "sealed", checkTheWinnerContinues)
+}
+
+func checkTheWinnerContinues(t *testing.T, h *apacheHosts) {
 	h.start(0, 2)
 	h.waitServing(0, 2)
 	// Only Apache's log has the registration of the second controller.
@@ -148,7 +195,7 @@ func TestUpgradeKeepsANodeHandedBack(t *testing.T) {
 	t.Parallel()
 	y := harness.StartYakt(t)
 	y.Stop(t)
-	y.Program = harness.BinaryOf(t, withNotes)
+	y.Program = harness.BinaryOf(t, harness.PreviousRelease())
 	y.Start(t)
 	if out, err := exec.Command(y.Program, "migrate", "out", "--server", y.Addr, "--yes").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

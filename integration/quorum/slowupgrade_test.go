@@ -11,9 +11,6 @@ import (
 )
 
 const (
-	// cutsOffSnapshots is the last release in which a follower loses a snapshot that takes over ten seconds.
-	cutsOffSnapshots = "80a4d7ec"
-
 	// Three large topics cause a snapshot. The load writes too little for a further one.
 	largePartitions = 9000
 	snapshotEvery   = "metadata.log.max.record.bytes.between.snapshots=1800000"
@@ -21,11 +18,11 @@ const (
 	slowBitsPerSecond = 2_400_000
 )
 
-// TestUpgradeCompletesDuringASnapshot upgrades a quorum with TLS in which one node lags, behind a link that is too slow for
-// the old release. Each node is restarted while the lagging one receives a snapshot, or after it has caught up.
+// TestUpgradeCompletesDuringASnapshot upgrades a quorum with TLS in which one node lags, behind a slow link.
+// Each node is restarted while the lagging one receives a snapshot, or after it has caught up.
 func TestUpgradeCompletesDuringASnapshot(t *testing.T) {
 	tier.Soak(t, "releases")
-	before, after := harness.BinaryOf(t, cutsOffSnapshots), harness.Binary(t)
+	before, after := harness.BinaryOf(t, harness.PreviousRelease()), harness.Binary(t)
 
 	t.Run("lagging node first", func(t *testing.T) {
 		u := startLaggingQuorum(t, before)

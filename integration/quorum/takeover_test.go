@@ -29,13 +29,19 @@ type apacheHosts struct {
 }
 
 func newApacheHosts(t *testing.T) *apacheHosts {
-	h := &apacheHosts{t: t, nodes: make([]*harness.Yakt, 3)}
-	h.addrs = []string{harness.FreeAddr(t), harness.FreeAddr(t), harness.FreeAddr(t)}
-	for i, addr := range h.addrs {
-		root := harness.TempDir(t)
-		dir, file := filepath.Join(root, "kafka"), filepath.Join(root, "controller.properties")
-		h.dirs, h.files = append(h.dirs, dir), append(h.files, file)
+	h := apacheHostsIn(t, harness.TempDir(t), []string{harness.FreeAddr(t), harness.FreeAddr(t), harness.FreeAddr(t)})
+	for i, dir := range h.dirs {
 		h.must(os.CopyFS(dir, os.DirFS(filepath.Join(recordedApache, fmt.Sprint("c", i+1)))))
+	}
+	return h
+}
+
+// apacheHostsIn writes the properties of three hosts with these addresses, whose directories are below root.
+func apacheHostsIn(t *testing.T, root string, addrs []string) *apacheHosts {
+	h := &apacheHosts{t: t, addrs: addrs, nodes: make([]*harness.Yakt, 3)}
+	for i, addr := range h.addrs {
+		dir, file := filepath.Join(root, fmt.Sprint("host", i+1), "kafka"), filepath.Join(harness.TempDir(t), "controller.properties")
+		h.dirs, h.files = append(h.dirs, dir), append(h.files, file)
 		h.must(os.WriteFile(file, fmt.Appendf(nil, "node.id=%d\nlisteners=CONTROLLER://%s\nlog.dirs=%s\n"+
 			"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@%s,2@%s,3@%s\n",
 			i+1, addr, filepath.ToSlash(dir), h.addrs[0], h.addrs[1], h.addrs[2]), 0o600))

@@ -80,18 +80,13 @@ func (u *upgrade) lead(node int) {
 	}
 }
 
-// TestRollingUpgradeLosesNothing upgrades three nodes of an earlier commit one at a time. In
+// TestRollingUpgradeLosesNothing upgrades three nodes of the previous release one at a time. In
 // between, old and new nodes lead each other and move to other addresses, and one node returns to
 // the old build.
 func TestRollingUpgradeLosesNothing(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
-	for _, commit := range harness.ReleasesToRun(harness.FirstRelease()) {
-		t.Run(commit, func(t *testing.T) { upgradeNodeByNode(t, harness.BinaryOf(t, commit), harness.Binary(t)) })
-	}
-}
-
-func upgradeNodeByNode(t *testing.T, before, after string) {
+	before, after := harness.BinaryOf(t, harness.PreviousRelease()), harness.Binary(t)
 	q := harness.ListedQuorum(t)
 	for _, y := range q.Nodes {
 		y.Program = before
@@ -114,12 +109,10 @@ func upgradeNodeByNode(t *testing.T, before, after string) {
 	u.step("the new node leads again", func() { u.lead(first) })
 	u.step("an old node moves, the new node leads", func() { u.move(second, addrs[1]) })
 	u.step("second node upgraded", func() { u.restart(second, after) })
-	if !strings.HasSuffix(before, harness.FirstRelease()) { // CHANGELOG.md allows no return to that one
-		u.step("first node back on the old build", func() { u.restart(first, before) })
-		u.step("the old build leads again", func() { u.lead(first) })
-		u.step("first node upgraded again", func() { u.restart(first, after) })
-		u.step("it leads once more", func() { u.lead(first) })
-	}
+	u.step("first node back on the old build", func() { u.restart(first, before) })
+	u.step("the old build leads again", func() { u.lead(first) })
+	u.step("first node upgraded again", func() { u.restart(first, after) })
+	u.step("it leads once more", func() { u.lead(first) })
 	u.step("last node upgraded", func() { u.restart(last, after) })
 	u.step("the last node moves", func() { u.move(last, addrs[2]) })
 	u.step("the leader moves", func() { u.move(q.Leader(t), addrs[3]) })

@@ -85,14 +85,11 @@ func TestArchiveOfEachReleaseOpensWhole(t *testing.T) {
 	}
 }
 
+// checkLive opens what a build of the previous release has just written.
 func (s story) checkLive(t *testing.T) {
-	for _, commit := range harness.ReleasesFrom(s.since) {
-		t.Run(commit, func(t *testing.T) {
-			dir := t.TempDir()
-			s.write(t, commit, dir)
-			s.open(t, dir)
-		})
-	}
+	dir := t.TempDir()
+	s.write(t, harness.PreviousRelease(), dir)
+	s.open(t, dir)
 }
 
 // startQuorum returns a quorum with the log, and the flag that points a shadow to it.

@@ -84,8 +84,8 @@
 // A node must keep working under the faults with a star.
 //
 //   - the disk: hung-disk, crawling-disk (3 s a sync), slow-disk* (120 ms), read-only-disk, full-disk, low-disk (32 MiB free)
-//   - the process: frozen-process, stalled-log*, clock-ahead* and clock-behind* (an hour), release-COMMIT* for two earlier
-//     releases
+//   - the process: frozen-process, stalled-log*, clock-ahead* and clock-behind* (an hour), release-COMMIT* for the previous
+//     release
 //   - links between controllers: calls-out-dropped, calls-in-dropped, new-calls-out-dropped, new-calls-in-dropped,
 //     large-packets-dropped, slow-link, network-down-for-all
 //   - the proxy: proxy-hangs-up-in-turn and proxy-hangs-up-at-random, on half of the new connections from controllers
@@ -111,7 +111,7 @@
 //   - backup: runs yakt backup, restores the file elsewhere, and looks into it
 //   - restore, restore-everywhere: restores from a backup, on one controller or by mistake on all
 //   - recover: loses two directories, and runs yakt quorum recover on the third
-//   - upgrade-from-COMMIT, for each release from 6b80c1f on: begins to upgrade a cluster that this release has started, with
+//   - upgrade-from-COMMIT, for the previous release: begins to upgrade a cluster that this release has started, with
 //     can-stop and status at each step; after the fault, upgrades the other nodes
 //
 // After the faults, the operator follows the remedies of yakt status: start a server, confirm a move, replace a directory
@@ -147,9 +147,9 @@
 // Without DNS, a node that restarts or moves is not sound. A node of an earlier release keeps its old bugs, so it is only
 // restarted, killed or frozen, meets no clone, and is not asked for its status.
 //
-// Two tests verify the checks themselves. One expects known bugs in earlier releases, and the other breaks each check:
+// One test verifies the checks themselves, by breaking each of them:
 //
-//	YAKT_TIER=soak go test -timeout 0 -parallel 4 ./integration/linear/hunt -run 'KnownFaults|CanFire'
+//	YAKT_TIER=soak go test -timeout 0 -parallel 4 ./integration/linear/hunt -run CanFire
 //
 // # Limits
 //

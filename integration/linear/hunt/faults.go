@@ -88,8 +88,7 @@ var faults = []*kind{
 	}),
 	newFault("old-volume", rewinds|harmless, (*cluster).rewind),
 
-	release("6b80c1f"),
-	release("d1c5545"),
+	release(harness.PreviousRelease()),
 
 	newFault("killed-process", clean|halts, (*cluster).kill),
 	newFault("restart", clean|routine|harmless, func(c *cluster, m *machine) func() {

@@ -19,7 +19,7 @@ type procedure func(r *round, m *machine) (finish func() error, err error)
 
 // operations are the kinds of planned work. The node that one hits is not sound until the operator
 // has seen the cluster whole again, unless the operation is harmless.
-var operations = append([]*kind{
+var operations = []*kind{
 	{name: "add-member", traits: atNewNode | yaktOnly, procedure: (*round).addJoiningMember},
 	{name: "add-waiting-member", traits: atNewNode | yaktOnly, procedure: (*round).addWaitingMember},
 	{name: "remove-member", traits: halts | yaktOnly, procedure: (*round).removeMember},
@@ -34,14 +34,7 @@ var operations = append([]*kind{
 	{name: "restore", traits: rebuilds | yaktOnly, procedure: (*round).restoreOne},
 	{name: "restore-everywhere", traits: rebuilds | rivals | atAll | yaktOnly, procedure: (*round).restoreAll},
 	{name: "recover", traits: rebuilds | yaktOnly, procedure: (*round).recoverQuorum},
-}, upgradeKinds()...)
-
-// upgradeKinds returns an upgrade from each release that has the balancer.
-func upgradeKinds() (all []*kind) {
-	for _, commit := range harness.ReleasesFrom("6b80c1f") {
-		all = append(all, upgradeFrom(commit))
-	}
-	return all
+	upgradeFrom(harness.PreviousRelease()),
 }
 
 // insist repeats a command until it succeeds.

@@ -3,7 +3,9 @@
 package hunt
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"net/netip"
 	"os"
 	"slices"
@@ -213,3 +215,40 @@ func freezeBrokerUntilFenced(c *cluster, _ *machine) (end func()) {
 	c.must(c.await(patience, demand{deadBrokersFenced, func() error { return c.isFenced(frozen, witness, true) }}))
 	return func() {}
 }
+
+// findRound returns the number of the first round whose description begins with a text.
+func findRound(t *testing.T, o orders, description string) int {
+	t.Helper()
+	s, err := newSchedule(o, catalogFor(o))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, p := range s.pass(0) {
+		if strings.HasPrefix(p.String(), description) {
+			return i + 1
+		}
+	}
+	t.Fatalf("a pass has no round with %s", description)
+	return 0
+}
+
+// mustFind plays a round until the hunt fails with the wanted output. Timing may spare the cluster in a
+// round, or show another of its faults first.
+func mustFind(t *testing.T, o orders, wanted string, isWanted func(output string) bool) {
+	t.Helper()
+	const attempts = 3
+	o.Passes = 1
+	for range attempts {
+		o.Keep = t.TempDir()
+		var out bytes.Buffer
+		err := runInSandbox(t, "TestHunt", o, catalogFor(o), io.MultiWriter(&out, t.Output()))
+		played := !strings.Contains(out.String(), "in the start of the cluster")
+		if err != nil && played && isWanted(out.String()) {
+			return
+		}
+	}
+	t.Errorf("in %d attempts, the hunt has not reported %s", attempts, wanted)
+}
+
+// isIn reports whether the output of a hunt has a violation of the check.
+func (c check) isIn(output string) bool { return strings.Contains(output, "    "+string(c)+": ") }
