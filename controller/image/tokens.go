@@ -43,20 +43,10 @@ type TokenIndex struct {
 	ids []string
 	// secretPrefixes has the first eight bytes of each token's secret, in the order of ids.
 	secretPrefixes []uint64
-	// other is the index of the same tokens under another key, or nil.
-	other *TokenIndex
 }
 
 // NewTokenIndex returns an index without tokens.
 func NewTokenIndex(key Secret) *TokenIndex { return &TokenIndex{key: key} }
-
-// WithOtherKey returns an index that also knows the secrets under another key, unless that is empty.
-func (x *TokenIndex) WithOtherKey(key Secret) *TokenIndex {
-	if len(key) == 0 {
-		return x
-	}
-	return &TokenIndex{key: x.key, other: NewTokenIndex(key)}
-}
 
 // Update returns the index of an image's tokens. It only computes the secrets that x lacks.
 func (x *TokenIndex) Update(i *Image) *TokenIndex {
@@ -70,9 +60,6 @@ func (x *TokenIndex) Update(i *Image) *TokenIndex {
 		tokensOwner:    cow.LastWriter(&i.tokens),
 		ids:            make([]string, 0, count),
 		secretPrefixes: make([]uint64, 0, count),
-	}
-	if x.other != nil {
-		next.other = x.other.Update(i)
 	}
 
 	// This computes what TokenHMAC does, but all tokens share the hash and the buffers.
@@ -115,10 +102,6 @@ func (x *TokenIndex) ID(secret Secret) (string, bool) {
 		if prefix == wanted && hmac.Equal(TokenHMAC(x.key, x.ids[at]), secret) {
 			return x.ids[at], true
 		}
-	}
-
-	if x.other != nil {
-		return x.other.ID(secret)
 	}
 	return "", false
 }

@@ -20,9 +20,9 @@ func TestTokenHMACEqualsApache(t *testing.T) {
 
 // TestTokenIndexFollowsTheImage compares an index that is updated after each change with a new one.
 func TestTokenIndexFollowsTheImage(t *testing.T) {
-	const key, other = "key", "other"
+	const key = "key"
 	img := new(Image)
-	index := NewTokenIndex(Secret(key)).WithOtherKey(Secret(other))
+	index := NewTokenIndex(Secret(key))
 	for step, r := range []records.Record{
 		&records.DelegationToken{TokenID: "m"},
 		&records.DelegationToken{TokenID: "z"},
@@ -43,10 +43,8 @@ func TestTokenIndexFollowsTheImage(t *testing.T) {
 		}
 		for _, id := range []string{"a", "b", "m", "z"} {
 			_, want := img.DelegationToken(id)
-			for _, key := range []string{key, other} {
-				if found, ok := index.ID(TokenHMAC(Secret(key), id)); ok != want || ok && found != id {
-					t.Errorf("step %d: token %s under %s: found %q, want %v", step, id, key, found, want)
-				}
+			if found, ok := index.ID(TokenHMAC(Secret(key), id)); ok != want || ok && found != id {
+				t.Errorf("step %d: token %s: found %q, want %v", step, id, found, want)
 			}
 		}
 	}

@@ -33,18 +33,14 @@ func (s *Server) answerPlain(_ context.Context, message []byte) ([]byte, *Identi
 	return nil, s.withSessionLimit(Plain, Identity{Principal: userPrincipal(name)}), nil
 }
 
-// hasPlainPassword reports whether a user of PLAIN has this password, in Config.Passwords or in Config.OtherPasswords.
+// hasPlainPassword reports whether a user of PLAIN has this password.
 //
 // The time that it takes must not show how much of a guess is right, or whether the user exists. So it compares
 // digests, which all have one length, and never returns early.
 func (s *Server) hasPlainPassword(name, password string) bool {
 	given := sha256.Sum256([]byte(password))
-	equal := 0
-	for _, passwords := range []map[string]string{s.config.Passwords, s.config.OtherPasswords} {
-		want := sha256.Sum256([]byte(passwords[name]))
-		equal |= subtle.ConstantTimeCompare(want[:], given[:])
-	}
+	want := sha256.Sum256([]byte(s.config.Passwords[name]))
 
-	// The maps give an unknown user the empty password, so that one must never count.
-	return equal == 1 && password != ""
+	// The map gives an unknown user the empty password, so that one must never count.
+	return subtle.ConstantTimeCompare(want[:], given[:]) == 1 && password != ""
 }

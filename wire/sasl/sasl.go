@@ -47,9 +47,6 @@ type Config struct {
 	Mechanisms []string
 	// Passwords has the users of PLAIN and their passwords.
 	Passwords map[string]string
-	// OtherPasswords are accepted too. They are Passwords in another reading of the same file: text outside ASCII
-	// differs between ISO 8859-1, which Kafka assumes, and UTF-8. A client may have been given either form.
-	OtherPasswords map[string]string
 	// Credentials finds the users of SCRAM.
 	Credentials Credentials
 	// Bearer checks the tokens of OAUTHBEARER.
@@ -94,9 +91,6 @@ type Token struct {
 	HMAC []byte
 	// Expires is the time from which the token is refused.
 	Expires time.Time
-	// OtherHMAC is accepted too, unless it is empty. It comes from another reading of the key from which the secrets
-	// of tokens are derived (see Config.OtherPasswords).
-	OtherHMAC []byte
 }
 
 // Identity is an authenticated client.
@@ -186,11 +180,9 @@ func (c *Config) checkMechanism(mechanism string) error {
 
 // checkUserNames returns an error if a user of PLAIN has a reserved name.
 func (c *Config) checkUserNames() error {
-	for _, users := range []map[string]string{c.Passwords, c.OtherPasswords} {
-		for name := range users {
-			if isReservedName(name) {
-				return fmt.Errorf("user_%s: the name is reserved; choose another", name)
-			}
+	for name := range c.Passwords {
+		if isReservedName(name) {
+			return fmt.Errorf("user_%s: the name is reserved; choose another", name)
 		}
 	}
 	return nil

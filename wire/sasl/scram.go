@@ -47,11 +47,6 @@ type scramExchange struct {
 	// nonceField is the field r=NONCE of the server's first answer, which the client has to repeat.
 	nonceField string
 
-	// otherCredential is derived from Token.OtherHMAC. It is nil unless the client names a token with two secrets.
-	otherCredential *Credential
-	// otherConversation is the same exchange with otherCredential. It gets the proof if conversation refuses it.
-	otherConversation *scram.ServerConversation
-
 	// claimed is who the client says it is, which it has yet to prove. It is nil if the client got a decoy.
 	claimed *Identity
 	// outdatedErr is set if the credential may be outdated, or could not be used. A failure is then no refusal.
@@ -71,21 +66,17 @@ func (x *scramExchange) next(ctx context.Context, message []byte) ([]byte, *Iden
 
 // answerFirst looks up the user or token that the client names, and answers with its salt.
 func (x *scramExchange) answerFirst(ctx context.Context, message string) ([]byte, error) {
-	claim := func(name string) Credential {
+	// If the message is valid, the library calls this with the name in it.
+	lookup := func(name string) (scram.StoredCredentials, error) {
 		if usesDelegationToken(message) {
-			return x.claimToken(ctx, name)
+			return x.claimToken(ctx, name).stored(), nil
 		}
-		return x.claimUser(ctx, name)
+		return x.claimUser(ctx, name).stored(), nil
 	}
-	nonce := x.server.newNonce()
-	conversation, reply, err := x.startConversation(message, nonce, claim)
-	x.conversation = conversation
+	server, _ := hashes[x.mechanism].NewServer(lookup) // NewServer never fails.
+	x.conversation = server.WithNonceGenerator(x.server.newNonce).NewConversation()
 
-	// Both credentials of a token have the same salt. With the same nonce, the one reply fits both conversations.
-	if err == nil && x.otherCredential != nil {
-		other := func(string) Credential { return *x.otherCredential }
-		x.otherConversation, _, err = x.startConversation(message, nonce, other)
-	}
+	reply, err := x.conversation.Step(message)
 	if err != nil {
 		return nil, refuse("the message is not valid for " + x.mechanism)
 	}
@@ -99,22 +90,6 @@ func (x *scramExchange) answerFirst(ctx context.Context, message string) ([]byte
 	return []byte(reply), nil
 }
 
-// startConversation passes the client's first message to a new conversation of the library. If the message is valid,
-// the library calls credentialOf with the name in it.
-func (x *scramExchange) startConversation(message, nonce string, credentialOf func(name string) Credential) (
-	conversation *scram.ServerConversation, reply string, err error,
-) {
-	lookup := func(name string) (scram.StoredCredentials, error) {
-		return credentialOf(name).stored(), nil
-	}
-	server, _ := hashes[x.mechanism].NewServer(lookup) // NewServer never fails.
-	server = server.WithNonceGenerator(func() string { return nonce })
-
-	conversation = server.NewConversation()
-	reply, err = conversation.Step(message)
-	return conversation, reply, err
-}
-
 // answerProof checks the client's second message, which proves that it knows the password.
 func (x *scramExchange) answerProof(message string) ([]byte, *Identity, error) {
 	// This does not depend on the user or the password, so the precise reason reveals nothing.
@@ -123,10 +98,6 @@ func (x *scramExchange) answerProof(message string) ([]byte, *Identity, error) {
 	}
 
 	reply, err := x.conversation.Step(message)
-	if !x.conversation.Valid() && x.otherConversation != nil {
-		x.conversation = x.otherConversation
-		reply, err = x.conversation.Step(message)
-	}
 
 	// A decoy logs nobody in, whatever the library says about the proof.
 	proved := err == nil && x.conversation.Valid()
@@ -189,10 +160,6 @@ func (x *scramExchange) claimToken(ctx context.Context, id string) Credential {
 	}
 
 	credential, err := x.deriveFromSecret(ctx, token.HMAC, decoy)
-	if err == nil && len(token.OtherHMAC) > 0 {
-		x.otherCredential = new(Credential)
-		*x.otherCredential, err = x.deriveFromSecret(ctx, token.OtherHMAC, decoy)
-	}
 	if err != nil {
 		x.outdatedErr = err
 		return decoy

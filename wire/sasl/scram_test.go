@@ -248,28 +248,6 @@ func TestDelegationTokensLogTheirOwnerIn(t *testing.T) {
 	}
 }
 
-func TestBothReadingsOfASecretLogIn(t *testing.T) {
-	s := newServer(t, Config{
-		Mechanisms: []string{Plain, ScramSHA256},
-		Passwords:  map[string]string{"a": "Ã¤", "Ã¶": "x"}, OtherPasswords: map[string]string{"a": "ä", "ö": "x"},
-		Credentials: &cluster{tokens: map[string]Token{
-			"id": {Owner: "User:a", HMAC: []byte{1}, OtherHMAC: []byte{2}, Expires: time.Now().Add(time.Hour)},
-		}},
-	})
-	for _, c := range []struct {
-		mechanism, name, password string
-		want                      error
-	}{
-		{Plain, "a", "Ã¤", nil}, {Plain, "a", "ä", nil}, {Plain, "ö", "x", nil}, {Plain, "Ã¶", "x", nil},
-		{Plain, "a", "x", errWrongPassword}, {Plain, "b", "ä", errWrongPassword},
-		{ScramSHA256, "id", "AQ==", nil}, {ScramSHA256, "id", "Ag==", nil}, {ScramSHA256, "id", "Aw==", errWrongPassword},
-	} {
-		if _, err := login(t, s, newLogin(t, c.mechanism, c.name, c.password, " tokenauth=true")); !errors.Is(err, c.want) {
-			t.Errorf("%v: got %v", c, err)
-		}
-	}
-}
-
 // TestOutdatedCredentialsRefuseNoClient also keeps users and unknown names alike.
 func TestOutdatedCredentialsRefuseNoClient(t *testing.T) {
 	s, c := scramServer(t)

@@ -7,6 +7,8 @@ package config
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -51,6 +53,7 @@ func (s *Settings) useProperties() (problems []error) {
 	problems = append(problems, s.loadListeners())
 	problems = append(problems, s.loadAuthorizer())
 	s.DataDir = s.listedDataDir()
+	problems = append(problems, checkOtherEncodings(s.DataDir))
 
 	return slices.DeleteFunc(problems, func(err error) bool { return err == nil })
 }
@@ -162,4 +165,27 @@ func resolveMetadataLogDir(path string) string {
 		return beforeComma
 	}
 	return path
+}
+
+// checkOtherEncodings refuses a data directory if the node's data is at the same path in another encoding. A path with
+// an ä that is written with the wrong escapes would otherwise let the node start empty.
+func checkOtherEncodings(dir string) error {
+	inLatin1 := encodeLatin1(dir)
+	for _, other := range []string{decodeLatin1(dir), inLatin1, string([]rune(inLatin1))} {
+		if other != dir && amountOfData(other) > amountOfData(dir) {
+			return fmt.Errorf("the data directory is %+q, but the node's data is in %+q; write that path, or move the data", dir, other)
+		}
+	}
+	return nil
+}
+
+// amountOfData ranks a directory: one in which YAKt has run is above one that has only the ids, and that above any other.
+func amountOfData(dir string) int {
+	if migrate.BelongsToYakt(dir) || migrate.BelongsToYakt(filepath.Join(dir, migrate.InnerFolder)) {
+		return 2
+	}
+	if _, err := os.Stat(filepath.Join(dir, metaFile)); err == nil {
+		return 1
+	}
+	return 0
 }

@@ -165,12 +165,6 @@ func (s *Settings) useValues(flags Flags, file string) (problems []error) {
 		problems = append(problems, s.withOrigin(err, file))
 	}
 	s.moveQuorumToBeside()
-
-	// A secret with characters outside ASCII has two readings (see readings.go). Tokens may exist under either.
-	tokenKeyInUTF8 := s.Values.InUTF8()[TokenKey]
-	if tokenKeyInUTF8 != string(s.TokenKey) {
-		s.OtherTokenKey = []byte(tokenKeyInUTF8)
-	}
 	return problems
 }
 

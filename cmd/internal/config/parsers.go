@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/text/encoding/charmap"
+
 	"yakt/controller/access"
 	"yakt/raftlog"
 	"yakt/records"
@@ -104,31 +106,29 @@ const MaxClusterIDBytes = 255
 // The tool writes UTF-8, and the broker reads it as ISO 8859-1, where each byte is a character. Without the same
 // conversion here, an id with characters outside ASCII would differ from that of the brokers.
 func parseClusterID(text string) (string, error) {
-	var id strings.Builder
-	for _, b := range []byte(text) {
-		id.WriteRune(rune(b))
+	id := decodeLatin1(text)
+	if len(id) > MaxClusterIDBytes {
+		return "", fmt.Errorf("the id takes %d bytes, and the limit is %d; choose a shorter one", len(id), MaxClusterIDBytes)
 	}
-
-	if id.Len() > MaxClusterIDBytes {
-		return "", fmt.Errorf("the id takes %d bytes, and the limit is %d; choose a shorter one",
-			id.Len(), MaxClusterIDBytes)
-	}
-	return id.String(), nil
+	return id, nil
 }
 
-// ClusterIDArgument returns the text for Kafka's format tool that gives a broker this cluster id. It undoes
-// parseClusterID. An id that cannot have come from there is returned as it is.
-func ClusterIDArgument(id string) string {
-	const maxLatin1 = 0xff // ISO 8859-1 ends with this character.
+// ClusterIDArgument returns the text for Kafka's format tool that gives a broker this cluster id. It undoes parseClusterID.
+func ClusterIDArgument(id string) string { return encodeLatin1(id) }
 
-	var text []byte
-	for _, char := range id {
-		if char > maxLatin1 {
-			return id
-		}
-		text = append(text, byte(char))
+// decodeLatin1 reads the bytes of a text as ISO 8859-1. It turns ä into Ã¤.
+func decodeLatin1(text string) string {
+	decoded, _ := charmap.ISO8859_1.NewDecoder().String(text) // Each byte is a character.
+	return decoded
+}
+
+// encodeLatin1 undoes decodeLatin1. A text that cannot have come from there is returned as it is.
+func encodeLatin1(text string) string {
+	encoded, err := charmap.ISO8859_1.NewEncoder().String(text)
+	if err != nil {
+		return text
 	}
-	return string(text)
+	return encoded
 }
 
 // parseMetadataVersion reads a metadata.version such as 4.0-IV3. It refuses one that Kafka has not released yet.

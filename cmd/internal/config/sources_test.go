@@ -52,19 +52,46 @@ func TestErrorsShowNoResolvedSecret(t *testing.T) {
 	}
 }
 
-func TestDataDirectoryIsFoundUnderEitherReading(t *testing.T) {
+func TestPathsPrincipalsAndSecretsOutsideASCIINeedEscapes(t *testing.T) {
+	const tls = "listener.security.protocol.map=CONTROLLER:SSL\n"
+	for line, needs := range map[string]string{
+		"log.dirs=/hunterä":                           "",
+		"metadata.log.dir=/hunter\xe4":                "",
+		"delegation.token.secret.key=hunterä":         "",
+		"super.users=User:hunterä":                    cmdtest.WithAuthorizer,
+		"ssl.keystore.location=/hunterä":              tls,
+		"ssl.keystore.password=hunterä":               tls,
+		"ssl.principal.mapping.rules=RULE:hunterä/x/": tls,
+	} {
+		key, _, _ := strings.Cut(line, "=")
+		_, err := cmdtest.ParseSettings(t, needs+line)
+		if cmdtest.CheckRefused(t, err, key+" has characters outside ASCII"); strings.HasSuffix(key, "key") && strings.Contains(err.Error(), "hunter") {
+			t.Errorf("the error shows the secret: %v", err)
+		}
+	}
+
+	// The password is the broker's, since this node has no TLS.
+	s := cmdtest.Settings(t, cmdtest.WithAuthorizer+`super.users=User:voil\u00e0`+"\nssl.keystore.password=ä")
+	if !s.Authorizer.Trusts(access.Caller{Principal: "User:voilà"}) || s.Authorizer.Trusts(access.Caller{Principal: "User:voilÃ\u00a0"}) {
+		t.Error("the super user is not exactly the one that the escape names")
+	}
+}
+
+func TestNodeNeverStartsBesideItsDataInAnotherEncoding(t *testing.T) {
 	for _, c := range []struct {
 		written string
 		present []string
-		want    string
+		// advice is the end of the path that the refusal names, or "" if the node starts.
+		advice string
 	}{
-		{"ä/data", nil, "ä/data"},
-		{"à", []string{"à/raft"}, "à"},
-		{"à", []string{"Ã\u00a0/raft", "à"}, "Ã\u00a0"},
-		{"ä", []string{"Ã¤/meta.properties", "ä/raft"}, "ä"},
-		{"ä/data", []string{"Ã¤"}, "Ã¤/data"},
-		{"\xe4", nil, "ä"},
-		{"\xe4", []string{"\uFFFD/raft"}, "\uFFFD"},
+		{`\u00e4`, nil, ""},
+		{`\u00e4`, []string{"ä/raft", "Ã¤/raft"}, ""},
+		{`\u00e4`, []string{"ä/raft", "Ã¤/meta.properties"}, ""},
+		{`\u00e4`, []string{"Ã¤/raft"}, `/\u00c3\u00a4"`},
+		{`\u00e4`, []string{"Ã¤/meta.properties"}, `/\u00c3\u00a4"`},
+		{`\u00e4`, []string{"\uFFFD/raft"}, `/\ufffd"`},
+		{`\u00c3\u00a4`, []string{"ä/raft"}, `/\u00e4"`},
+		{`\u00c3\u00a4`, []string{"Ã¤/meta.properties", "ä/yakt/raft"}, `/\u00e4"`},
 	} {
 		dir := filepath.ToSlash(t.TempDir()) + "/"
 		for _, path := range c.present {
@@ -72,25 +99,11 @@ func TestDataDirectoryIsFoundUnderEitherReading(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		s := cmdtest.Settings(t, "log.dirs="+dir+c.written)
-		if s.DataDir != dir+c.want || len(s.Values.Warnings) != 1 {
-			t.Errorf("%q: got %q with the warnings %q", c, s.DataDir, s.Values.Warnings)
+		_, err := cmdtest.ParseSettings(t, "log.dirs="+dir+c.written)
+		if c.advice != "" {
+			cmdtest.CheckRefused(t, err, c.advice+"; write that path")
+		} else if err != nil {
+			t.Errorf("%q: %v", c, err)
 		}
-	}
-}
-
-func TestPrincipalsAndTheTokenKeyHaveBothReadings(t *testing.T) {
-	s := cmdtest.Settings(t, cmdtest.WithAuthorizer+"super.users=User:voilà\ndelegation.token.secret.key=hunterä")
-	for principal, want := range map[string]bool{"User:voilà": true, "User:voilÃ\u00a0": true, "User:voilÃ": false} {
-		if s.Authorizer.Trusts(access.Caller{Principal: principal}) != want {
-			t.Errorf("%q: want %v", principal, want)
-		}
-	}
-	if string(s.TokenKey) != "hunterÃ¤" || string(s.OtherTokenKey) != "hunterä" {
-		t.Errorf("the keys are %q and %q", string(s.TokenKey), string(s.OtherTokenKey))
-	}
-	if warnings := strings.Join(s.Values.Warnings, "\n"); len(s.Values.Warnings) != 2 ||
-		strings.Contains(warnings, "hunter") {
-		t.Error(warnings)
 	}
 }

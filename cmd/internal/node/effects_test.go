@@ -175,7 +175,7 @@ func examples(t *testing.T) map[string]example {
 		"allow.everyone.if.no.acl.found": {"true", acls},
 		"yakt.controller.principals":     {"User:other", mutualTLS},
 		"yakt.accept.plaintext":          {"true", tls},
-		"delegation.token.secret.key":    {value: "sécret"}, // It has two readings, so it also sets OtherTokenKey.
+		"delegation.token.secret.key":    {value: "secret"},
 
 		"ssl.keystore.type":                     {"JKS", tls},
 		"ssl.keystore.location":                 {ca.Issue(t, "other"), tls},

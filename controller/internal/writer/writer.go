@@ -152,7 +152,7 @@ func New(cfg Config) *Writer {
 	w.publisher = newPublisher(&w.Counters, cfg.Clock(), onProposalsLost)
 	w.head = w.Applied()
 
-	tokens := image.NewTokenIndex(cfg.Settings.TokenKey).WithOtherKey(cfg.Settings.OtherTokenKey)
+	tokens := image.NewTokenIndex(cfg.Settings.TokenKey)
 	w.tokens.Store(tokens)
 	return w
 }

@@ -18,7 +18,6 @@ import (
 	"yakt/cmd/internal/config/source"
 	"yakt/cmd/internal/connect/client"
 	"yakt/cmd/internal/connect/dialer"
-	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/connect/shadowtoken"
 	"yakt/cmd/internal/shadow"
 	"yakt/wire/ssl"
@@ -117,7 +116,7 @@ func (c *Follow) loadTLS() (*ssl.TLS, error) {
 
 	properties := values.Properties()
 	maps.DeleteFunc(properties, func(key, _ string) bool { return !strings.HasPrefix(key, "ssl.") })
-	tls, err := security.NewTLS(properties, values.InUTF8(), ssl.Server)
+	tls, err := ssl.New(properties, ssl.Server)
 	return tls, values.Mask(err)
 }
 

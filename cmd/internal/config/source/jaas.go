@@ -96,7 +96,7 @@ func (l *List) readLoginModule(use mechanismUse, location string) (Value, error)
 	}
 
 	origin := Origin{Kind: JAASFile, Name: path, Line: line}
-	return Value{Text: text, UTF8: text, Origin: origin, Secret: true}, nil
+	return Value{Text: text, Origin: origin, Secret: true}, nil
 }
 
 // localPath turns the value of a system property for a file, which may be a file: URL and may have placeholders, into a path.

@@ -87,7 +87,7 @@ func (p listenerProtocol) hasAny(l *List, generalKeys ...string) bool {
 // setFromOption gives a key a value for one listener, or for the client. property is the system property behind it.
 func (l *List) setFromOption(p listenerProtocol, generalKey, text, property string) {
 	key := p.key(generalKey)
-	l.values[key] = Value{Key: key, Text: text, UTF8: text, Origin: Origin{Kind: SystemProperty, Name: property}}
+	l.values[key] = Value{Key: key, Text: text, Origin: Origin{Kind: SystemProperty, Name: property}}
 }
 
 // addTrustStore makes Java's trust store that of a listener or a client without its own. Otherwise the CAs of the operating

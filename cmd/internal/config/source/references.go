@@ -47,9 +47,6 @@ func mustResolve(key string) bool {
 // substitution is a reference and the secret text that has replaced it.
 type substitution struct{ reference, text string }
 
-// warnFunc reports a warning, with the arguments of fmt.Sprintf.
-type warnFunc func(format string, args ...any)
-
 // resolver replaces the references in one List. It makes a single pass, because Kafka does not look for references in
 // a provider's text.
 type resolver struct {
@@ -84,43 +81,23 @@ func (l *List) resolveReferences(client bool) {
 	}
 }
 
-// resolveValue returns a value with the references replaced in both of its readings.
+// resolveValue returns a value with its references replaced. It records the substitutions and the errors in the result.
 func (r *resolver) resolveValue(written Value) Value {
 	v := written
-	v.Text = r.replaceAll(&v, written.Text, r.list.warn)
-	v.UTF8 = v.Text
-
-	// Outside ASCII, the reading as UTF-8 is resolved separately. Only Kafka's reading causes warnings and errors, so
-	// this works on a copy, whose result is dropped if it has an error.
-	if written.UTF8 != written.Text {
-		scratch := written
-		ignoreWarning := func(string, ...any) {}
-		inUTF8 := r.replaceAll(&scratch, written.UTF8, ignoreWarning)
-		if scratch.referenceErr == nil {
-			v.UTF8 = inUTF8
-			// A reference may resolve in this reading alone. Its text must be hidden too, since config may choose it.
-			v.substitutions = append(v.substitutions, scratch.substitutions...)
-		}
-	}
-
-	v.Secret = len(v.substitutions) > 0
-	return v
-}
-
-// replaceAll returns text, which is one reading of v, with its references replaced. It records the substitutions and
-// the errors in v.
-func (r *resolver) replaceAll(v *Value, text string, warn warnFunc) string {
-	replaced := referencePattern.ReplaceAllStringFunc(text, func(ref string) string {
+	replaced := referencePattern.ReplaceAllStringFunc(written.Text, func(ref string) string {
 		// Beyond the limit, each further reference would only add another error to this value.
 		if v.referenceErr != nil && r.overLimit() {
 			return ref
 		}
-		if !r.isMeantAsReference(ref, text) {
+		if !r.isMeantAsReference(ref, written.Text) {
 			return ref
 		}
-		return r.replaceOne(v, ref, warn)
+		return r.replaceOne(&v, ref)
 	})
-	return configs.Trim(replaced)
+
+	v.Text = configs.Trim(replaced)
+	v.Secret = len(v.substitutions) > 0
+	return v
 }
 
 // isMeantAsReference reports whether a match of referencePattern within a value is probably meant as a reference. A
@@ -140,26 +117,26 @@ func (r *resolver) isMeantAsReference(ref, value string) bool {
 
 // replaceOne returns the text for one reference in v, or the reference itself if there is none. It records the
 // substitution or the error in v.
-func (r *resolver) replaceOne(v *Value, ref string, warn warnFunc) string {
+func (r *resolver) replaceOne(v *Value, ref string) string {
 	text, err := r.lookUp(ref)
 	if err != nil {
-		reportUnresolved(v, ref, err, warn)
+		r.reportUnresolved(v, ref, err)
 		return ref
 	}
 
 	v.substitutions = append(v.substitutions, substitution{reference: ref, text: text})
 	if err := r.checkChain(ref, text); err != nil {
-		reportUnresolved(v, ref, err, warn)
+		r.reportUnresolved(v, ref, err)
 	}
 	return text
 }
 
 // reportUnresolved warns of a reference if Kafka would go on and the key can bear it. Otherwise it adds the error to v.
-func reportUnresolved(v *Value, ref string, err error, warn warnFunc) {
+func (r *resolver) reportUnresolved(v *Value, ref string, err error) {
 	kafkaGoesOn := errors.As(err, new(missingError))
 	switch {
 	case kafkaGoesOn && !mustResolve(v.Key):
-		warn("%v: %s: %s is not resolved: %v", v.Origin, v.Key, ref, err)
+		r.list.warn("%v: %s: %s is not resolved: %v", v.Origin, v.Key, ref, err)
 	case v.referenceErr == nil:
 		v.referenceErr = fmt.Errorf("cannot resolve %s: %w", ref, err)
 	default:

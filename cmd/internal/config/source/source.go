@@ -85,16 +85,13 @@ func (o Origin) String() string {
 }
 
 // Value is a property that is in effect.
-//
-// Kafka reads properties as ISO 8859-1, but most files are saved as UTF-8. So a value with characters outside ASCII has
-// two readings, and package config chooses between them.
 type Value struct {
 	Key string
 	// Text is the value as Kafka reads it, without surrounding blanks.
 	Text string
-	// UTF8 is the value if its bytes are read as UTF-8. For ASCII it equals Text.
-	UTF8   string
-	Origin Origin
+	// HasRawBytes says that the value was written with bytes outside ASCII, whose meaning depends on the file's encoding.
+	HasRawBytes bool
+	Origin      Origin
 	// Secret says that the value must not be shown, as when it came through a config provider or from a JAAS file.
 	Secret bool
 
@@ -119,10 +116,10 @@ type List struct {
 
 // Read collects the properties. It reports all mistakes at once, and returns a list even then.
 //
-// Callers must also call List.Check, which reports the references that cannot be resolved. Only they know which keys
-// have an effect.
+// Callers must also call List.Check, which reports the values that cannot be used. Only they know which keys have an effect.
 func Read(in Input) (*List, error) {
 	l, err := collect(in)
+	l.warnOfRawBytes()
 	l.resolveReferences(in.Client)
 	return l, errors.Join(err, l.applySystemProperties(in))
 }
@@ -170,12 +167,16 @@ func (l *List) Values() []Value {
 	return slices.SortedFunc(maps.Values(l.values), func(a, b Value) int { return cmp.Compare(a.Key, b.Key) })
 }
 
-// Check returns an error for each reference that could not be resolved, except in the ignored keys. Pass the keys that
-// have no effect, because a file that brokers share may refer to secrets that only they have.
+// Check returns an error for each reference that could not be resolved, and for each value that needs escapes. Pass the keys
+// that have no effect as ignored, because a file that brokers share may refer to secrets that only they have.
 func (l *List) Check(ignored []string) error {
 	var problems []error
 	for _, v := range l.Values() {
-		if v.referenceErr != nil && !slices.Contains(ignored, v.Key) {
+		switch {
+		case slices.Contains(ignored, v.Key):
+		case v.HasRawBytes && needsEscapes(v.Key):
+			problems = append(problems, errors.New(describeRawBytes(v)))
+		case v.referenceErr != nil:
 			problems = append(problems, fmt.Errorf("%v: %s: %w", v.Origin, v.Key, v.referenceErr))
 		}
 	}
@@ -212,18 +213,17 @@ func (l *List) addProperties(content []byte, origin Origin) (int, error) {
 	if err != nil {
 		return 0, prefixLines(origin.Name, err)
 	}
-	// The encoding changes neither the lines nor the mistakes, so this succeeds too, with as many properties.
-	inUTF8, _ := properties.Parse(content, properties.UTF8)
 
-	for i, property := range inLatin1 {
+	withRawBytes := keysWithRawBytes(content)
+	for _, property := range inLatin1 {
 		if origin.Kind == File {
 			origin.Line = property.Line
 		}
 		l.values[property.Key] = Value{
-			Key:    property.Key,
-			Text:   configs.Trim(property.Value), // In ISO 8859-1, strings.TrimSpace would cut the last byte of à or Å.
-			UTF8:   strings.TrimSpace(inUTF8[i].Value),
-			Origin: origin,
+			Key:         property.Key,
+			Text:        configs.Trim(property.Value), // In ISO 8859-1, strings.TrimSpace would cut the last byte of à or Å.
+			HasRawBytes: withRawBytes[property.Key],
+			Origin:      origin,
 		}
 	}
 	return len(inLatin1), nil
@@ -238,7 +238,7 @@ func (l *List) addOverride(override string) error {
 	}
 
 	text = configs.Trim(text)
-	l.values[key] = Value{Key: key, Text: text, UTF8: text, Origin: Origin{Kind: Override}}
+	l.values[key] = Value{Key: key, Text: text, Origin: Origin{Kind: Override}}
 	return nil
 }
 

@@ -74,19 +74,23 @@ func TestLaterPlacesWinAndKeepTheirOrigin(t *testing.T) {
 	}
 }
 
-func TestValuesHaveBothReadings(t *testing.T) {
+func TestValuesAreReadAsKafkaReadsThem(t *testing.T) {
 	l, err := read(t, "a=voilà\nb=\xe4\nc=\\u00e4", Input{
 		Environ: []string{"KAFKA_D=ä"}, Variables: true, Overrides: []string{"e=ä"},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for key, want := range map[string][2]string{
-		"a": {"voilÃ\u00a0", "voilà"}, "b": {"ä", "\uFFFD"}, "c": {"ä", "ä"}, "d": {"Ã¤", "ä"}, "e": {"ä", "ä"},
+	for key, want := range map[string]Value{
+		"a": {Text: "voilÃ\u00a0", HasRawBytes: true}, "b": {Text: "ä", HasRawBytes: true}, "c": {Text: "ä"},
+		"d": {Text: "Ã¤", HasRawBytes: true}, "e": {Text: "ä"},
 	} {
-		if v := l.values[key]; [2]string{v.Text, v.UTF8} != want {
-			t.Errorf("%s: got %q and %q", key, v.Text, v.UTF8)
+		if v := l.values[key]; v.Text != want.Text || v.HasRawBytes != want.HasRawBytes {
+			t.Errorf("%s: got %+v", key, v)
 		}
+	}
+	if len(l.Warnings) != 3 {
+		t.Errorf("expected a warning for each of a, b and d: %q", l.Warnings)
 	}
 }
 
@@ -224,12 +228,4 @@ func TestMaskHidesResolvedTextInErrors(t *testing.T) {
 	if err.Error() != want {
 		t.Errorf("got %v", err)
 	}
-}
-
-func TestSecretThatResolvesOnlyInUTF8IsHidden(t *testing.T) {
-	l, err := read(t, providers+"ssl.keystore.location=${env:PÄ}", Input{Environ: []string{"PÄ=hunter2"}})
-	if v := l.values["ssl.keystore.location"]; err != nil || v.UTF8 != "hunter2" || !v.Secret {
-		t.Errorf("got %+v, %v", v, err)
-	}
-	says(t, l.Mask(errors.New("open hunter2")).Error(), "open [value of ${env:PÄ}]")
 }

@@ -130,7 +130,7 @@ func (l *List) addAllowedURLs(in Input) error {
 	var unlisted []string
 	var problems []error
 	for _, v := range l.bearerURLsWithoutAllowlist(in) {
-		url := v.UTF8
+		url := v.Text
 		isListed := slices.Contains(allowed, url)
 		isHTTPS := strings.HasPrefix(url, "https:")
 
@@ -150,7 +150,6 @@ func (l *List) addAllowedURLs(in Input) error {
 		l.values[allowedURLsProperty] = Value{
 			Key:    allowedURLsProperty,
 			Text:   text,
-			UTF8:   text,
 			Origin: Origin{Kind: SystemProperty, Name: allowedURLsProperty},
 			Secret: len(unlisted) > 0,
 		}

@@ -20,25 +20,12 @@ import (
 	"yakt/wire/sasl"
 )
 
-// sendWithLogin sends a request with the client's credentials. A properties file with a password outside ASCII can be
-// read as ISO 8859-1 or as UTF-8. After the status 401, the request is sent again with the other reading.
-func (c *Client) sendWithLogin(ctx context.Context, addr string, req *http.Request) (body io.ReadCloser, err error) {
-	// Only a 401 asks for the next reading. Any other outcome ends the attempts, even a network error.
-	tryReading := func(login sasl.Login) (noConn net.Conn, unauthorized error) {
-		if login.NeedsSASL(c.verifiesHost()) {
-			body, err = c.sendAfterSASL(ctx, addr, req, login)
-		} else {
-			body, err = c.send(ctx, addr, req, &login)
-		}
-		if Status(err) == http.StatusUnauthorized {
-			unauthorized = err
-		}
-		return nil, unauthorized
+// sendWithLogin sends a request with the client's credentials.
+func (c *Client) sendWithLogin(ctx context.Context, addr string, req *http.Request) (io.ReadCloser, error) {
+	if c.Login.NeedsSASL(c.verifiesHost()) {
+		return c.sendAfterSASL(ctx, addr, req, *c.Login)
 	}
-
-	// Login.Dial dials nothing here. It loops over the readings, and remembers the one that was not refused.
-	_, _ = c.Login.Dial(tryReading)
-	return body, err
+	return c.send(ctx, addr, req, c.Login)
 }
 
 // verifiesHost reports whether the client's connections have TLS, and reach only a server whose certificate names the host.

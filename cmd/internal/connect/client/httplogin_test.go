@@ -19,7 +19,6 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/integration/harness"
 	"yakt/wire"
-	"yakt/wire/sasl"
 )
 
 // runSCRAMNode starts a node without TLS, whose user admin has the password "secret".
@@ -141,13 +140,10 @@ func TestSCRAMClientReadsFromAServerWithoutSASL(t *testing.T) {
 func TestHTTPConnectionDoesNotOutliveItsPassword(t *testing.T) {
 	node := runSCRAMNode(t)
 	admin := adminAt(t, node, "secret")
-	conn, err := admin.Login.Dial(func(login sasl.Login) (net.Conn, error) {
-		conn, err := net.Dial("tcp", node)
-		if err == nil {
-			_, err = wire.LogInAtController(t.Context(), conn, "test", login)
-		}
-		return conn, err
-	})
+	conn, err := net.Dial("tcp", node)
+	if err == nil {
+		_, err = wire.LogInAtController(t.Context(), conn, "test", *admin.Login)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ type Dialer struct {
 	// TLS secures the connections. It is nil for plain text.
 	TLS *ssl.TLS
 	// Login has the credentials for SASL. It is nil without SASL.
-	Login *security.Login
+	Login *sasl.Login
 	// OnAccepted is called once TCP has connected, before TLS and the login. It may be nil.
 	OnAccepted func()
 }
@@ -46,27 +46,25 @@ func (d Dialer) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 
 // LogIn opens a connection with open, and logs in unless login is nil. Before a login it sends prefix. That is empty
 // for Kafka's protocol, and otherwise tells the server that another protocol follows the login.
-func LogIn(ctx context.Context, open func() (net.Conn, error), login *security.Login, prefix string) (net.Conn, error) {
+func LogIn(ctx context.Context, open func() (net.Conn, error), login *sasl.Login, prefix string) (net.Conn, error) {
 	if login == nil {
 		return open()
 	}
 
-	return login.Dial(func(reading sasl.Login) (net.Conn, error) {
-		conn, err := open()
-		if err != nil {
-			return nil, err
-		}
+	conn, err := open()
+	if err != nil {
+		return nil, err
+	}
 
-		_, err = conn.Write([]byte(prefix))
-		if err == nil {
-			err = wire.LogIn(ctx, conn, ClientID, reading)
-		}
-		if err != nil {
-			conn.Close()
-			return nil, security.DialError(conn, err)
-		}
-		return conn, nil
-	})
+	_, err = conn.Write([]byte(prefix))
+	if err == nil {
+		err = wire.LogIn(ctx, conn, ClientID, *login)
+	}
+	if err != nil {
+		conn.Close()
+		return nil, security.DialError(conn, err)
+	}
+	return conn, nil
 }
 
 // RejectsCredentials reports whether a connection has failed because one end does not accept the other one's

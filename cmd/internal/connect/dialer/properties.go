@@ -12,7 +12,6 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/config/source"
-	"yakt/cmd/internal/connect/security"
 	"yakt/controller/plan"
 	"yakt/wire/sasl"
 	"yakt/wire/ssl"
@@ -35,7 +34,7 @@ func FromProperties(list *source.List, warnings io.Writer) (Dialer, error) {
 	referencesErr := list.Check(unused)
 	err := errors.Join(referencesErr, keysErr)
 	if err == nil {
-		err = d.setUpSecurity(properties, values.InUTF8())
+		err = d.setUpSecurity(properties)
 	}
 
 	for _, warning := range slices.Concat(ofLibrdkafka, values.Warnings) {
@@ -116,53 +115,20 @@ func asksForSecurity(key string) bool {
 }
 
 // setUpSecurity sets Login and TLS, as far as the security protocol needs them. It may delete keys from properties.
-//
-// Kafka reads a file as ISO 8859-1, so a secret outside ASCII has a second reading as UTF-8, and either may be the
-// right one. inUTF8 is a copy of the properties with that reading of the secrets.
-func (d *Dialer) setUpSecurity(properties, inUTF8 map[string]string) (err error) {
+func (d *Dialer) setUpSecurity(properties map[string]string) (err error) {
 	protocol := strings.ToUpper(properties[ProtocolKey])
 
 	if UsesSASL(protocol) {
-		d.Login, err = newLogin(properties, inUTF8)
+		login, err := sasl.NewLogin(properties)
 		if err != nil {
-			return err
+			return fmt.Errorf("authentication with sasl.mechanism=%s: %w", properties["sasl.mechanism"], err)
 		}
+		d.Login = &login
 	}
 
 	if config.UsesTLS(protocol) {
 		maps.DeleteFunc(properties, func(key, _ string) bool { return !strings.HasPrefix(key, "ssl.") })
-		d.TLS, err = security.NewTLS(properties, inUTF8, ssl.Client)
+		d.TLS, err = ssl.New(properties, ssl.Client)
 	}
 	return err
-}
-
-// newLogin returns the credentials in each reading that is valid, Kafka's first. If neither is, the error is that of
-// Kafka's reading.
-func newLogin(properties, inUTF8 map[string]string) (*security.Login, error) {
-	var readings []sasl.Login
-	kafkaReading, kafkaErr := sasl.NewLogin(properties)
-	if kafkaErr == nil {
-		readings = append(readings, kafkaReading)
-	}
-
-	if saslKeysDiffer(properties, inUTF8) {
-		if utf8Reading, err := sasl.NewLogin(inUTF8); err == nil {
-			readings = append(readings, utf8Reading)
-		}
-	}
-
-	if len(readings) == 0 {
-		return nil, fmt.Errorf("authentication with sasl.mechanism=%s: %w", properties["sasl.mechanism"], kafkaErr)
-	}
-	return security.NewLogin(readings...), nil
-}
-
-// saslKeysDiffer reports whether any sasl.* key of properties has another value in inUTF8.
-func saslKeysDiffer(properties, inUTF8 map[string]string) bool {
-	for key, value := range properties {
-		if strings.HasPrefix(key, "sasl.") && value != inUTF8[key] {
-			return true
-		}
-	}
-	return false
 }

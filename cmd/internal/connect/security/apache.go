@@ -62,9 +62,9 @@ func IsApache(ctx context.Context, addr string, tls *ssl.TLS) bool {
 // LoginAtApache returns the credentials with which Apache's controller would log in at the others, given this node's
 // settings. Unlike YAKt, it may use any mechanism for that. The result is nil if it needs no login, or if the settings
 // lack one.
-func (n *Node) LoginAtApache() *Login {
+func (n *Node) LoginAtApache() *sasl.Login {
 	if n.login != nil {
-		return NewLogin(n.login.kafkaReading())
+		return n.login
 	}
 
 	mechanism := n.settings.Properties[controllerMechanismKey]
@@ -76,7 +76,7 @@ func (n *Node) LoginAtApache() *Login {
 	if n.SASL == nil || err != nil {
 		return nil
 	}
-	return NewLogin(login)
+	return &login
 }
 
 // DialVoter opens a connection for Kafka's protocol to a voter, which may be one of Apache's.
@@ -91,7 +91,7 @@ func (n *Node) DialVoter(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := wire.LogIn(ctx, conn, peers.ClientID, login.kafkaReading()); err != nil {
+	if err := wire.LogIn(ctx, conn, peers.ClientID, *login); err != nil {
 		conn.Close()
 		return nil, err
 	}

@@ -24,7 +24,7 @@ func (n *Node) OwnTLS() (*ssl.TLS, error) {
 	})
 	for _, key := range []string{"ssl.keystore.location", "ssl.keystore.key", "ssl.truststore.location", "ssl.truststore.certificates"} {
 		if properties[key] != "" {
-			tls, err := NewTLS(properties, n.settings.Values.InUTF8(), ssl.Client)
+			tls, err := ssl.New(properties, ssl.Client)
 			if err != nil {
 				return nil, n.settings.Mask(err)
 			}

@@ -74,7 +74,7 @@ func (l *Listener) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return l.dialOnce(ctx, addr, nil)
 	}
 
-	conn, err := l.login.Dial(func(reading sasl.Login) (net.Conn, error) { return l.dialOnce(ctx, addr, &reading) })
+	conn, err := l.dialOnce(ctx, addr, l.login)
 
 	// While a quorum changes from certificates to PLAIN, the controllers that have not changed yet get the certificate.
 	refusesPlain := errors.Is(err, kerr.UnsupportedSaslMechanism) || errors.Is(err, kerr.SaslAuthenticationFailed)
@@ -96,7 +96,7 @@ func (l *Listener) listsOwnCertificate() bool {
 	return err == nil && l.isListed(own)
 }
 
-// dialOnce makes one attempt of Dial, with one reading of the password. login is nil if the node does not log in.
+// dialOnce makes one attempt of Dial. login is nil if the node does not log in.
 func (l *Listener) dialOnce(ctx context.Context, addr string, login *sasl.Login) (net.Conn, error) {
 	conn, err := ConnectWith(ctx, addr, l.TLS, l.resolver.dial)
 

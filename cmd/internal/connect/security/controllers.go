@@ -79,7 +79,7 @@ func (l *Listener) isListed(principal string) bool {
 // isRecognizedAnywhere reports whether an entitled credential is a controller's, wherever it answers.
 func (l *Listener) isRecognizedAnywhere(c credential) bool {
 	if !c.isCertificate() {
-		return l.isListed(c.principal) || l.login.hasPrincipal(c.principal)
+		return l.isListed(c.principal) || c.principal == "User:"+l.login.User()
 	}
 
 	// A mapping rule can give the listed name to every application.

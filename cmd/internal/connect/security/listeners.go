@@ -2,7 +2,6 @@
 // controller, connects to other controllers, and authenticates HTTP requests. docs/operate/security.md is the operator's view.
 //
 //	listeners.go     loads TLS and SASL of each listener
-//	readings.go      secrets outside ASCII, which can be read in two ways
 //	certificates.go  reports expired certificates and refused stores
 //	risks.go         warns of settings that leave a node open
 //	users.go         looks up SCRAM users and delegation tokens in the metadata
@@ -19,7 +18,6 @@
 package security
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -76,7 +74,7 @@ type Listener struct {
 
 	// login is the PLAIN user with which this node logs in at other controllers. It is nil if controllers recognize
 	// each other by certificate, or not at all.
-	login *Login
+	login *sasl.Login
 	// acceptsOwnLogin says that the user and password of login are among those that this listener accepts.
 	acceptsOwnLogin bool
 	// resolver dials other controllers by host name.
@@ -92,6 +90,9 @@ type Listener struct {
 	// accepts plain text beside TLS, and uses it for a controller that has no TLS yet.
 	acceptsPlaintext bool
 }
+
+// Login is a client's credentials for SASL.
+type Login = sasl.Login
 
 // Load reads the stores and login modules of all listeners. Its error has no secret from a config provider.
 func Load(s config.Settings) (*Node, error) {
@@ -115,7 +116,7 @@ func newNode(s config.Settings) *Node {
 			listedPrincipals: s.ControllerPrincipals,
 			acceptsPlaintext: s.AcceptPlaintext,
 		},
-		Users:    &Users{tokenKey: s.TokenKey, utf8TokenKey: s.OtherTokenKey},
+		Users:    &Users{tokenKey: s.TokenKey},
 		settings: s,
 	}
 	n.voters = &voterCredentials{addresses: n.controllerAddresses, byAddress: map[string]credential{}}
@@ -161,28 +162,24 @@ func (n *Node) loadListeners() error {
 
 // loadListener sets up SASL and TLS of one listener, as far as its protocol uses them.
 //
-// Here and below, properties are those for this listener, without its prefix. inUTF8 is a copy of them in which the
-// secrets have their second reading; see readings.go.
+// Here and below, properties are those for this listener, without its prefix.
 func (n *Node) loadListener(l *Listener) error {
-	settingsInUTF8 := n.settings
-	settingsInUTF8.Properties = n.settings.Values.InUTF8()
 	properties := n.settings.OfListener(l.ListenerName)
-	inUTF8 := settingsInUTF8.OfListener(l.ListenerName)
 
 	// SASL comes first, because TLS depends on it, and because loadTLS deletes the keys of SASL.
 	if l.Uses("SASL") {
-		if err := n.loadSASL(l, properties, inUTF8); err != nil {
+		if err := n.loadSASL(l, properties); err != nil {
 			return err
 		}
 	}
 	if l.Uses("SSL") {
-		return n.loadTLS(l, properties, inUTF8)
+		return n.loadTLS(l, properties)
 	}
 	return nil
 }
 
 // loadTLS reads the key store and the trust store of a listener. It deletes all other keys from properties.
-func (n *Node) loadTLS(l *Listener, properties, inUTF8 map[string]string) (err error) {
+func (n *Node) loadTLS(l *Listener, properties map[string]string) (err error) {
 	// As in Kafka, clients of a listener with SASL need no certificate, unless ssl.client.auth has the listener's prefix.
 	side := ssl.Server
 	_, hasOwnClientAuth := n.settings.Properties[config.PrefixOf(l.ListenerName)+"ssl.client.auth"]
@@ -196,7 +193,7 @@ func (n *Node) loadTLS(l *Listener, properties, inUTF8 map[string]string) (err e
 		return err != nil
 	})
 
-	l.TLS, err = NewTLS(properties, inUTF8, side)
+	l.TLS, err = ssl.New(properties, side)
 	if err != nil {
 		return err
 	}
@@ -210,7 +207,7 @@ func (n *Node) loadTLS(l *Listener, properties, inUTF8 map[string]string) (err e
 
 // loadSASL sets up the SASL mechanisms of a listener. For the first listener, that includes the node's own login at
 // other controllers.
-func (n *Node) loadSASL(l *Listener, properties, inUTF8 map[string]string) (err error) {
+func (n *Node) loadSASL(l *Listener, properties map[string]string) (err error) {
 	server := sasl.Config{
 		Mechanisms:  config.SplitList(properties["sasl.enabled.mechanisms"]),
 		Credentials: n.Users,
@@ -224,14 +221,13 @@ func (n *Node) loadSASL(l *Listener, properties, inUTF8 map[string]string) (err 
 	for _, mechanism := range server.Mechanisms {
 		own := mechanismProperties(mechanism, properties)
 		jaas := own[jaasKey]
-		utf8JAAS := cmp.Or(mechanismProperties(mechanism, inUTF8)[jaasKey], jaas)
 
 		// SCRAM needs no case, because its users are in the metadata.
 		switch mechanism {
 		case sasl.Plain:
-			err = n.loadPlain(l, jaas, utf8JAAS, &server)
+			err = n.loadPlain(l, jaas, &server)
 		case sasl.OAuthBearer:
-			server.Bearer, err = newBearer(own, jaas, utf8JAAS)
+			server.Bearer, err = sasl.NewBearer(own, jaas)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", mechanism, err)
@@ -278,49 +274,32 @@ func parseMaxSession(value string) (time.Duration, error) {
 	return time.Duration(millis) * time.Millisecond, nil
 }
 
-// newBearer sets up OAUTHBEARER. Its login module may name a trust store, which may open with only one of the two
-// readings. So it tries UTF-8 first, and then Kafka's reading.
-func newBearer(properties map[string]string, jaas, utf8JAAS string) (*sasl.Bearer, error) {
-	if bearer, err := sasl.NewBearer(properties, utf8JAAS); err == nil {
-		return bearer, nil
-	}
-	return sasl.NewBearer(properties, jaas)
-}
-
 // loadPlain puts the users of PLAIN into server. If controllers use PLAIN among each other, and this is their
 // listener, it also takes the node's own login from the same login module.
-func (n *Node) loadPlain(l *Listener, jaas, utf8JAAS string, server *sasl.Config) (err error) {
+func (n *Node) loadPlain(l *Listener, jaas string, server *sasl.Config) (err error) {
 	server.Passwords, err = sasl.Users(jaas)
 	if err != nil {
 		return err
 	}
-	server.OtherPasswords, _ = sasl.Users(utf8JAAS) // If the second reading is invalid, Kafka's still works.
 
 	controllersUsePlain := n.settings.Properties[controllerMechanismKey] == sasl.Plain
 	if l != n.Listener || !controllersUsePlain {
 		return nil
 	}
 
-	n.login, err = newControllerLogin(jaas, utf8JAAS)
+	login, err := sasl.ParseLogin(sasl.Plain, jaas)
 	if err != nil {
 		return err
 	}
-	n.acceptsOwnLogin = n.login.isListedIn(server.Passwords) || n.login.isListedIn(server.OtherPasswords)
+	n.login = &login
+	n.acceptsOwnLogin = isListedIn(login, server.Passwords)
 	return nil
 }
 
-// newControllerLogin returns the username and password of a PLAIN login module, in each of their readings. Kafka's
-// reading is the last one.
-func newControllerLogin(jaas, utf8JAAS string) (*Login, error) {
-	kafkaReading, err := sasl.ParseLogin(sasl.Plain, jaas)
-	if err != nil {
-		return nil, err
-	}
-
-	// UTF-8 is tried first, because each YAKt with the same file accepts it.
-	utf8Reading, err := sasl.ParseLogin(sasl.Plain, utf8JAAS)
-	if err == nil && utf8JAAS != jaas {
-		return NewLogin(utf8Reading, kafkaReading), nil
-	}
-	return NewLogin(kafkaReading), nil
+// isListedIn reports whether a PLAIN login matches a table of passwords by user name.
+func isListedIn(login sasl.Login, passwords map[string]string) bool {
+	// A sasl.Login does not reveal its password. But the first message of PLAIN is NUL, user, NUL, password.
+	_, message, _ := login.Start()
+	user := login.User()
+	return string(message) == "\x00"+user+"\x00"+passwords[user]
 }

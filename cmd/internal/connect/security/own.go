@@ -6,10 +6,8 @@ package security
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"yakt/cmd/internal/config"
-	"yakt/wire/sasl"
 )
 
 // plainRemedy is the way for controllers that cannot be told from brokers by their certificates.
@@ -33,8 +31,7 @@ func (l *Listener) checkOwnEntitlement() error {
 	case !l.Authenticates():
 		return nil
 	case l.login != nil:
-		isEntitled := func(reading sasl.Login) bool { return l.isEntitled(credential{principal: "User:" + reading.User()}) }
-		if slices.ContainsFunc(l.login.readings, isEntitled) {
+		if l.isEntitled(credential{principal: "User:" + l.User()}) {
 			return nil
 		}
 		return notSuperUserError("User:" + l.User())

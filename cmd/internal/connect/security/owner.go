@@ -13,6 +13,7 @@ import (
 
 	"yakt/cmd/internal/datadir"
 	"yakt/raftlog/migrate"
+	"yakt/wire/sasl"
 	"yakt/wire/ssl"
 )
 
@@ -68,7 +69,7 @@ func (n *Node) AdmitFormerOwner() {
 }
 
 // ForCommands returns the TLS and the login with which a command acts as this controller. Either may be nil.
-func (n *Node) ForCommands() (*ssl.TLS, *Login, error) {
+func (n *Node) ForCommands() (*ssl.TLS, *sasl.Login, error) {
 	if !n.needsOwnerKey() {
 		return n.TLS, n.login, nil
 	}

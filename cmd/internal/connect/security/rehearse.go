@@ -41,7 +41,7 @@ func (l *Listener) Rehearse(ctx context.Context, addr string) error {
 
 	switch {
 	case l.login != nil:
-		if err := wire.LogIn(ctx, conn, peers.ClientID, l.login.kafkaReading()); err != nil {
+		if err := wire.LogIn(ctx, conn, peers.ClientID, *l.login); err != nil {
 			return l.withRemedy(err)
 		}
 	case l.Authenticates():

@@ -40,8 +40,6 @@ type Users struct {
 	// tokenKey is delegation.token.secret.key, from which the secret of each token is derived. Without it, no token
 	// is valid.
 	tokenKey image.Secret
-	// utf8TokenKey is the second reading of tokenKey; see readings.go. It is empty if there is none.
-	utf8TokenKey image.Secret
 	// log is nil until the controller has started. Logins arrive earlier, because other controllers
 	// need the port while the log opens.
 	log atomic.Pointer[Log]
@@ -106,9 +104,6 @@ func (u *Users) Token(_ context.Context, id string) (sasl.Token, bool, error) {
 		Owner:   stored.Owner,
 		HMAC:    image.TokenHMAC(u.tokenKey, id),
 		Expires: time.UnixMilli(image.TokenExpiry(stored)),
-	}
-	if len(u.utf8TokenKey) > 0 {
-		token.OtherHMAC = image.TokenHMAC(u.utf8TokenKey, id)
 	}
 	return token, true, outdatedErr
 }
