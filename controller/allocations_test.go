@@ -27,7 +27,7 @@ func TestAllocationsOfMetadata(t *testing.T) {
 
 		const requests = 2000
 		var buffer []byte
-		allocations.Check(t, allocations.Budget{Bytes: 952, Objects: 10}, requests, func() {
+		allocations.Check(t, allocations.Budget{Bytes: 968, Objects: 11}, requests, func() {
 			for range requests {
 				finish, _ := client.c.Begin(client.ctx, client.from, req)
 				resp, err := finish()

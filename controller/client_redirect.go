@@ -27,6 +27,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/query"
+	"yakt/wire/reply"
 )
 
 // maxLeaderWait limits the wait for a leader. An election takes a second or two, and clients give
@@ -38,15 +39,7 @@ var errAskAnotherNode = errors.New("controller: ask another node")
 
 // errFindController ends the connection of a client whose change this node cannot make. The client may have sent more
 // changes already. They get their refusals too, so that the client need not wonder whether they were made.
-var errFindController = findControllerError{}
-
-// findControllerError is the type of errFindController.
-type findControllerError struct{}
-
-func (findControllerError) Error() string { return "controller: find the active controller" }
-
-// CloseWhenIdle tells a wire.Server to answer the requests that are under way before it closes the connection.
-func (findControllerError) CloseWhenIdle() {}
+var errFindController = reply.CloseWhenIdle{Reason: "controller: find the active controller"}
 
 // redirectIf returns the answer with a response. If disconnect is set, the connection ends after it.
 func redirectIf(resp kmsg.Response, disconnect bool) (answer, error) {

@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/records"
+	"yakt/wire/reply"
 )
 
 // outsideLog is the log of a node that is no voter. It knows the others.
@@ -200,7 +201,7 @@ func TestFormerLeaderSendsOnlyClientsAway(t *testing.T) {
 	if code := resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode; code != kerr.NotController.Code {
 		t.Errorf("the client gets the error %d", code)
 	}
-	if _, waits := err.(interface{ CloseWhenIdle() }); !waits {
+	if _, waits := err.(reply.CloseWhenIdle); !waits {
 		t.Errorf("the client's connection must end once it is idle, but the error is %v", err)
 	}
 

@@ -18,6 +18,7 @@ import (
 	"yakt/controller/internal/clients"
 	"yakt/controller/report"
 	"yakt/integration/harness/tier"
+	"yakt/wire/reply"
 )
 
 // visitor is one connection of a client.
@@ -368,7 +369,7 @@ func TestClientOfABrokerLearnsItsIdentityAndNothingElse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	resp := outer.(*envelopeResponse).inner.(*kmsg.DescribeQuorumResponse)
+	resp := outer.(*reply.Forwarded).Inner.(*kmsg.DescribeQuorumResponse)
 	var identity string
 	resp.UnknownTags.Each(func(_ uint32, value []byte) { identity += string(value) })
 	if identity != `{"principal":"User:ANONYMOUS","host":"127.0.0.1"}` || len(resp.Topics)+len(resp.Nodes) > 0 {

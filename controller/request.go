@@ -20,6 +20,7 @@ import (
 	"yakt/controller/internal/observers/shared"
 	"yakt/controller/internal/writer"
 	"yakt/controller/internal/writer/fair"
+	"yakt/wire/reply"
 	"yakt/wire/shares"
 )
 
@@ -176,8 +177,8 @@ func (c *Controller) Handle(ctx context.Context, from access.Caller, req kmsg.Re
 	}
 
 	// A large response is normally built when it is encoded, but this caller reads its fields.
-	if large, ok := a.response.(*shared.LargeResponse); ok {
-		return large.Build(), err
+	if large, ok := a.response.(reply.Deferred); ok {
+		return large.Body.(*shared.LargeResponse).Build(), err
 	}
 	return a.response, err
 }

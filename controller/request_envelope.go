@@ -21,6 +21,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/internal/writer"
+	"yakt/wire/reply"
 )
 
 // envelope serves Envelope v0. It turns a panic in either phase of the inner request into an error of
@@ -89,7 +90,7 @@ func (c *Controller) openEnvelope(ctx context.Context, broker access.Caller, req
 			c.observers.AwaitBrokers(ctx, a.change, brokerIDOf(broker))
 			c.putIntoEnvelope(resp, inner, a.response, broker.Host)
 		}
-		return answer{response: &envelopeResponse{EnvelopeResponse: resp, inner: a.response}}, nil
+		return answer{response: &reply.Forwarded{EnvelopeResponse: resp, Inner: a.response}}, nil
 	}
 }
 
@@ -153,16 +154,6 @@ func (c *Controller) putIntoEnvelope(
 		outer.ErrorCode = kerr.UnknownServerError.Code
 	}
 }
-
-// envelopeResponse is the response to an envelope. It also keeps the response to the client, so that
-// the errors in that one count in the metrics.
-type envelopeResponse struct {
-	*kmsg.EnvelopeResponse
-	inner kmsg.Response
-}
-
-// Forwarded returns the response to the client.
-func (r *envelopeResponse) Forwarded() kmsg.Response { return r.inner }
 
 // forwardedRequest is a request inside an envelope. There it has the usual header of a request:
 //

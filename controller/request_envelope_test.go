@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/wire/reply"
 )
 
 // anonymous is User:ANONYMOUS in the encoding of Apache's default principal builder.
@@ -42,7 +43,7 @@ func send(t *testing.T, c *Controller, env *kmsg.EnvelopeRequest) *kmsg.Envelope
 	if err != nil {
 		t.Fatal(err)
 	}
-	if answered, ok := resp.(*envelopeResponse); ok {
+	if answered, ok := resp.(*reply.Forwarded); ok {
 		return answered.EnvelopeResponse
 	}
 	return resp.(*kmsg.EnvelopeResponse)

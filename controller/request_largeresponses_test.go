@@ -12,6 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/observers/shared"
 	"yakt/records"
+	"yakt/wire/reply"
 )
 
 func TestLargeResponseIsBuiltWhenEncoded(t *testing.T) {
@@ -37,11 +38,11 @@ func TestLargeResponseIsBuiltWhenEncoded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	large, ok := resp.(*shared.LargeResponse)
+	deferred, ok := resp.(reply.Deferred)
 	if !ok || resp.Key() != req.Key() {
 		t.Fatalf("the response is a %T", resp)
 	}
-	if large.Host != "2001:db8::/64" {
+	if large := deferred.Body.(*shared.LargeResponse); large.Host != "2001:db8::/64" {
 		t.Errorf("the response takes the turns of %s, not of the client's network", large.Host)
 	}
 	if got := resp.AppendTo(nil); !bytes.Equal(got, want) {

@@ -12,6 +12,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/plan"
 	"yakt/records"
+	"yakt/wire/reply"
 )
 
 // harmless are the APIs that need no right. Their responses reveal nothing about the cluster except
@@ -64,7 +65,7 @@ func TestCallerWithoutRightsIsDenied(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s in an envelope: %v", key.Name(), err)
 		}
-		checkDenied(t, key, resp.(*envelopeResponse).Forwarded())
+		checkDenied(t, key, resp.(*reply.Forwarded).Inner)
 	}
 	if now := c.Image().EndOffset(); now != end {
 		t.Errorf("%d records were written", now-end)
@@ -217,7 +218,7 @@ func TestForwardedClientHasItsOwnAddress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		inner := resp.(*envelopeResponse).Forwarded().(*kmsg.UnregisterBrokerResponse)
+		inner := resp.(*reply.Forwarded).Inner.(*kmsg.UnregisterBrokerResponse)
 		if inner.ErrorCode != want {
 			t.Errorf("from 192.0.2.%d: got the error code %d, want %d", last, inner.ErrorCode, want)
 		}

@@ -16,6 +16,7 @@ import (
 	"yakt/controller/internal/writer"
 	"yakt/controller/query"
 	"yakt/records"
+	"yakt/wire/reply"
 	"yakt/wire/shares"
 )
 
@@ -70,13 +71,13 @@ func (c *Controller) runQuery(
 
 	empty := kmsg.ResponseForKey(resp.Key())
 	empty.SetVersion(resp.GetVersion())
-	return &shared.LargeResponse{
+	return reply.Deferred{Body: &shared.LargeResponse{
 		Response: empty,
 		Ctx:      ctx,
 		Host:     shares.HostOf(from.Host),
 		Gate:     &c.largeResponses,
 		Build:    build,
-	}
+	}}
 }
 
 // queryContext returns the input of a query: the published image, and what this node knows beside it.

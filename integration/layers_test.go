@@ -13,7 +13,7 @@ import (
 // are components themselves. It may import only itself and the layers below it. Tests may import anything.
 var layers = [][]string{
 	{"records"},
-	{"wire/minrate", "wire/shares"},
+	{"wire/minrate", "wire/reply", "wire/shares"},
 	{"wire", "raftlog", "controller"},
 	{"httpapi"},
 	{"cmd"},
@@ -139,7 +139,7 @@ var pure = []string{
 	"controller/internal/rules/bestlog", "controller/internal/clients/brokerapis", "records/collections", "controller/internal/stored/deferred",
 	"controller/internal/rules/dummies", "records/text/errortext", "controller/internal/stored/goals", "controller/internal/stored/lastknown",
 	"controller/internal/rules/minisr", "controller/internal/stored/ownstate", "controller/internal/balance/planner", "records/text/printed",
-	"records/text/shell", "controller/internal/stored/suspension", "controller/internal/balance/workplan",
+	"records/text/shell", "wire/reply", "controller/internal/stored/suspension", "controller/internal/balance/workplan",
 	"httpapi/risks", "httpapi/health/guarantee", "httpapi/health", "httpapi/internal/lint", "cmd/internal/migration/combined/election",
 }
 

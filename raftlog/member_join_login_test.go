@@ -8,14 +8,17 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+
+	"yakt/raftlog/quorum"
 )
 
 // wrongPassword is the error of a dialer whose login a peer has rejected.
 type wrongPassword struct{}
 
-func (wrongPassword) Error() string        { return "wrong password" }
-func (wrongPassword) Is(target error) bool { return target == os.ErrInvalid }
-func (wrongPassword) LoginRejected()       {}
+func (wrongPassword) Error() string { return "wrong password" }
+func (wrongPassword) Is(target error) bool {
+	return target == os.ErrInvalid || target == quorum.ErrLoginRejected
+}
 
 // rejectedAt lets a node join through the first two nodes, of which those at the addresses reject its login.
 func rejectedAt(addresses ...string) func(*Config) {

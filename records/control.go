@@ -35,6 +35,7 @@ const (
 type ControlRecord interface {
 	// ControlType returns Kafka's number for the record type.
 	ControlType() ControlType
+	fieldLister
 }
 
 // LeaderChange is the first record of a leader's epoch. Brokers read only its schema version 0.

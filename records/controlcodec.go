@@ -55,13 +55,8 @@ func appendControl(dst []byte, r ControlRecord) ([]byte, error) {
 // appendControl appends the value of a control record to the codec's output. After an error, the output can end with
 // a part of the value.
 func (c *codec) appendControl(r ControlRecord) error {
-	body, ok := r.(fieldLister)
-	if !ok {
-		return fmt.Errorf("records: %T is not a control record", r)
-	}
-
 	c.begin(controlVersion)
-	c.write(body)
+	c.write(r)
 	if c.err != nil {
 		return fmt.Errorf("records: %v: %w", r.ControlType(), c.err)
 	}
@@ -85,7 +80,7 @@ func ReadControl(key, value []byte) (ControlRecord, error) {
 
 	c.begin(controlVersion)
 	c.input = value
-	c.read(record.(fieldLister))
+	c.read(record)
 	if c.err != nil {
 		return nil, fmt.Errorf("records: %v: %w", controlType, c.err)
 	}

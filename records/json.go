@@ -19,23 +19,15 @@ import (
 // 2^53.
 func AppendJSON(dst []byte, r Record, version int16) ([]byte, error) {
 	key := r.APIKey()
-	body, ok := r.(fieldLister)
-	if !ok {
-		return dst, fmt.Errorf("records: %T is not a metadata record", r)
-	}
 	if version > HighestVersion(key) {
 		return dst, errNoVersion(key, int32(version))
 	}
-	return appendJSON(dst, body, key, version)
+	return appendJSON(dst, r, key, version)
 }
 
 // AppendControlJSON appends the control record as Apache's JSON converter prints it.
 func AppendControlJSON(dst []byte, r ControlRecord) ([]byte, error) {
-	body, ok := r.(fieldLister)
-	if !ok {
-		return dst, fmt.Errorf("records: %T is not a control record", r)
-	}
-	return appendJSON(dst, body, r.ControlType(), controlVersion)
+	return appendJSON(dst, r, r.ControlType(), controlVersion)
 }
 
 // appendJSON appends a record of either kind. After an error, which names recordType, it returns dst as it was.

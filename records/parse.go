@@ -25,7 +25,7 @@ func UnmarshalJSON(k Key, version int16, data []byte) (Record, error) {
 	if !ok || version > HighestVersion(k) {
 		return nil, fmt.Errorf("records: %v has no version %d", k, version)
 	}
-	if err := unmarshalJSON(r.(fieldLister), k, version, data); err != nil {
+	if err := unmarshalJSON(r, k, version, data); err != nil {
 		return nil, err
 	}
 	return r, nil

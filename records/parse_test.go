@@ -136,7 +136,7 @@ func unmarshalControlJSON(t ControlType, data []byte) (ControlRecord, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unmarshalJSON(r.(fieldLister), t, controlVersion, data); err != nil {
+	if err := unmarshalJSON(r, t, controlVersion, data); err != nil {
 		return nil, err
 	}
 	return r, nil

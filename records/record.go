@@ -45,6 +45,7 @@ const (
 type Record interface {
 	// APIKey returns Kafka's number for the record type.
 	APIKey() Key
+	fieldLister
 }
 
 // UnknownTag is a tagged field that the schemas of this package do not have. Records keep it, so a
@@ -168,10 +169,6 @@ func AppendRecord(dst []byte, r Record, version int16) ([]byte, error) {
 // part of the record.
 func (c *codec) appendRecord(r Record, version int16) error {
 	key := r.APIKey()
-	body, ok := r.(fieldLister)
-	if !ok || !key.known() {
-		return fmt.Errorf("records: %T is not a metadata record", r)
-	}
 	if version > recordTypes[key].highest {
 		return errNoVersion(key, int32(version))
 	}
@@ -182,7 +179,7 @@ func (c *codec) appendRecord(r Record, version int16) error {
 	// A negative version keeps its sign in 32 bits.
 	c.output = appendUvarint(c.output, uint32(int32(version)))
 
-	c.write(body)
+	c.write(r)
 	if c.err != nil {
 		return fmt.Errorf("records: %v version %d: %w", key, version, c.err)
 	}
@@ -233,7 +230,7 @@ func (c *codec) readRecord(value []byte) (Record, int16, error) {
 		}
 	}
 
-	c.read(r.(fieldLister))
+	c.read(r)
 	if c.err == nil && c.pos < len(value) {
 		c.fail("value", "has %d bytes too many", len(value)-c.pos)
 	}
@@ -285,16 +282,11 @@ func UnknownTags(r Record) []UnknownTag {
 	return nil
 }
 
-// unknownTagsOf returns a pointer to the record's field Unknown, or nil for a type of another package.
+// unknownTagsOf returns a pointer to the record's field Unknown.
 func unknownTagsOf(r Record) *[]UnknownTag {
-	body, ok := r.(fieldLister)
-	if !ok {
-		return nil
-	}
-
 	// Each list of fields ends by giving the codec that pointer. A walk for a tag that no field has reaches the end
 	// of the list and does nothing else.
 	c := codec{mode: writingTags, tag: noTag}
-	body.fields(&c)
+	r.fields(&c)
 	return c.unknown
 }

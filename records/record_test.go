@@ -168,30 +168,6 @@ func TestKeysAndNames(t *testing.T) {
 	}
 }
 
-// foreign implements the interfaces of records outside of this package's types.
-type foreign struct{}
-
-func (foreign) APIKey() Key              { return KeyTopic }
-func (foreign) ControlType() ControlType { return ControlKRaftVersion }
-
-func TestOnlyTypesOfThisPackageAreRecords(t *testing.T) {
-	if _, err := AppendRecord(nil, foreign{}, 0); err == nil {
-		t.Error("written")
-	}
-	if _, err := AppendJSON(nil, foreign{}, 0); err == nil {
-		t.Error("printed")
-	}
-	if _, err := appendControl(nil, foreign{}); err == nil {
-		t.Error("written as control record")
-	}
-	if _, err := AppendControlJSON(nil, foreign{}); err == nil {
-		t.Error("printed as control record")
-	}
-	if UnknownTags(foreign{}) != nil {
-		t.Error("has unknown tags")
-	}
-}
-
 func TestUUIDText(t *testing.T) {
 	for text, id := range map[string]UUID{
 		"AAAAAAAAAAAAAAAAAAAAAA":   ZeroUUID,

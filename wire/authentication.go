@@ -279,7 +279,7 @@ func (c *conn) answerSASL(next call, req kmsg.Request) {
 		if isAuthFailure(err) {
 			c.setCloseReason(err) // The client still gets its response, and the log tells of the failure.
 		}
-		if before := c.server.beforeLogin; before != nil && err == nil && beginsSCRAM(req) && !c.kafkaNode {
+		if before := c.server.config.BeforeLogin; before != nil && err == nil && beginsSCRAM(req) && !c.kafkaNode {
 			before(c.ctx, c.caller.ClientID)
 		}
 		return resp, err
@@ -425,10 +425,4 @@ func (c *muxConn) writeSASLResponse(header frame.Header, resp kmsg.Response) err
 	}
 	_, err = c.Conn.Write(out.Head) // These responses have no long field, so Head is all of the frame.
 	return err
-}
-
-// BeforeLogin sets a function that is called when a Kafka client begins to log in with SCRAM, before its user is looked up. It may wait
-// for recent changes of the users. It is not called for Apache's brokers and controllers, or after LoginMagic. Call it before Serve.
-func (s *Server) BeforeLogin(wait func(ctx context.Context, clientID string)) {
-	s.beforeLogin = wait
 }

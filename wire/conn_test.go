@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/wire/internal/frame"
+	"yakt/wire/reply"
 )
 
 // metadata returns a request for one topic. The tests tell requests apart by its name.
@@ -402,7 +403,7 @@ type deferredResponse struct {
 	ended *atomic.Bool
 }
 
-func (*deferredResponse) Deferred() {}
+func (*deferredResponse) EachErrorCode(func(code int16)) {}
 
 func (d *deferredResponse) AppendTo([]byte) []byte {
 	<-d.ctx.Done()
@@ -415,7 +416,7 @@ func TestLeavingClientEndsItsDeferredResponse(t *testing.T) {
 		var ended atomic.Bool
 		h := emptyResponses()
 		h.handle = func(ctx context.Context, _ Caller, req kmsg.Request) (kmsg.Response, error) {
-			return &deferredResponse{emptyResponse(req), ctx, &ended}, nil
+			return reply.Deferred{Body: &deferredResponse{emptyResponse(req), ctx, &ended}}, nil
 		}
 		_, nc := pipe(t, Config{Handler: h})
 		send(t, nc, request(metadata("x"), 9, 1))

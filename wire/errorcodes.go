@@ -9,6 +9,8 @@ import (
 	"reflect"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/wire/reply"
 )
 
 // noField is the value of errorFields.code for a struct without an error code of its own.
@@ -83,10 +85,14 @@ func findErrorFields(structType reflect.Type, depth int) errorFields {
 func (e *errorFields) hasCodes() bool { return e.code != noField || len(e.lists) > 0 }
 
 // each calls count with each error code of a response, including 0 for success. A response of another
-// type than kmsg's is only counted if it has the method EachErrorCode.
+// type than kmsg's is only counted if it is one of package reply.
 func (c *errorCodes) each(resp kmsg.Response, count func(code int16)) {
-	if lister, ok := resp.(interface{ EachErrorCode(f func(code int16)) }); ok {
-		lister.EachErrorCode(count)
+	switch resp := resp.(type) {
+	case reply.Encoded:
+		resp.EachErrorCode(count)
+		return
+	case reply.Deferred:
+		resp.EachErrorCode(count)
 		return
 	}
 

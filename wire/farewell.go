@@ -7,6 +7,8 @@ package wire
 import (
 	"errors"
 	"time"
+
+	"yakt/wire/reply"
 )
 
 const (
@@ -18,17 +20,10 @@ const (
 	maxFarewellChecks = 20
 )
 
-// idleCloser is an error of the Handler that lets its connection stay open until it is idle.
-type idleCloser interface {
-	error
-	// CloseWhenIdle only marks the type. The server never calls it.
-	CloseWhenIdle()
-}
-
 // endAfterResponse ends a connection for which the Handler has returned an error beside a response. Only the goroutine
 // that is answering a call may call it.
 func (c *conn) endAfterResponse(reason error) {
-	if !errors.As(reason, new(idleCloser)) {
+	if !errors.As(reason, new(reply.CloseWhenIdle)) {
 		c.drain()
 		return
 	}

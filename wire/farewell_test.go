@@ -8,19 +8,15 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/wire/reply"
 )
-
-// sentAway is an error that closes its connection once that is idle.
-type sentAway struct{}
-
-func (sentAway) Error() string  { return "ask another node" }
-func (sentAway) CloseWhenIdle() {}
 
 // sendsAway returns a Handler that takes some time for each request, and sends its client away.
 func sendsAway(delay time.Duration) *handler {
 	handle := func(_ context.Context, _ Caller, req kmsg.Request) (kmsg.Response, error) {
 		time.Sleep(delay)
-		return emptyResponse(req), sentAway{}
+		return emptyResponse(req), reply.CloseWhenIdle{Reason: "ask another node"}
 	}
 	return &handler{versions: testVersions, handle: handle}
 }

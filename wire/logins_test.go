@@ -79,8 +79,7 @@ func TestOnlyAClientsSCRAMLoginCallsBeforeLogin(t *testing.T) {
 	var calls atomic.Int32
 	l := listen(t)
 	m := NewMux(l, MuxConfig{SASL: logins})
-	s := NewServer(Config{Handler: emptyResponses()})
-	s.BeforeLogin(func(context.Context, string) { calls.Add(1) })
+	s := NewServer(Config{Handler: emptyResponses(), BeforeLogin: func(context.Context, string) { calls.Add(1) }})
 	served := make(chan error)
 	go func() { served <- s.Serve(m.Kafka()) }()
 	t.Cleanup(func() {

@@ -14,6 +14,7 @@ import (
 	"yakt/records/histogram"
 	"yakt/wire/internal/connlimit"
 	"yakt/wire/internal/frame"
+	"yakt/wire/reply"
 	"yakt/wire/shares"
 )
 
@@ -171,8 +172,8 @@ func (t *timing) markAnswered(resp kmsg.Response) {
 	t.api.answered.ObserveTime(t.answered - t.begun)
 
 	// For a forwarded request, the errors that count are those in the response inside the Envelope.
-	if envelope, ok := resp.(interface{ Forwarded() kmsg.Response }); ok {
-		resp = envelope.Forwarded()
+	if envelope, ok := resp.(*reply.Forwarded); ok {
+		resp = envelope.Inner
 	}
 	t.api.codes.each(resp, t.api.countError)
 }

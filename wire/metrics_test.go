@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/wire/internal/frame"
+	"yakt/wire/reply"
 )
 
 // measured passes a response through the timing of a request.
@@ -25,7 +26,7 @@ func TestMetricsCountEachErrorOfAResponse(t *testing.T) {
 	c := newCounters([]APIVersions{{Key: created.Key()}}).apis[created.Key()]
 	measured(c, created)
 	measured(c, kmsg.NewPtrMetadataResponse()) // of another type: it has no known errors
-	measured(c, encodedResponse{created})
+	measured(c, reply.Encoded{Body: encodedResponse{created}})
 	m := c.metrics()
 	if want := map[int16]uint64{0: 1, 36: 2, -1: 1, 42: 1}; !maps.Equal(m.Errors, want) {
 		t.Errorf("errors %v, want %v", m.Errors, want)
@@ -45,7 +46,7 @@ func TestForwardedRequestsCountForTheirAPI(t *testing.T) {
 		timing := startTiming()
 		api, version := counters.forRequest(frame.Header{Key: envelope.Key()}, envelope)
 		timing.markBegun(api, version, 100)
-		timing.markAnswered(forwardedResponse{kmsg.NewPtrEnvelopeResponse(), create})
+		timing.markAnswered(&reply.Forwarded{EnvelopeResponse: kmsg.NewPtrEnvelopeResponse(), Inner: create})
 	}
 	m := counters.apis[create.Key()].metrics()
 	if !maps.Equal(m.Versions, map[int16]uint64{7: 1}) || !maps.Equal(m.Errors, map[int16]uint64{36: 1}) {
@@ -55,14 +56,6 @@ func TestForwardedRequestsCountForTheirAPI(t *testing.T) {
 		t.Errorf("%v envelopes without a known request, want 2", m.Versions)
 	}
 }
-
-// forwardedResponse is an envelope with the response inside.
-type forwardedResponse struct {
-	kmsg.Response
-	inner kmsg.Response
-}
-
-func (r forwardedResponse) Forwarded() kmsg.Response { return r.inner }
 
 // encodedResponse names its error codes itself.
 type encodedResponse struct{ kmsg.Response }

@@ -21,16 +21,10 @@ import (
 // errPanicked is the error of a request whose Handler has panicked.
 var errPanicked = errors.New("internal error")
 
-// CatchPanics lets a panic of the Handler or its response close only the connection of that request, instead of
-// ending the process. report runs before the stack is unwound, so it can call debug.Stack. Call it before Serve.
-func (s *Server) CatchPanics(report func(request, principal, host string, value any)) {
-	s.onPanic = report
-}
-
 // catchPanic recovers from a panic in a request with this API key, reports it, and sets err. Without
-// CatchPanics, it lets the panic go on. It must be deferred directly, or recover has no effect.
+// Config.OnPanic, it lets the panic go on. It must be deferred directly, or recover has no effect.
 func (c *conn) catchPanic(key int16, err *error) {
-	report := c.server.onPanic
+	report := c.server.config.OnPanic
 	if report == nil {
 		return
 	}

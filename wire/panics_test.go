@@ -39,8 +39,8 @@ func TestPanicOfTheHandlerClosesOnlyItsConnection(t *testing.T) {
 	for _, place := range []string{"begin", "finish", "finish later", "encode"} {
 		t.Run(place, func(t *testing.T) {
 			stacks := make(chan string, 2)
-			s := NewServer(Config{Handler: panicking{emptyResponses()}})
-			s.CatchPanics(func(request, _, _ string, _ any) { stacks <- request + " " + string(debug.Stack()) })
+			onPanic := func(request, _, _ string, _ any) { stacks <- request + " " + string(debug.Stack()) }
+			s := NewServer(Config{Handler: panicking{emptyResponses()}, OnPanic: onPanic})
 			_, addr := startServer(t, s)
 			other := dial(t, addr)
 			nc := dial(t, addr)

@@ -118,20 +118,11 @@ type Handler interface {
 	// server then saves time and may call finish before it reads the next request.
 	//
 	// An error closes the connection. If finish also returns a response, the server sends it first.
-	// If that error has a method CloseWhenIdle(), the server also answers the requests that the client
-	// has sent meanwhile, for at most two seconds.
+	// Package reply has the responses and the error that the server treats specially.
 	// ctx ends with the connection, or when Shutdown stops waiting; finish must return then. The
 	// server skips finish if the client's credential has been revoked.
 	Begin(ctx context.Context, from Caller, req kmsg.Request) (
 		finish func() (kmsg.Response, error), ready bool)
-}
-
-// DeferredResponse is a response whose AppendTo may wait, until the context of its request ends.
-// The server continues to read meanwhile, so that it notices when the client leaves.
-type DeferredResponse interface {
-	kmsg.Response
-	// Deferred only marks the type. The server never calls it.
-	Deferred()
 }
 
 // APIVersions is a served API: its key, and the lowest and highest version that is served.
@@ -144,6 +135,12 @@ type Config struct {
 	Handler Handler
 	// Logger must limit the rate of warnings, because peers can cause them. The default discards everything.
 	Logger *slog.Logger
+	// OnPanic lets a panic of the Handler or its response close only the connection of that request. It runs before the
+	// stack is unwound, so it can call debug.Stack. With nil, a panic ends the process.
+	OnPanic func(request, principal, host string, value any)
+	// BeforeLogin is called when a Kafka client begins to log in with SCRAM, before its user is looked up. It may wait for
+	// recent changes of the users. It is not called for Apache's brokers and controllers, or after LoginMagic.
+	BeforeLogin func(ctx context.Context, clientID string)
 
 	// MaxConnections limits the open connections. One more closes the one that has been idle longest, of
 	// the host with the most connections. The default is 4096.
@@ -217,12 +214,8 @@ type Server struct {
 	config Config
 	// versions has the served APIs, by key.
 	versions map[int16]APIVersions
-	// onPanic is the function that CatchPanics has set. With nil, a panic ends the process.
-	onPanic func(request, principal, host string, value any)
-	// beforeLogin is nil without BeforeLogin.
-	beforeLogin func(ctx context.Context, clientID string)
-	counters    *counters
-	log         *slog.Logger
+	counters *counters
+	log      *slog.Logger
 
 	// receivePool applies Config.MaxReceiveBytes.
 	receivePool *shares.Shares

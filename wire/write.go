@@ -16,6 +16,7 @@ import (
 	"yakt/wire/internal/connlimit"
 	"yakt/wire/internal/frame"
 	"yakt/wire/minrate"
+	"yakt/wire/reply"
 )
 
 const (
@@ -43,7 +44,7 @@ func (c *conn) answerOrQueue(next call, ready bool) {
 
 		// The encoding of a deferred response may wait. The reader must go on reading meanwhile, or it would
 		// not notice that the client has left.
-		_, deferred := next.resp.(DeferredResponse)
+		_, deferred := next.resp.(reply.Deferred)
 		if !deferred {
 			c.answer(&next)
 			return

@@ -45,7 +45,7 @@ func imageArgs(args []string) ([]string, error) {
 }
 
 // idle is `yakt idle`. The image has no other program that could keep a container running.
-type idle struct{}
+type idle struct{ cli.OwnFormat }
 
 // Run implements cli.Command. It waits for SIGTERM or SIGINT.
 func (*idle) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {

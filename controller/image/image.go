@@ -80,8 +80,8 @@ type Edit struct {
 	// because the records of a topic are often adjacent.
 	lastTopic *Topic
 	// spareChanges is the memory into which each batch's PartitionChange records are decoded. An image keeps no part of such
-	// a record. They would otherwise be most of a standby's garbage. It is a pointer, because an Edit must stay comparable.
-	spareChanges *[]records.PartitionChange
+	// a record. They would otherwise be most of a standby's garbage.
+	spareChanges []records.PartitionChange
 }
 
 // maxSpareChanges limits the memory that an edit keeps to half a MiB. Most batches have fewer records.
@@ -244,11 +244,10 @@ func (e *Edit) replayControlBatch(b records.Batch, baseOffset int64) {
 
 // replayDataBatch applies a batch of metadata records that starts at baseOffset.
 func (e *Edit) replayDataBatch(b records.Batch, baseOffset int64) {
-	if needed := min(b.Count(), maxSpareChanges); e.spareChanges == nil || len(*e.spareChanges) < needed {
-		spare := make([]records.PartitionChange, min(2*needed, maxSpareChanges))
-		e.spareChanges = &spare
+	if needed := min(b.Count(), maxSpareChanges); len(e.spareChanges) < needed {
+		e.spareChanges = make([]records.PartitionChange, min(2*needed, maxSpareChanges))
 	}
-	all, err := b.DecodeUsing(*e.spareChanges)
+	all, err := b.DecodeUsing(e.spareChanges)
 	if err != nil {
 		panic(&ReplayError{"image: " + err.Error()})
 	}

@@ -14,6 +14,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/wire/reply"
 )
 
 // Metadata (v0-13) returns the nodes and topics for clients of brokers. Any node serves it from its
@@ -65,7 +66,7 @@ func Metadata(q *Context, req *kmsg.MetadataRequest) kmsg.Response {
 	default:
 		topics.addByName(req.Topics)
 	}
-	return &metadataResponse{MetadataResponse: resp, brokers: nodes.bytes, topics: topics.list}
+	return reply.Encoded{Body: &metadataResponse{MetadataResponse: resp, brokers: nodes.bytes, topics: topics.list}}
 }
 
 // EmptyMetadata returns a response with neither nodes nor topics.

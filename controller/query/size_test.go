@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/wire/reply"
 )
 
 // bigCluster has many brokers, and many topics whose partitions are all being reassigned.
@@ -186,11 +187,11 @@ func TestLargeResponsesFit(t *testing.T) {
 func TestMetadataStopsBeforeALargeResponse(t *testing.T) {
 	q := &Context{Image: bigCluster(6, 600, 3), LeaderID: -1, MaxResponseBytes: 16 << 10, OnlyComplete: true}
 	req := &kmsg.MetadataRequest{Version: 13}
-	if _, built := Metadata(q, req).(*metadataResponse); built || !q.Exceeded() {
+	if _, built := Metadata(q, req).(reply.Encoded); built || !q.Exceeded() {
 		t.Errorf("built: %t, exceeded: %t", built, q.Exceeded())
 	}
 	q.MaxResponseBytes = 128 << 10
-	resp, built := Metadata(q, req).(*metadataResponse)
+	resp, built := Metadata(q, req).(reply.Encoded)
 	if !built || q.Exceeded() {
 		t.Errorf("with enough room, built: %t, exceeded: %t", built, q.Exceeded())
 	}

@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/wire/reply"
 )
 
 // maxDescribedPartitions limits the partitions of one response. It is the default of
@@ -45,7 +46,7 @@ func DescribeTopicPartitions(q *Context, req *kmsg.DescribeTopicPartitionsReques
 	}
 
 	resp.NextCursor = page.next
-	return &describedResponse{DescribeTopicPartitionsResponse: resp, topics: page.topics}
+	return reply.Encoded{Body: &describedResponse{DescribeTopicPartitionsResponse: resp, topics: page.topics}}
 }
 
 // sortedTopicNames returns the topics that a request names, in order and each once.

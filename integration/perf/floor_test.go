@@ -27,6 +27,7 @@ import (
 	"yakt/raftlog"
 	"yakt/records"
 	"yakt/wire"
+	"yakt/wire/reply"
 )
 
 const (
@@ -286,7 +287,7 @@ func (*encodedMetadata) EachErrorCode(func(code int16))  {}
 func (m *encodedMetadata) AppendTo(prefix []byte) []byte { return append(prefix, m.encoded...) }
 
 // encodeOneTopic returns the response for one of the topics that all clients read.
-func encodeOneTopic() *encodedMetadata {
+func encodeOneTopic() kmsg.Response {
 	topic := kmsg.MetadataResponseTopic{Topic: new("read-0000")}
 	for id := range int32(partitionsOfOne) {
 		partition := kmsg.MetadataResponseTopicPartition{Partition: id, Replicas: floorReplicas, ISR: floorReplicas}
@@ -296,5 +297,5 @@ func encodeOneTopic() *encodedMetadata {
 	for _, id := range floorReplicas {
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: id, Host: "127.0.0.1"})
 	}
-	return &encodedMetadata{MetadataResponse: resp, encoded: resp.AppendTo(nil)}
+	return reply.Encoded{Body: &encodedMetadata{MetadataResponse: resp, encoded: resp.AppendTo(nil)}}
 }

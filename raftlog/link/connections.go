@@ -49,11 +49,14 @@ type Sender struct {
 
 // A Doubt is a Sender.Stranger that a slower check may still clear, such as one that dials the voters' addresses.
 // That check runs only if the caller introduces itself as a server, so tools do not wait for it.
-type Doubt interface {
-	error
+type Doubt struct {
+	// Refusal stands unless Resolve is called.
+	Refusal error
 	// Resolve runs the check, and returns the final decision.
-	Resolve() Sender
+	Resolve func() Sender
 }
+
+func (d *Doubt) Error() string { return d.Refusal.Error() }
 
 // ErrUndecided begins the text of a Sender.Stranger if a later connection may be recognized. The caller then
 // tries again.

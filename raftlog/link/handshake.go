@@ -167,7 +167,7 @@ func acceptHandshake(ctx context.Context, c net.Conn, self Hello, sender Sender,
 	}
 
 	claimsToBeServer := caller.From != ""
-	if doubt, ok := sender.Stranger.(Doubt); ok && claimsToBeServer {
+	if doubt, ok := sender.Stranger.(*Doubt); ok && claimsToBeServer {
 		sender = doubt.Resolve()
 	}
 	caller.to = raft.ServerID(wanted)

@@ -492,16 +492,14 @@ func TestCallerRefusesAnotherClusterAndRetriesOnlyWhatIsUndecided(t *testing.T) 
 	}
 }
 
-// clearedDoubt is a Doubt about a caller that turns out to be a controller.
-type clearedDoubt struct{ error }
-
-func (clearedDoubt) Resolve() Sender { return Sender{Operator: true} }
+// clearedDoubt is about a caller that turns out to be a controller.
+var clearedDoubt = &Doubt{Refusal: io.EOF, Resolve: func() Sender { return Sender{Operator: true} }}
 
 func TestDoubtIsResolvedOnlyForAServer(t *testing.T) {
 	for from, resolved := range map[raft.ServerID]bool{"2": true, "": false} {
 		a, b := net.Pipe()
 		go Greet(a, Hello{From: from})
-		caller, _ := acceptHandshake(t.Context(), b, Hello{Cluster: "c", From: "1"}, Sender{Stranger: clearedDoubt{io.EOF}}, nil)
+		caller, _ := acceptHandshake(t.Context(), b, Hello{Cluster: "c", From: "1"}, Sender{Stranger: clearedDoubt}, nil)
 		if caller.Sender.Operator != resolved {
 			t.Errorf("the caller %q is %+v", from, caller.Sender)
 		}

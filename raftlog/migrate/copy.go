@@ -45,9 +45,8 @@ type Copy struct {
 	end int64
 	// epoch is the leader epoch of the last batch, or of the checkpoint if no batch follows that.
 	epoch int32
-	// lastBatch has the bytes of the last batch after the checkpoint, or is empty. With a slice here, Copy would no
-	// longer be a comparable type, which it is in all releases.
-	lastBatch string
+	// lastBatch is the last batch after the checkpoint, or nil.
+	lastBatch records.Batch
 	// epochBeforeLast is the leader epoch of the record before lastBatch.
 	epochBeforeLast int32
 }
@@ -176,7 +175,7 @@ func (c *Copy) repairAndFindEnd() error {
 
 	c.end = log.End
 	c.epoch = log.LastEpoch
-	c.lastBatch = string(log.lastBatch)
+	c.lastBatch = slices.Clone(log.lastBatch)
 	c.epochBeforeLast = log.epochBeforeLast
 
 	// The scan accepts a last batch that is cut short. Its bytes must go, or they would be damage in the middle of the
@@ -224,10 +223,10 @@ func (c *Copy) End() (offset int64, epoch int32) { return c.end, c.epoch }
 // only a checkpoint. Before a copy is continued, the leader must show the same bytes, because it may have another log
 // with the same cluster id, offsets and epochs.
 func (c *Copy) LastBatch() (batch records.Batch, epochBefore int32) {
-	if c.lastBatch == "" {
+	if c.lastBatch == nil {
 		return nil, 0
 	}
-	return records.Batch(c.lastBatch), c.epochBeforeLast
+	return c.lastBatch, c.epochBeforeLast
 }
 
 // Append adds the batches in a response to a Fetch. They must continue the log, and are durable after Sync or Close.
@@ -257,7 +256,7 @@ func (c *Copy) Append(batches []byte) error {
 		if err := c.writer.write(batch); err != nil {
 			return err
 		}
-		c.lastBatch = string(batch)
+		c.lastBatch = slices.Clone(batch)
 		c.epochBeforeLast = c.epoch
 		c.end = batch.EndOffset()
 		c.epoch = batch.LeaderEpoch()
@@ -313,7 +312,7 @@ func (c *Copy) Replace(offset int64, epoch int32, size int64, file io.Reader) er
 	}
 	c.end = offset
 	c.epoch = epoch
-	c.lastBatch = ""
+	c.lastBatch = nil
 	return store.SyncDir(c.fs, c.logDir)
 }
 
@@ -341,7 +340,7 @@ func checkBatches(file io.Reader, size int64) error {
 func (c *Copy) startOver() error {
 	c.end = 0
 	c.epoch = 0
-	c.lastBatch = ""
+	c.lastBatch = nil
 	return c.removeLog()
 }
 

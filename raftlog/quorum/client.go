@@ -65,7 +65,7 @@ func (q *Quorum) askLeader(ctx context.Context, peer Peer, kind RequestKind, sel
 
 	// The peer has accepted this node's login, so the leader's rejection must not count as the peer's. All peers name
 	// the same leader, and that one controller would otherwise make a joining node give up. Only the text is kept.
-	if isRejectedLogin(err) {
+	if errors.Is(err, ErrLoginRejected) {
 		return peerReply{}, errors.New(err.Error())
 	}
 	return second, err

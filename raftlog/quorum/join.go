@@ -174,7 +174,7 @@ func (q *Quorum) askEachPeer(ctx context.Context, attempt *joinAttempt) (roundRe
 		switched := q.switchToRejoin(attempt)
 
 		// A rejected login speaks for one peer only, so it is judged after the round.
-		isFinal := errors.Is(err, os.ErrInvalid) && !isRejectedLogin(err)
+		isFinal := errors.Is(err, os.ErrInvalid) && !errors.Is(err, ErrLoginRejected)
 		if isFinal && !switched {
 			return roundResult{}, fmt.Errorf("raftlog: not admitted to the quorum: %w", err)
 		}
@@ -191,24 +191,15 @@ func (q *Quorum) askEachPeer(ctx context.Context, attempt *joinAttempt) (roundRe
 	return q.decideNewQuorum(attempt, failures, roundBegan), nil
 }
 
-// A rejectedLogin is the error of a link.Dialer whose credentials a peer does not accept.
-type rejectedLogin interface {
-	error
-	LoginRejected()
-}
-
-// isRejectedLogin reports whether a request has failed because the peer does not accept this node's credentials.
-func isRejectedLogin(err error) bool {
-	_, rejected := errors.AsType[rejectedLogin](err)
-	return rejected
-}
+// ErrLoginRejected matches the error of a link.Dialer whose credentials a peer does not accept.
+var ErrLoginRejected = errors.New("the login was rejected")
 
 // allRejectLogin reports whether every peer has rejected this node's credentials. One rejection proves nothing,
 // because that peer may be the one with the wrong password. If it ended this node, one such peer would keep a healthy
 // node out of the quorum.
 func allRejectLogin(failures []error) bool {
 	for _, err := range failures {
-		if !isRejectedLogin(err) {
+		if !errors.Is(err, ErrLoginRejected) {
 			return false
 		}
 	}

@@ -9,9 +9,10 @@ import (
 // wrongPassword is the error of a dialer whose login the other node has rejected.
 type wrongPassword struct{}
 
-func (wrongPassword) Error() string        { return "wrong password" }
-func (wrongPassword) Is(target error) bool { return target == os.ErrInvalid }
-func (wrongPassword) LoginRejected()       {}
+func (wrongPassword) Error() string { return "wrong password" }
+func (wrongPassword) Is(target error) bool {
+	return target == os.ErrInvalid || target == ErrLoginRejected
+}
 
 // rejectingLeader is a Network whose leader rejects each login. All other nodes accept it, and name that leader.
 type rejectingLeader struct {

@@ -11,6 +11,7 @@ import (
 	"io"
 	"strings"
 
+	"yakt/cmd/internal/connect/client"
 	"yakt/records/text/escape"
 )
 
@@ -19,6 +20,8 @@ type Command interface {
 	// Run does the work, and reports on screen what the operator must know meanwhile. It may return
 	// a result, an error, both or neither.
 	Run(ctx context.Context, screen io.Writer) (Result, error)
+	// wantsJSON comes from Format or from OwnFormat, one of which each command embeds.
+	wantsJSON() bool
 }
 
 // A Result is what a command has found or done. Its JSON is that of encoding/json.
@@ -56,11 +59,15 @@ type Format struct {
 
 func (f Format) wantsJSON() bool { return f.JSON }
 
+// OwnFormat is for a command whose result is never converted to JSON.
+type OwnFormat struct{}
+
+func (OwnFormat) wantsJSON() bool { return false }
+
 // Execute runs a command and prints its result, even if the command has also failed. It returns the errors of both steps.
 // The progress, the result and the errors pass through complete.
 func Execute(ctx context.Context, command Command, stdout, stderr io.Writer, complete Completer) error {
-	format, hasFormat := command.(interface{ wantsJSON() bool })
-	asJSON := hasFormat && format.wantsJSON()
+	asJSON := command.wantsJSON()
 
 	// With --json, standard output has nothing but the result, so that a program can parse it.
 	screen := stdout
@@ -77,21 +84,10 @@ func Execute(ctx context.Context, command Command, stdout, stderr io.Writer, com
 	return complete.inError(err)
 }
 
-// A diagnosable is an error whose real cause takes another request to find. Execute sends that request once, after the
-// command has failed, so that no retry loop repeats it.
-type diagnosable interface {
-	error
-	// Diagnose returns the real cause, or nil if it finds none.
-	Diagnose(ctx context.Context) error
-}
-
-// diagnose replaces the error of a command by its real cause, if there is one. It keeps the exit code.
+// diagnose replaces the error of a command by its real cause, if another request finds one. It keeps the exit code. Execute
+// sends that request once, after the command has failed, so that no retry loop repeats it.
 func diagnose(ctx context.Context, err error) error {
-	symptom, ok := errors.AsType[diagnosable](err)
-	if !ok {
-		return err
-	}
-	cause := symptom.Diagnose(ctx)
+	cause := client.Cause(ctx, err)
 	if cause == nil {
 		return err
 	}

@@ -46,6 +46,8 @@ func TestJSONKeepsProgressOffStandardOutput(t *testing.T) {
 // greetByName has a result that prints its name without escaping it.
 type greetByName string
 
+func (greetByName) wantsJSON() bool { return false }
+
 func (name greetByName) Run(context.Context, io.Writer) (Result, error) {
 	return greeting{string(name)}, nil
 }

@@ -54,7 +54,7 @@ func Configs(ctx context.Context, settings config.Settings, port net.Listener) (
 		"raftlog.Config":    n.withHistory(n.logConfig(ctx, func(error) {}, wait.setReason, onOlderCluster)),
 		"history.Config":    n.historyConfig(),
 		"httpapi.Config":    n.httpConfig(),
-		"wire.Config":       kafkaConfig(n.settings, Handler(n), n.logger),
+		"wire.Config":       n.kafkaConfig(),
 		"wire.MuxConfig":    muxConfig(&n.settings, n.security, maxUnidentified, n.logger, n.refusals.LoginFailed),
 		"wire.Limits":       dynamicLimits(ctx, config.Dynamic{}, n.settings.Properties, n.logger),
 

@@ -34,8 +34,7 @@ func (n *Node) openServers() {
 		n.mux.Add(n.ports.others[i], listenerConfig(settings, listener))
 	}
 
-	n.kafkaServer = newKafkaServer(*settings, n.refusals.Watch(Handler(n)), n.logger, n.panics)
-	n.kafkaServer.BeforeLogin(n.catchUpForLogin)
+	n.kafkaServer = wire.NewServer(n.kafkaConfig())
 	n.serveKafka = sync.OnceFunc(func() {
 		go func() { n.failed <- n.kafkaServer.Serve(n.mux.Kafka()) }()
 	})
@@ -85,18 +84,17 @@ func muxConfig(
 	return cfg
 }
 
-// newKafkaServer returns a server for Kafka's protocol that does not serve yet.
-func newKafkaServer(
-	settings config.Settings, handler wire.Handler, logger *slog.Logger, panics *panicRecorder,
-) *wire.Server {
-	server := wire.NewServer(kafkaConfig(settings, handler, logger))
-	server.CatchPanics(panics.record)
-	return server
+// kafkaConfig returns the config of this node's server for Kafka's protocol.
+func (n *Node) kafkaConfig() wire.Config {
+	cfg := baseKafkaConfig(n.settings, n.refusals.Watch(Handler(n)), n.logger, n.panics)
+	cfg.BeforeLogin = n.catchUpForLogin
+	return cfg
 }
 
-// kafkaConfig returns the config of the server for Kafka's protocol.
-func kafkaConfig(settings config.Settings, handler wire.Handler, logger *slog.Logger) wire.Config {
+// baseKafkaConfig returns the config of any server for Kafka's protocol.
+func baseKafkaConfig(settings config.Settings, handler wire.Handler, logger *slog.Logger, panics *panicRecorder) wire.Config {
 	return wire.Config{
+		OnPanic:        panics.record,
 		Handler:        handler,
 		Logger:         logger,
 		MaxConnections: settings.MaxConnections,
@@ -171,7 +169,7 @@ func StandIn(
 	mux.Raft().Close()
 
 	const survivePanics = true
-	server := newKafkaServer(settings, handler, logger, newPanicRecorder(logger, survivePanics))
+	server := wire.NewServer(baseKafkaConfig(settings, handler, logger, newPanicRecorder(logger, survivePanics)))
 	whileServing, fail := context.WithCancelCause(ctx)
 	go func() { fail(server.Serve(mux.Kafka())) }()
 

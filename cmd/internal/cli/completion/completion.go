@@ -30,6 +30,7 @@ var scripts embed.FS
 
 // Command is `yakt completion`, which prints the script for a shell.
 type Command struct {
+	cli.OwnFormat
 	Shell string `arg:"" enum:"bash,zsh,fish" help:"bash, zsh or fish."`
 }
 

@@ -28,6 +28,7 @@ const ioBufferBytes = 64 << 10
 // stopped node, or single record values. Only the last show their secrets, because the user has
 // typed them in.
 type Dump struct {
+	cli.OwnFormat
 	Hex       bool     `help:"Read record values as hex from standard input, one per line."`
 	Roundtrip bool     `help:"With --hex: decode each value, encode it again and print it as hex."`
 	Secrets   bool     `help:"Do not redact password hashes and sensitive configs."`

@@ -26,6 +26,7 @@ import (
 
 // Command is `yakt events`.
 type Command struct {
+	cli.OwnFormat
 	client.Flags
 
 	Since     string `placeholder:"AGE|TIME" help:"Start at this age or time, such as 90m, 7d or 2026-03-01T12:00."`

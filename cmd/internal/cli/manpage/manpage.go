@@ -17,7 +17,10 @@ import (
 )
 
 // Command is `yakt man`.
-type Command struct{ program *kong.Node }
+type Command struct {
+	cli.OwnFormat
+	program *kong.Node
+}
 
 // Help implements kong.HelpProvider.
 func (*Command) Help() string {

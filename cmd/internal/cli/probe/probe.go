@@ -28,6 +28,7 @@ const (
 
 // Command is `yakt probe`. It reads the node's own settings to find an address, and sends GET /readyz or /livez there.
 type Command struct {
+	cli.OwnFormat
 	Live bool `help:"Check /livez instead of /readyz: succeed as long as the node runs, even without a quorum."`
 
 	config.Flags

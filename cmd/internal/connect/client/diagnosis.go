@@ -4,6 +4,7 @@ package client
 // reason when it closes a connection, and an HTTP proxy may just keep waiting. So the client asks it again in other ways.
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -72,26 +73,21 @@ type symptom struct {
 
 func (s symptom) Unwrap() error { return s.error }
 
-// Diagnose returns the cause for each server, or nil unless a mismatch explains the failure. cli.Execute calls it once
-// the command has ended, and replaces the command's error.
-func (s symptom) Diagnose(ctx context.Context) error {
+// Cause returns the cause of a client's error for each server, or nil unless further requests find a mismatch that explains it.
+func Cause(ctx context.Context, err error) error {
+	s, ok := errors.AsType[symptom](err)
+	if !ok {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	return s.client.diagnoseServers(ctx)
 }
 
-// Diagnose returns the real cause of an error of a client if further requests find one, and otherwise the error itself.
-// It is for a service, which cli.Execute does not run.
-func Diagnose(ctx context.Context, err error) error {
-	if s, ok := errors.AsType[symptom](err); ok {
-		if cause := s.Diagnose(ctx); cause != nil {
-			return cause
-		}
-	}
-	return err
-}
+// Diagnose returns the Cause of an error, or else the error itself. It is for a service, which cli.Execute does not run.
+func Diagnose(ctx context.Context, err error) error { return cmp.Or(Cause(ctx, err), err) }
 
-// diagnoseServers implements symptom.Diagnose.
+// diagnoseServers implements Cause.
 func (c *Client) diagnoseServers(ctx context.Context) error {
 	direct := *c
 	direct.routes = nil

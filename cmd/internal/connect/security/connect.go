@@ -16,6 +16,7 @@ import (
 
 	"yakt/cmd/internal/connect/peers"
 	"yakt/raftlog/link"
+	"yakt/raftlog/quorum"
 	"yakt/records"
 	"yakt/wire"
 	"yakt/wire/sasl"
@@ -200,8 +201,7 @@ type rejectedLoginError struct{ error }
 
 func (e rejectedLoginError) Unwrap() error { return e.error }
 
-// Is makes the error an os.ErrInvalid, by which raftlog recognizes that a retry cannot succeed.
-func (rejectedLoginError) Is(target error) bool { return target == os.ErrInvalid }
-
-// LoginRejected is a marker. It tells a joining node that only this peer has refused it, and not the quorum.
-func (rejectedLoginError) LoginRejected() {}
+// Is tells raftlog that a retry cannot succeed, and a joining node that only this peer has refused it, and not the quorum.
+func (rejectedLoginError) Is(target error) bool {
+	return target == os.ErrInvalid || target == quorum.ErrLoginRejected
+}

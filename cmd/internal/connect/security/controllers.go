@@ -27,6 +27,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/raftlog"
+	"yakt/raftlog/link"
 	"yakt/wire"
 	"yakt/wire/sasl"
 )
@@ -145,7 +146,7 @@ func (n *Node) QuorumSender(conn net.Conn, img *image.Image) raftlog.Sender {
 
 	// A refused peer may be a controller whose credential this node has not seen yet.
 	if entitled && n.addressCounts(c) {
-		sender.Stranger = &doubt{sender.Stranger, func() raftlog.Sender { return n.searchAddresses(c, sender) }}
+		sender.Stranger = &link.Doubt{Refusal: sender.Stranger, Resolve: func() raftlog.Sender { return n.searchAddresses(c, sender) }}
 	}
 	return sender
 }
@@ -161,17 +162,6 @@ func remoteHost(conn net.Conn) string {
 	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 	return host
 }
-
-// A doubt is a refusal that connections to other controllers may still clear. It is a link.Doubt: raftlog resolves it
-// only if the caller claims to be a controller, so tools do not wait for that.
-type doubt struct {
-	// error is the refusal that stands unless Resolve is called.
-	error
-	resolve func() raftlog.Sender
-}
-
-// Resolve returns the final decision about the caller.
-func (d *doubt) Resolve() raftlog.Sender { return d.resolve() }
 
 // User returns the name with which this node logs in at other controllers, or "" if it does not log in.
 func (l *Listener) User() string {

@@ -26,6 +26,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/raftlog"
+	"yakt/raftlog/link"
 	"yakt/wire"
 	"yakt/wire/ssl"
 )
@@ -56,7 +57,7 @@ func (n *Node) judgeByHost(sender raftlog.Sender, caller access.Caller, img *ima
 	refused := sender
 	refused.Stranger = fmt.Errorf("%w: no member runs there, and %w", raftlog.ErrUndecided, sender.FetchDenied)
 	doubted := refused
-	doubted.Stranger = &doubt{refused.Stranger, func() raftlog.Sender {
+	doubted.Stranger = &link.Doubt{Refusal: refused.Stranger, Resolve: func() raftlog.Sender {
 		_ = n.lookups.until(isMember, n.memberAddresses(), n.lookUp) // A failure leaves the caller refused.
 		if !isMember() {
 			_ = n.callBacks.until(isMember, n.memberAddresses(), n.requestCallBack)

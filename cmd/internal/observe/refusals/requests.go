@@ -15,6 +15,7 @@ import (
 	"yakt/controller/report"
 	"yakt/httpapi/health"
 	"yakt/wire"
+	"yakt/wire/reply"
 )
 
 // noEpoch stands for the broker epoch of a request that names none.
@@ -89,12 +90,6 @@ func (r *Recorder) watchResponse(
 	}
 }
 
-// forwardedResponse is the response to an envelope whose request has run.
-type forwardedResponse interface {
-	// Forwarded returns the response for the broker's client.
-	Forwarded() kmsg.Response
-}
-
 // recordResponse takes the response to a broker's request, which may be nil.
 func (r *Recorder) recordResponse(from wire.Caller, key requestKey, resp kmsg.Response) {
 	switch resp := resp.(type) {
@@ -115,9 +110,9 @@ func (r *Recorder) recordResponse(from wire.Caller, key requestKey, resp kmsg.Re
 		for _, topic := range firstTopics(resp) {
 			r.recordTopic(key.broker, topic)
 		}
-	case forwardedResponse:
+	case *reply.Forwarded:
 		r.recordErrorCode(from, key, 0)
-		r.recordForwarded(key.broker, resp.Forwarded())
+		r.recordForwarded(key.broker, resp.Inner)
 	}
 }
 

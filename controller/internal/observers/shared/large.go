@@ -10,10 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/internal/writer/fair"
+	"yakt/wire/reply"
 	"yakt/wire/shares"
 )
 
-// LargeResponse stands in for a response that is built when it is encoded.
+// LargeResponse is the body of a reply.Deferred, which is built when it is encoded.
 type LargeResponse struct {
 	// Response is an empty response of the right kind. It only supplies the API key and the version.
 	kmsg.Response
@@ -30,16 +31,8 @@ type LargeResponse struct {
 	countError func(code int16)
 }
 
-// errorCodeLister is a response that names its own error codes, for the metrics.
-type errorCodeLister interface {
-	EachErrorCode(func(code int16))
-}
-
 // EachErrorCode remembers f, and calls it with the error codes of the response once that is built.
 func (l *LargeResponse) EachErrorCode(f func(code int16)) { l.countError = f }
-
-// Deferred marks the response as a wire.DeferredResponse, whose encoding may have to wait.
-func (*LargeResponse) Deferred() {}
 
 // AppendTo waits for a turn, builds the response and encodes it. It returns nil if the context ends first.
 // It implements kmsg.Response.
@@ -57,9 +50,8 @@ func (l *LargeResponse) AppendTo(dst []byte) []byte {
 	resp := l.Build()
 	resp.SetVersion(l.GetVersion())
 
-	lister, listsErrors := resp.(errorCodeLister)
-	if listsErrors && l.countError != nil {
-		lister.EachErrorCode(l.countError)
+	if encoded, ok := resp.(reply.Encoded); ok && l.countError != nil {
+		encoded.EachErrorCode(l.countError)
 	}
 	return resp.AppendTo(dst)
 }
