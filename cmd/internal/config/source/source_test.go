@@ -125,11 +125,11 @@ func secrets(t *testing.T) (string, Input) {
 func TestProvidersResolveReferences(t *testing.T) {
 	dir, in := secrets(t)
 	for text, want := range map[string]string{
-		"${env:PW}":                       "hunter2",
-		"ä ${env::PW}${env:EMPTY} ${x} $": "Ã¤ hunter2 ${x} $",
-		"${file:DIR/in/secrets:pw}":       "hunterä",
-		"${dir:DIR/in:pw}":                `hunter\3`,
-		"${dir:DIR/inside/../in:pw}":      `hunter\3`,
+		"${env:PW}":                            "hunter2",
+		`\u00e4 ${env::PW}${env:EMPTY} ${x} $`: "ä hunter2 ${x} $",
+		"${file:DIR/in/secrets:pw}":            "hunterä",
+		"${dir:DIR/in:pw}":                     `hunter\3`,
+		"${dir:DIR/inside/../in:pw}":           `hunter\3`,
 		"${env:PW}\nconfig.providers.env.param.allowlist.pattern=A|P.":              "hunter2",
 		"${env:PW}\nconfig.providers.env.param.allowlist.pattern=^(?!(A|B)_).*":     "hunter2",
 		"${dir:DIR/in:pw}\nconfig.providers.dir.param.allowed.paths=DIR/in/,DIR/in": `hunter\3`,

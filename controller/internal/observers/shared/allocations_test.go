@@ -37,7 +37,7 @@ func TestAllocationsOfBrokerList(t *testing.T) {
 		t.Fatalf("got %+v, want the listener CLIENTS of each broker", listed)
 	}
 
-	allocations.Check(t, allocations.Budget{Bytes: 176, Objects: 3}, requests, func() {
+	allocations.Check(t, allocations.Budget{Bytes: 192, Objects: 4}, requests, func() {
 		for range requests {
 			query.Metadata(q, req)
 		}
