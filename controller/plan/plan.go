@@ -243,8 +243,6 @@ type Settings struct {
 
 	// TokenKey is delegation.token.secret.key. Without it there are no delegation tokens.
 	TokenKey image.Secret
-	// OtherTokenKey is another reading of that key, under which tokens may have been issued.
-	OtherTokenKey image.Secret
 	// TokenMaxLifetime is delegation.token.max.lifetime.ms.
 	TokenMaxLifetime time.Duration
 	// TokenExpiry is delegation.token.expiry.time.ms.

@@ -38,6 +38,7 @@ import (
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/connect/security"
 	"yakt/wire"
+	"yakt/wire/sasl"
 	"yakt/wire/ssl"
 )
 
@@ -79,7 +80,7 @@ type Client struct {
 	// TLS secures the connections. It is nil for plain text.
 	TLS *ssl.TLS
 	// Login has the credentials for SASL. It is nil without SASL.
-	Login *security.Login
+	Login *sasl.Login
 	// Waiting gets one line of text if Describe has to wait for a leader. It may be nil.
 	Waiting io.Writer
 

@@ -91,9 +91,6 @@ type Listener struct {
 	acceptsPlaintext bool
 }
 
-// Login is a client's credentials for SASL.
-type Login = sasl.Login
-
 // Load reads the stores and login modules of all listeners. Its error has no secret from a config provider.
 func Load(s config.Settings) (*Node, error) {
 	n := newNode(s)
