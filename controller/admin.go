@@ -55,6 +55,22 @@ func (c *Controller) CreatePartition(
 	return c.runManual(ctx, from, "CreatePartition", planOf(plan.CreatePartition, r))
 }
 
+// PreviewTopicCreations returns the answer that each topic would get if a caller created them one after the other.
+func (c *Controller) PreviewTopicCreations(
+	ctx context.Context, from access.Caller, topics []kmsg.CreateTopicsRequestTopic,
+) ([]kmsg.CreateTopicsResponseTopic, plan.ManualResponse, error) {
+	preview := &plan.CreationPreview{Topics: topics}
+	for {
+		response, err := c.runManual(ctx, from, kmsg.CreateTopics.Name(), planOf(plan.PreviewCreations, preview))
+		if err != nil || response.Refusal != nil {
+			return nil, response, err
+		}
+		if preview.Done() {
+			return preview.Answers, response, nil
+		}
+	}
+}
+
 // ValidateTopicDeletion checks whether a caller could delete a topic now, and deletes nothing.
 func (c *Controller) ValidateTopicDeletion(ctx context.Context, from access.Caller, name string) (plan.ManualResponse, error) {
 	return c.runManual(ctx, from, "ValidateTopicDeletion", planOf(plan.ValidateTopicDeletion, name))

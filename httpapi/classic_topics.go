@@ -185,6 +185,11 @@ func (s *Server) createTopic(r *changeRequest, body createTopicBody) (api.Create
 	if err := kafkaError(created.ErrorCode, created.ErrorMessage); err != nil {
 		return api.CreatedTopic{}, err
 	}
+	return s.describeCreation(r, body, created), nil
+}
+
+// describeCreation returns the response for a topic that the controller has created or validated.
+func (s *Server) describeCreation(r *changeRequest, body createTopicBody, created kmsg.CreateTopicsResponseTopic) api.CreatedTopic {
 	if r.validateOnly {
 		created.TopicID = records.ZeroUUID // Kafka's response has an id that no topic will get.
 	}
@@ -202,7 +207,7 @@ func (s *Server) createTopic(r *changeRequest, body createTopicBody) (api.Create
 		ReplicationFactor: created.ReplicationFactor,
 		Offset:            s.config.Controller.Image().EndOffset(),
 		Validation:        judgement,
-	}, nil
+	}
 }
 
 // toKafka returns the topic as an entry of CreateTopics. As in Kafka, missing fields get the controller's defaults.

@@ -31,6 +31,12 @@ func (idleAdmin) ResumeQueries(context.Context, access.Caller, int32) (plan.Manu
 	return plan.ManualResponse{}, errIdle
 }
 
+func (idleAdmin) PreviewTopicCreations(
+	context.Context, access.Caller, []kmsg.CreateTopicsRequestTopic,
+) ([]kmsg.CreateTopicsResponseTopic, plan.ManualResponse, error) {
+	return nil, plan.ManualResponse{}, errIdle
+}
+
 func (idleAdmin) ValidateTopicDeletion(context.Context, access.Caller, string) (plan.ManualResponse, error) {
 	return plan.ManualResponse{}, errIdle
 }

@@ -22,6 +22,9 @@ func addRules(t reflect.Type, s *schema) {
 		s.Properties["name"] = topicNameSchema()
 		s.setMinimum("numPartitions", useDefault)
 		s.setMinimum("replicationFactor", useDefault)
+	case api.PreviewTopicsRequest:
+		s.need("topics")
+		s.needEntry("topics")
 	case api.PatchTopicRequest:
 		s.needOneOf("numPartitions", "configs")
 	case createPartitionBody:

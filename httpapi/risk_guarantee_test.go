@@ -295,6 +295,10 @@ func TestNewTopicGetsAWarningIfItsRequestKeepsItOutside(t *testing.T) {
 		{"2", `"configs": {"unclean.leader.election.enable": true}`, guarantee.Outside, true},
 		{"1", `"replicationFactor": 1`, guarantee.Outside, false},
 		{"1", `"configs": {"min.insync.replicas": 2}`, guarantee.Covered, false},
+		{"1", `"configs": {"min.insync.replicas": 1}`, guarantee.Outside, false},
+		{"1", `"configs": {"unclean.leader.election.enable": true}`, guarantee.Outside, true},
+		{"1", `"configs": {"min.insync.replicas": 2, "unclean.leader.election.enable": true}`, guarantee.Outside, true},
+		{"1", `"replicationFactor": 1, "configs": {"min.insync.replicas": 2}`, guarantee.Outside, true},
 	} {
 		c := newPlannedCluster()
 		c.replay(nodeConfig("", configs.MinISR, test.defaultMinISR))

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
@@ -48,6 +49,13 @@ func (s *Server) topicRoutes() []route {
 		parameters:  []param{validateOnlyParameter()},
 		change:      changeBy(s.postTopic),
 		status:      http.StatusCreated,
+	}, {
+		method:  "POST",
+		pattern: "/v1/previews/topics",
+		summary: "Check the creation of several topics, and create none",
+		description: "Each topic is checked as if those before it had been created. A refused topic does not affect the status, " +
+			"so check `failed`. Each needs the permission Create on the topic or the cluster.",
+		change: changeOrPreviewBy(s.previewTopics),
 	}, {
 		method:      "GET",
 		pattern:     "/v1/topics/{name}",
@@ -163,19 +171,64 @@ func partitionsWithStates(t *image.Topic, stateOf partitionStateFunc, sizes *sho
 	}
 }
 
-// postTopic creates a topic as POST /create_topic does, after it has converted the configs to strings.
+// postTopic creates a topic as POST /create_topic does.
 func (s *Server) postTopic(r *changeRequest, body api.CreateTopicRequest) (api.CreatedTopic, error) {
-	values, p := configTexts(body.Configs)
+	topic, p := toCreateTopicBody(body)
 	if p != nil {
 		return api.CreatedTopic{}, p
 	}
+	return s.createTopic(r, topic)
+}
 
-	return s.createTopic(r, createTopicBody{
+// toCreateTopicBody converts the configs of a new topic to strings.
+func toCreateTopicBody(body api.CreateTopicRequest) (createTopicBody, *problem) {
+	values, p := configTexts(body.Configs)
+	return createTopicBody{
 		Name:              body.Name,
 		NumPartitions:     body.NumPartitions,
 		ReplicationFactor: body.ReplicationFactor,
 		Configs:           configsOfNewTopic(values),
-	})
+	}, p
+}
+
+// maxPreviewedTopics limits the topics of one preview, each of which gets its risks or a refusal in the response.
+const maxPreviewedTopics = 10_000
+
+// previewTopics says how the creation of some topics, one after the other, would end.
+func (s *Server) previewTopics(r *changeRequest, body api.PreviewTopicsRequest) (api.TopicPreviews, error) {
+	if len(body.Topics) == 0 || len(body.Topics) > maxPreviewedTopics {
+		return api.TopicPreviews{}, badRequest("The field topics must have from 1 to %d entries.", maxPreviewedTopics)
+	}
+	var topics []createTopicBody
+	var entries []kmsg.CreateTopicsRequestTopic
+	for i, entry := range body.Topics {
+		topic, p := toCreateTopicBody(entry)
+		if p != nil {
+			return api.TopicPreviews{}, inEntry(i, "topics", p)
+		}
+		topics = append(topics, topic)
+		entries = append(entries, topic.toKafka())
+	}
+
+	answers, response, err := s.config.Admin.PreviewTopicCreations(r.ctx, r.caller, entries)
+	if err := manualError(response, err); err != nil {
+		return api.TopicPreviews{}, err
+	}
+
+	r.validateOnly = true // Each topic gets its risks.
+	result := api.TopicPreviews{Offset: response.Offset}
+	for i, answer := range answers {
+		preview := api.TopicPreview{Name: answer.Topic}
+		if e := kerr.TypedErrorForCode(answer.ErrorCode); e != nil {
+			preview.Error = e.Message
+			preview.Detail = valueOr(answer.ErrorMessage, e.Description)
+			result.Failed++
+		} else {
+			preview.Created = new(s.describeCreation(r, topics[i], answer))
+		}
+		result.Topics = append(result.Topics, preview)
+	}
+	return result, nil
 }
 
 // configsOfNewTopic leaves out the configs whose value is null, so that they keep their defaults.

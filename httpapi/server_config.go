@@ -59,6 +59,10 @@ type Admin interface {
 	CreatePartition(context.Context, access.Caller, plan.NewPartition) (plan.ManualResponse, error)
 	// ChangeTopic changes the configs of a topic and adds partitions, all or nothing.
 	ChangeTopic(context.Context, access.Caller, plan.TopicChange) (plan.ManualResponse, error)
+	// PreviewTopicCreations says how the creation of some topics, one after the other, would end.
+	PreviewTopicCreations(
+		context.Context, access.Caller, []kmsg.CreateTopicsRequestTopic,
+	) ([]kmsg.CreateTopicsResponseTopic, plan.ManualResponse, error)
 	// ValidateTopicDeletion checks whether a caller could delete a topic now.
 	ValidateTopicDeletion(ctx context.Context, from access.Caller, name string) (plan.ManualResponse, error)
 

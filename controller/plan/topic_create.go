@@ -39,6 +39,11 @@ const (
 //
 // A refused topic does not affect the others, unless the whole request is too large.
 func CreateTopics(v *View, req *kmsg.CreateTopicsRequest) Result {
+	return createTopics(v, req, v.newPartitionLimits(), nil)
+}
+
+// createTopics is CreateTopics with the values for those fields of a topicCreation.
+func createTopics(v *View, req *kmsg.CreateTopicsRequest, limits *partitionLimits, previewed map[string]string) Result {
 	// Repeated names and the name of the metadata log are refused without a further look, at the end of the response.
 	occurrences := make(map[string]int, len(req.Topics))
 	for i := range req.Topics {
@@ -59,7 +64,8 @@ func CreateTopics(v *View, req *kmsg.CreateTopicsRequest) Result {
 		view:         v,
 		version:      req.Version,
 		mayCreateAny: v.allowedOnAllTopics(access.Create),
-		limits:       v.newPartitionLimits(),
+		limits:       limits,
+		previewed:    previewed,
 	}
 	if !req.ValidateOnly {
 		creation.quota = v.newMutationQuota(req.Version >= createTopicsQuotaVersion)
@@ -160,6 +166,8 @@ type topicCreation struct {
 	quota *mutationQuota
 	// limits counts the new partitions against the operator's policies. It may be nil, which allows everything.
 	limits *partitionLimits
+	// previewed has the topics that a [CreationPreview] takes to exist, by their names in metrics. It is nil otherwise.
+	previewed map[string]string
 }
 
 // create returns the answer and the records for one topic. A refused topic has no records.
@@ -207,6 +215,9 @@ func (c *topicCreation) checkNameAndConfigs(requested *kmsg.CreateTopicsRequestT
 		}
 	}
 	if refused := c.view.checkNewTopicName(requested.Topic); refused != nil {
+		return nil, refused
+	}
+	if refused := c.checkAgainstPreviewed(requested.Topic); refused != nil {
 		return nil, refused
 	}
 
@@ -273,11 +284,15 @@ func (v *View) checkNewTopicName(name string) *Refusal {
 		if v.seesTopic(other) {
 			otherName = strconv.Quote(other)
 		}
-		return refuse(kerr.InvalidTopicException,
-			"Metrics would confuse topic %q with %s, because they treat '.' and '_' alike; choose another name.",
-			name, otherName)
+		return collision(name, otherName)
 	}
 	return nil
+}
+
+// collision refuses a name that differs from another one only in '.' and '_'. other names that topic in the sentence.
+func collision(name, other string) *Refusal {
+	return refuse(kerr.InvalidTopicException,
+		"Metrics would confuse topic %q with %s, because they treat '.' and '_' alike; choose another name.", name, other)
 }
 
 // invalidTopicName refuses a name for the reason that [image.CheckTopicName] returned.

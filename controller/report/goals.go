@@ -74,6 +74,7 @@ type Preview struct {
 	Stalling      NamedPartitions  `json:"stalling" doc:"The partitions that reject acks=all writes during their move."`
 	Uneven        string           `json:"uneven,omitempty" doc:"Why a rebalance leaves the disk usage uneven."`
 	Endless       string           `json:"endless,omitempty" doc:"Why the moves can never finish, if they go to dummy brokers that do not catch up."`
+	Refusal       string           `json:"refusal,omitempty" doc:"In a dry run: why the same request with store would be refused. Missing if it would not."`
 	Notes         []string         `json:"notes" doc:"Warnings, such as why the work will not start at once."`
 	Assignments   []PartitionOrder `json:"assignments,omitempty" doc:"The new replicas of each partition that changes."`
 	Offset        int64            `json:"offset" doc:"The metadata offset that includes the change, or on which a dry run was planned."`

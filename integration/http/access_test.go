@@ -111,6 +111,7 @@ var routes = map[string]struct {
 
 	"GET /v1/topics":           {url: "/v1/topics", own: true}, // shows only visible topics
 	"POST /v1/topics":          {url: "/v1/topics", body: `{"name":"t"}`},
+	"POST /v1/previews/topics": {url: "/v1/previews/topics", body: `{"topics":[{"name":"t"}]}`, own: true}, // refuses each topic
 	"GET /v1/topics/{name}":    {url: "/v1/topics/t"},
 	"PATCH /v1/topics/{name}":  {url: "/v1/topics/t", body: `{"numPartitions":2}`},
 	"DELETE /v1/topics/{name}": {url: "/v1/topics/t"},

@@ -32,14 +32,10 @@ func applyChange(c *Cluster, s *goals.State, change report.GoalChange) *plan.Ref
 		}
 	}
 
-	// All goals are paused together. So a new one would either not run, or resume goals that nobody has looked at.
-	adds := len(change.Add) > 0
-	pausesOrResumes := change.Pause != nil
-	if adds && change.Store && !pausesOrResumes && s.Paused(c.Image) {
-		return refuse(kerr.PolicyViolation,
-			"The balancer's goals (drains, rebalances and similar tasks) are paused. "+
-				"Review them with `yakt goals`, then run `yakt goals --resume` or undo them.")
+	if refusal := checkNotPaused(c, *s, change); refusal != nil && change.Store {
+		return refusal
 	}
+	adds := len(change.Add) > 0
 	if adds && !s.HasGoal() {
 		s.Confirmed = c.Image.Epoch()
 	}
@@ -50,7 +46,7 @@ func applyChange(c *Cluster, s *goals.State, change report.GoalChange) *plan.Ref
 	}
 
 	// A pause and a resumption also apply to the policies.
-	if pausesOrResumes {
+	if change.Pause != nil {
 		s.Confirmed = c.Image.Epoch()
 		if *change.Pause {
 			s.Confirmed = 0
@@ -87,6 +83,17 @@ func applySettings(s *goals.State, change report.GoalChange) *plan.Refusal {
 		s.AcceptStalls = true
 	}
 	return nil
+}
+
+// checkNotPaused refuses a new goal while the others are paused. All goals are paused together, so it would either not run, or
+// resume goals that nobody has looked at.
+func checkNotPaused(c *Cluster, s goals.State, change report.GoalChange) *plan.Refusal {
+	if len(change.Add) == 0 || change.Pause != nil || !s.Paused(c.Image) {
+		return nil
+	}
+	return refuse(kerr.PolicyViolation,
+		"The balancer's goals (drains, rebalances and similar tasks) are paused. "+
+			"Review them with `yakt goals`, then run `yakt goals --resume` or undo them.")
 }
 
 // checkHasEffect refuses to store settings without a goal, since they are only stored with one. A pause and a resumption

@@ -94,8 +94,12 @@ func (b *Balancer) Propose(
 	if refusal := checkPossible(&c, s, change, work, may); refusal != nil {
 		return Proposal{}, refusal
 	}
-	if refusal := checkStalls(s, change, preview.Stalling, may); refusal != nil {
-		return Proposal{}, refusal
+	// A dry run still shows the work, which the operator needs to decide on these two.
+	if refusal := cmp.Or(checkNotPaused(&c, s, change), checkStalls(s, change, preview.Stalling, may)); refusal != nil {
+		if change.Store {
+			return Proposal{}, refusal
+		}
+		preview.Refusal = refusal.Message
 	}
 	if refusal := may.checkListedMoves(preview.Assignments); refusal != nil {
 		return Proposal{}, refusal
@@ -275,8 +279,7 @@ func noteOnMinISR(c *Cluster, t *image.Topic, factor int) string {
 
 // checkStalls refuses to store a new goal that would stop the writes to some partitions, unless the operator accepts that.
 func checkStalls(s goals.State, change report.GoalChange, stalling report.NamedPartitions, may Permissions) *plan.Refusal {
-	storesNewGoal := change.Store && len(change.Add) > 0
-	if !storesNewGoal || s.AcceptStalls || len(stalling.First) == 0 {
+	if len(change.Add) == 0 || s.AcceptStalls || len(stalling.First) == 0 {
 		return nil
 	}
 

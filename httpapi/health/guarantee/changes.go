@@ -87,14 +87,21 @@ func (j *Judge) AfterNewPartitions(now Answer) Verdict {
 	return j.decide(now.Configs, placement).Verdict
 }
 
-// RisksOfNewTopic warns if a topic's own configs or its replication factor keep it out of the guarantee. In a cluster whose
-// defaults cover no topic it says nothing, because that is no consequence of this change. A caller that may not read the defaults
-// gets the warning in any case if the topic overrides one, since silence would reveal it.
+// RisksOfNewTopic warns if a topic's own configs or its replication factor keep it out of the guarantee. It says nothing if the
+// topic only lacks what the cluster's defaults lack, because that is no consequence of this change. A caller that may not read the
+// defaults gets the warning in any case if the topic overrides one, since silence would reveal it.
 func (j *Judge) RisksOfNewTopic(name string, set map[string]string, replicationFactor int32, seesDefaults bool) []risks.Risk {
 	own := Configs{MinISR: set[configs.MinISR], Unclean: set[UncleanKey]}
 	requested := j.decide(own, Placement{FewestReplicas: replicationFactor})
-	defaultsCoverNone := j.decide(Configs{}, nowhere).Status() == Outside
-	if requested.Status() != Outside || (defaultsCoverNone && (seesDefaults || own == Configs{})) {
+
+	inherited := j.decide(Configs{}, nowhere).Lacks
+	switch {
+	case !seesDefaults && own != Configs{}:
+		inherited = 0
+	case inherited != 0 && own.MinISR == "":
+		inherited |= Replicas // More replicas would not cover the topic.
+	}
+	if requested.Lacks&^inherited == 0 {
 		return nil
 	}
 	return []risks.Risk{{Code: risks.GuaranteeLost, Message: fmt.Sprintf(

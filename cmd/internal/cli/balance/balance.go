@@ -167,6 +167,9 @@ func (o *Options) run(ctx context.Context, screen io.Writer, goals ...report.Goa
 	if o.Plan != "" {
 		return o.exportPlan(result)
 	}
+	if o.DryRun && result.Refusal != "" {
+		return result, &client.Problem{Detail: result.Refusal}
+	}
 	if !o.Wait {
 		return result, nil
 	}

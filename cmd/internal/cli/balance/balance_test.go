@@ -210,6 +210,23 @@ func TestPreviewAndPlanChangeNothing(t *testing.T) {
 	}
 }
 
+func TestDryRunFailsIfTheGoalWouldBeRefused(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	dryRun := func(o *Options) { o.Yes, o.DryRun = true, true }
+	c.drain(dryRun, 103).ends(true, "Replicas to copy:  4")
+
+	c.Send("POST", "/v1/topics", `{"name":"single","numPartitions":3,"replicationFactor":1,"configs":{"min.insync.replicas":2}}`)
+	c.drain(dryRun, 103).ends(false, "Replicas to copy:  5", "add --accept-stalls")
+	c.drain(yes, 103).ends(false, "add --accept-stalls")
+	c.drain(func(o *Options) { o.DryRun, o.AcceptStalls = true, true }, 103).ends(true)
+
+	c.start(&Demote{c.options(yes), []int32{101}}).ends(true)
+	c.start(&Goals{Flags: c.Flags, Pause: true}).ends(true, "State: paused")
+	c.start(&Demote{c.options(dryRun), []int32{102}}).ends(false, "are paused")
+	c.start(&Demote{c.options(yes), []int32{102}}).ends(false, "are paused")
+}
+
 func TestDrainIsShownEverywhere(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()

@@ -13,7 +13,6 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/httpapi/api"
-	"yakt/httpapi/risks"
 	"yakt/records/text/escape"
 )
 
@@ -47,15 +46,30 @@ func (c *CancelReassignments) Run(ctx context.Context, _ io.Writer) (cli.Result,
 		return nil, err
 	}
 
+	var previewed cancellations
 	ch := change{
-		validate: func() (response, error) { return previewCancellations(ctx, cluster, selected) },
-		apply:    func() (response, error) { return response{}, cancelAll(ctx, cluster, selected) },
+		validate: func() (_ response, err error) {
+			previewed, err = sendCancellations(selected, func(body, result any) error {
+				return validateOnly(ctx, cluster, "POST", cancellationsPath, body, result)
+			})
+			return previewWith(previewed.Risks), err
+		},
+		apply: func() (response, error) {
+			done, err := sendCancellations(selected, func(body, result any) error {
+				return cluster.ChangeOnce(ctx, "POST", cancellationsPath, body, result)
+			})
+			return response{}, done.failure("cancelled", len(selected), err)
+		},
 	}
 	for _, r := range selected {
 		action := fmt.Sprintf("cancel the reassignment of %s, which keeps %s", partitionName(r.Topic, r.Partition), joinIDs(r.Original()))
 		ch.actions = append(ch.actions, action)
 	}
-	return c.carryOut(ch)
+	result, err := c.carryOut(ch)
+	if err == nil && c.DryRun {
+		err = previewed.failure("would cancel", len(selected), nil)
+	}
+	return result, err
 }
 
 // selectRunning returns the reassignments that the arguments name. Only --all may find none.
@@ -78,19 +92,6 @@ func (c *CancelReassignments) selectRunning(ctx context.Context, cluster *client
 	return selected, nil
 }
 
-// previewCancellations asks the controller for the risks of all cancellations.
-func previewCancellations(ctx context.Context, cluster *client.Client, selected []api.Reassignment) (response, error) {
-	var found []risks.Risk
-	for chunk := range slices.Chunk(selected, cancellationsPerRequest) {
-		var judgement responseFields
-		if err := validateOnly(ctx, cluster, "POST", cancellationsPath, cancellationsBody(chunk), &judgement); err != nil {
-			return response{}, err
-		}
-		found = append(found, judgement.Risks...)
-	}
-	return previewWith(found), nil
-}
-
 // cancellationsBody returns the body for cancellationsPath.
 func cancellationsBody(selected []api.Reassignment) (body api.CancellationsRequest) {
 	for _, r := range selected {
@@ -99,25 +100,37 @@ func cancellationsBody(selected []api.Reassignment) (body api.CancellationsReque
 	return body
 }
 
-// cancelAll cancels some reassignments, and goes on after the refusal of a partition.
-func cancelAll(ctx context.Context, cluster *client.Client, selected []api.Reassignment) error {
-	var failures []error
-	cancelled := 0
+// cancellations sums up the responses to all requests of the command.
+type cancellations api.CancelledReassignments
+
+// sendCancellations passes the reassignments to send, in as few requests as possible. It goes on after the refusal of a
+// partition. After an error, the result covers the requests before it.
+func sendCancellations(selected []api.Reassignment, send func(body, result any) error) (all cancellations, _ error) {
 	for chunk := range slices.Chunk(selected, cancellationsPerRequest) {
 		var result api.CancelledReassignments
-		err := cluster.ChangeOnce(ctx, "POST", cancellationsPath, cancellationsBody(chunk), &result)
-		cancelled += result.Cancelled
-		for _, reason := range result.Failures {
-			failures = append(failures, errors.New(escape.Text(reason)))
+		if err := send(cancellationsBody(chunk), &result); err != nil {
+			return all, err
 		}
-		if err != nil {
-			failures = append(failures, err)
-			break
-		}
+		all.Cancelled += result.Cancelled
+		all.Failed += result.Failed
+		all.Failures = append(all.Failures, result.Failures...)
+		all.Risks = append(all.Risks, result.Risks...)
 	}
-	if len(failures) > 0 {
-		return fmt.Errorf("cancelled %d of %s; see `yakt reassign list`\n%w",
-			cancelled, cli.Amount(len(selected), "reassignment"), errors.Join(failures...))
+	return all, nil
+}
+
+// failure returns the error of the command if a partition was refused, or a request has failed with requestErr.
+func (c cancellations) failure(verb string, total int, requestErr error) error {
+	if c.Failed == 0 && requestErr == nil {
+		return nil
 	}
-	return nil
+	var reasons []error
+	for _, reason := range c.Failures {
+		reasons = append(reasons, errors.New(escape.Text(reason)))
+	}
+	if unlisted := c.Failed - len(c.Failures); unlisted > 0 {
+		reasons = append(reasons, fmt.Errorf("and %d more are refused", unlisted))
+	}
+	return fmt.Errorf("%s %d of %s; see `yakt reassign list`\n%w",
+		verb, c.Cancelled, cli.Amount(total, "reassignment"), errors.Join(append(reasons, requestErr)...))
 }

@@ -63,15 +63,22 @@ func (c *StartReassignments) Run(ctx context.Context, screen io.Writer) (cli.Res
 		return nil, errors.New("the controller has sent no complete rollback plan; retry, or leave out --rollback-file")
 	}
 
-	ch := change{validate: func() (response, error) { return previewWith(preview.Risks), nil }}
+	withRollbackFile := func(step func(rollbackFile) error) error {
+		if c.RollbackFile == nil {
+			return nil
+		}
+		if err := step(newRollbackFile(*c.RollbackFile, preview.Rollback)); err != nil {
+			return fmt.Errorf("nothing has changed, because --rollback-file cannot be written: %w", err)
+		}
+		return nil
+	}
+	ch := change{validate: func() (response, error) { return previewWith(preview.Risks), withRollbackFile(rollbackFile.check) }}
 	for _, move := range moves {
 		ch.actions = append(ch.actions, move.action())
 	}
 	ch.apply = func() (response, error) {
-		if c.RollbackFile != nil {
-			if err := saveRollback(*c.RollbackFile, preview.Rollback); err != nil {
-				return response{}, fmt.Errorf("nothing has changed, because --rollback-file cannot be written: %w", err)
-			}
+		if err := withRollbackFile(rollbackFile.save); err != nil {
+			return response{}, err
 		}
 		// If a replication factor rises meanwhile, this keeps the plan from lowering it unseen.
 		changesFactor := slices.ContainsFunc(moves, plannedMove.changesFactor)

@@ -27,8 +27,8 @@ import (
 // pageSize is the largest page that the HTTP API returns.
 const pageSize = 1000
 
-// forbidden is the HTTP status of a missing permission.
-const forbidden = 403
+// These are the HTTP statuses of a refusal, and of a missing permission.
+const badRequest, forbidden = 400, 403
 
 // anyValues converts a map for a field of a request that accepts values of several types.
 func anyValues[V any](values map[string]V) map[string]any {

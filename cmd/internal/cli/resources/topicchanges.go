@@ -4,6 +4,7 @@ package resources
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -40,10 +41,19 @@ func (c *CreateTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 		return nil, err
 	}
 
+	create := func(name string) (object[api.CreatedTopic], []risks.Risk, error) {
+		return c.create(ctx, cluster, c.request(name, configs))
+	}
+	if c.DryRun && len(c.Topics) > 1 {
+		if create, err = c.previewTogether(ctx, cluster, configs); err != nil {
+			return nil, err
+		}
+	}
+
 	result := createdTopics{Topics: []object[api.CreatedTopic]{}, dryRun: c.DryRun, configs: configs}
 	var found []risks.Risk
 	err = changeEach(c.Topics, func(name string) error {
-		created, itsRisks, err := c.create(ctx, cluster, c.request(name, configs))
+		created, itsRisks, err := create(name)
 
 		problem, isRefusal := errors.AsType[*client.Problem](err)
 		switch {
@@ -80,6 +90,35 @@ func (c *CreateTopics) create(
 	}
 	err := cluster.ChangeOnce(ctx, "POST", topicsPath, request, &created)
 	return created, preview.fields.Risks, err
+}
+
+// A createFunc creates the next topic of the command, or says how that would end.
+type createFunc func(name string) (object[api.CreatedTopic], []risks.Risk, error)
+
+// previewTogether has the controller check all topics in one request, because each depends on those before it.
+func (c *CreateTopics) previewTogether(ctx context.Context, cluster *client.Client, configs map[string]string) (createFunc, error) {
+	var body api.PreviewTopicsRequest
+	for _, name := range c.Topics {
+		body.Topics = append(body.Topics, c.request(name, configs))
+	}
+	var previews api.TopicPreviews
+	if err := cluster.Change(ctx, "POST", "/v1/previews/topics", body, &previews); err != nil {
+		return nil, err
+	}
+	if len(previews.Topics) != len(c.Topics) {
+		return nil, fmt.Errorf("the controller has checked %d of %d topics", len(previews.Topics), len(c.Topics))
+	}
+
+	return func(string) (created object[api.CreatedTopic], _ []risks.Risk, err error) {
+		next := previews.Topics[0]
+		previews.Topics = previews.Topics[1:]
+		if next.Created == nil {
+			return created, nil, &client.Problem{Status: badRequest, Name: next.Error, Detail: next.Detail}
+		}
+		created.fields = *next.Created
+		created.original, err = json.Marshal(next.Created)
+		return created, next.Created.Risks, err
+	}, nil
 }
 
 // createdTopics is the result of CreateTopics.
@@ -145,6 +184,7 @@ func (c *DeleteTopics) Run(ctx context.Context, screen io.Writer) (cli.Result, e
 	if err != nil {
 		return nil, err
 	}
+	c.Topics = distinct(c.Topics) // A second deletion would fail, or hit a topic that a client has just created again.
 	if c.DryRun || !c.Yes {
 		return c.preview(ctx, cluster)
 	}

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -151,14 +152,21 @@ func (c *PasswordChange) credentialsToSet(stored iterationsByMechanism) (iterati
 	return c.selected(wanted), nil
 }
 
-// setPassword returns a change that sets credentials. It asks for the password only if it is applied.
+// setPassword returns a change that sets credentials. It reads the terminal or standard input only if it is applied.
 func (c *PasswordChange) setPassword(ctx context.Context, cluster *client.Client, path string, wanted iterationsByMechanism) change {
 	withPassword := func(password string) (change, error) {
 		body, err := wanted.salted(password)
 		return requestChange(ctx, cluster, "PUT", path, body), err
 	}
+	readOnce := sync.OnceValues(func() (string, error) { return readPassword(ctx, c.PasswordFile) }) // The file may be a pipe.
 	return change{
 		validate: func() (response, error) {
+			if c.PasswordFile != standardInput {
+				if _, err := readOnce(); err != nil {
+					return response{}, err
+				}
+			}
+
 			// The controller gets only a hash, so any password is as valid as the real one.
 			request, err := withPassword(rand.Text())
 			if err != nil {
@@ -167,7 +175,7 @@ func (c *PasswordChange) setPassword(ctx context.Context, cluster *client.Client
 			return request.validate()
 		},
 		apply: func() (response, error) {
-			password, err := readPassword(ctx, c.PasswordFile)
+			password, err := readOnce()
 			if err != nil {
 				return response{}, err
 			}

@@ -42,7 +42,7 @@ var ErrNoRoute = errors.New("this command needs the HTTP API of a YAKt controlle
 
 // A Problem is a node's refusal of an HTTP request.
 type Problem struct {
-	// Addr is the address of the node.
+	// Addr is the address of the node. It is empty for the refusal of one entry in a response.
 	Addr string `json:"-"`
 	// Status is the HTTP status of the response.
 	Status int `json:"-"`
@@ -53,7 +53,12 @@ type Problem struct {
 }
 
 // Error escapes the node's text, so that it cannot act on the user's terminal.
-func (p *Problem) Error() string { return p.Addr + ": " + escape.Text(p.Detail) }
+func (p *Problem) Error() string {
+	if p.Addr == "" {
+		return escape.Text(p.Detail)
+	}
+	return p.Addr + ": " + escape.Text(p.Detail)
+}
 
 // Status returns the HTTP status of the first Problem in an error, or 0 if there is none.
 func Status(err error) int {
