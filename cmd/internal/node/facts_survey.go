@@ -80,13 +80,6 @@ func (n *Node) surveyOf(ctx context.Context, isNeeded func(client.Member) bool, 
 	if quorum := found.Quorum; quorum != nil {
 		facts.LeaderEnd = records.SnapshotID{EndOffset: quorum.End, Epoch: quorum.Epoch}
 		facts.Stale = !n.catchUp(ctx, quorum.End)
-
-		// A leader of an earlier release reports no facts at all, or none about the brokers although it is active.
-		leaderFacts := found.Replies[quorum.Leader].Member.Node
-		earlierRelease := leaderFacts == nil || (leaderFacts.Active && leaderFacts.Brokers == nil)
-		if earlierRelease {
-			facts.Fetches = found.Fetches()
-		}
 	}
 
 	// New connections can fail while the old ones carry every change. So if the survey has missed the leader or a
@@ -160,7 +153,7 @@ func (n *Node) fillReply(ctx context.Context, reply *survey.Reply) error {
 	if view.Refusal != nil {
 		return view.Refusal
 	}
-	return errors.New("it runs an older YAKt")
+	return errors.New("its response has no facts")
 }
 
 // explainSilence records why a member has given no facts. err is the error of the request.

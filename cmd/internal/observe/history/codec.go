@@ -10,7 +10,7 @@ package history
 //	partitions  their states before and after
 //
 // The origin and the effect each begin with a flag that they repeat those of the row before. Then only the topic
-// follows. A fullFrame, which earlier releases use, has no such flags and lacks a few fields.
+// follows. A fullFrame, which the first releases have stored, has no such flags and lacks a few fields.
 //
 // Numbers are signed varints. A text is its length and its bytes, or -1 to repeat the previous row's text. In a rowsFrame,
 // a partition stores only the lists that have changed.
@@ -31,7 +31,7 @@ type codec struct {
 	data []byte
 	// reading says that the codec reads. Otherwise it writes.
 	reading bool
-	// full says that the format is that of a fullFrame.
+	// full says that the codec reads a fullFrame. Nothing writes that format.
 	full bool
 	// failed says that the data that is being read is damaged. What has been read then means nothing.
 	failed bool
@@ -83,7 +83,7 @@ func (c *codec) row(r *row) {
 	items(c, &r.Partitions, c.partition)
 
 	// A fullFrame lacks the counts of the ISRs that shrank and grew, but its partitions show them.
-	if c.full && c.reading {
+	if c.full {
 		for i := range r.Partitions {
 			r.countISR(&r.Partitions[i])
 		}

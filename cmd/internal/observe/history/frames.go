@@ -75,7 +75,7 @@ type frameKind byte
 const (
 	// rowsFrame has rows, each of which stores only how it differs from the one before it.
 	rowsFrame frameKind = 'R'
-	// fullFrame has rows that repeat what has not changed. Earlier releases write and read only these.
+	// fullFrame has rows that repeat what has not changed. The first releases have stored only these.
 	fullFrame frameKind = 'E'
 	// filterFrame follows the rows of a finished segment, and has a Bloom filter of what they mention.
 	filterFrame frameKind = 'F'

@@ -259,7 +259,7 @@ func FuzzRows(f *testing.F) {
 		Partitions: []events.Partition{{After: events.PartitionState{ISR: []int32{1}}}},
 	}}})
 	f.Add(byte(seed.kind), seed.payload)
-	f.Add(byte(fullFrame), inFull(seed).payload)
+	f.Add(byte(fullFrame), releasedFrames(f)[0][0].payload)
 	f.Fuzz(func(t *testing.T, kind byte, data []byte) {
 		rows, _ := decodeRows(frame{kind: frameKind(kind), payload: data})
 		again, rest := encode(span{}, rows)

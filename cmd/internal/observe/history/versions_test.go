@@ -59,7 +59,7 @@ func greeted(c net.Conn) bool {
 func (l *fakeLog) answer(c net.Conn) { l.Answer(l.t.Context(), c, raftlog.Sender{}) }
 
 // releasedFrames returns the frames with rows of each file.
-func releasedFrames(t *testing.T) (all [][]frame) {
+func releasedFrames(t testing.TB) (all [][]frame) {
 	paths, _ := filepath.Glob(released + "/history/*.events")
 	for _, path := range paths {
 		all = append(all, checksumOf(new(fakeLog).ClusterID()).rowFrames(must(os.ReadFile(path))))
@@ -130,30 +130,24 @@ func TestGapIsFilledFromTheRelease(t *testing.T) {
 	})
 }
 
-// inFull returns a frame of a segment as a fullFrame.
-func inFull(f frame) frame {
-	rows := f.validRows()
-	c := codec{full: true}
-	for i := range rows {
-		c.row(&rows[i])
-	}
-
-	f.kind = fullFrame
-	f.payload = c.data
-	f.thinned = false
-	return f
-}
-
 // The previous release sends each frame twice, and only the second copy has all fields.
 func TestAnswerWithOneCopyOrTwoGivesTheStoredFrames(t *testing.T) {
 	sum := checksumOf("cluster")
-	first, _ := encode(span{from: 1, to: 2}, []row{{Event: events.Event{Offset: 1, Time: timeOf(5), ForwardedBy: "User:broker"}}})
-	second, _ := encode(span{from: 2, to: 3}, []row{{Event: events.Event{Offset: 2, Time: timeOf(6), Topic: "orders"}}})
-	stored := sum.appendFrames(nil, []frame{first, second})
+	inFull := releasedFrames(t)[0]
+	var frames []frame
+	for _, f := range inFull {
+		rows := f.validRows()
+		for i := range rows {
+			rows[i].ForwardedBy = "User:broker" // A fullFrame lacks this field.
+		}
+		again, _ := encode(f.span, rows)
+		frames = append(frames, again)
+	}
+	stored := sum.appendFrames(nil, frames)
 
 	for name, answer := range map[string][]byte{
-		"one copy":   encodeAnswer(sum, []frame{first, second}),
-		"two copies": sum.appendFrames(nil, []frame{inFull(first), inFull(second), first, second}),
+		"one copy":   encodeAnswer(sum, frames),
+		"two copies": sum.appendFrames(nil, slices.Concat(inFull, frames)),
 	} {
 		if seg := segmentOfAnswer(sum, answer); seg == nil || !bytes.Equal(seg.data, stored) {
 			t.Errorf("%s: got %+v, want the data %v", name, seg, stored)
