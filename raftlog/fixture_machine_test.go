@@ -110,7 +110,7 @@ func (m *machine) Checkpoint() (records.SnapshotID, func(io.Writer, func()) erro
 		if beforeWrite != nil {
 			beforeWrite(yield)
 		}
-		w := records.NewCheckpointWriter(to, id, 1, 2, nil, voters)
+		w := (&records.SnapshotHeader{LastContainedLogTimestamp: 1}).NewWriter(to, id, 2, nil, voters)
 		for _, name := range slices.Sorted(maps.Keys(state)) {
 			if err := w.Append([]records.Record{config(name, state[name])}, records.LatestMetadataVersion); err != nil {
 				return err

@@ -86,17 +86,8 @@ type CheckpointWriter struct {
 // errClosed is the error for the use of a writer after Close.
 var errClosed = errors.New("the checkpoint is closed")
 
-// NewCheckpointWriter returns a writer and writes the header. The checkpoint's batches get the
-// timestamp nowMs. lastContainedTimestamp is the timestamp of the last log batch in the checkpoint.
+// NewWriter returns a writer of a checkpoint, and writes this header. The checkpoint's batches get the timestamp nowMs.
 // kraft and voters are nil if the log has none.
-func NewCheckpointWriter(
-	w io.Writer, id SnapshotID, lastContainedTimestamp, nowMs int64, kraft *KRaftVersion, voters *KRaftVoters,
-) *CheckpointWriter {
-	header := SnapshotHeader{LastContainedLogTimestamp: lastContainedTimestamp}
-	return header.NewWriter(w, id, nowMs, kraft, voters)
-}
-
-// NewWriter is NewCheckpointWriter for a checkpoint with this header.
 func (r *SnapshotHeader) NewWriter(
 	w io.Writer, id SnapshotID, nowMs int64, kraft *KRaftVersion, voters *KRaftVoters,
 ) *CheckpointWriter {

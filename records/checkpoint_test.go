@@ -62,7 +62,7 @@ func TestApacheSnapshotFilesAreReadAndRewritten(t *testing.T) {
 		}
 		var again bytes.Buffer
 		last, now := cr.Header.LastContainedLogTimestamp, v.Content[0].BaseTimestamp
-		w := NewCheckpointWriter(&again, id, last, now, cr.KRaft, cr.Voters)
+		w := (&SnapshotHeader{LastContainedLogTimestamp: last}).NewWriter(&again, id, now, cr.KRaft, cr.Voters)
 		for {
 			rs, err := cr.Next()
 			if err == io.EOF {
@@ -115,7 +115,7 @@ func someCheckpoint(t testing.TB, n, size int) []byte {
 		Endpoints:   []VoterEndpoint{{Name: "CONTROLLER", Host: "localhost", Port: 9093}},
 		MaxKRaft:    1,
 	}}}
-	w := NewCheckpointWriter(&file, SnapshotID{EndOffset: 500, Epoch: 3}, 1000, 2000, &KRaftVersion{Version: 1}, voters)
+	w := (&SnapshotHeader{LastContainedLogTimestamp: 1000}).NewWriter(&file, SnapshotID{EndOffset: 500, Epoch: 3}, 2000, &KRaftVersion{Version: 1}, voters)
 	value := strings.Repeat("x", size)
 	for i := range n {
 		r := &Config{ResourceType: 2, ResourceName: fmt.Sprint(i), Name: "k", Value: &value}
@@ -244,21 +244,21 @@ func TestCheckpointWriterReportsTheFirstFailure(t *testing.T) {
 	size := len(someCheckpoint(t, 3, 0))
 	for room := range size {
 		out := failingWriter(room)
-		w := NewCheckpointWriter(&out, SnapshotID{}, 0, 0, nil, nil)
+		w := new(SnapshotHeader).NewWriter(&out, SnapshotID{}, 0, nil, nil)
 		_ = w.Append([]Record{&NoOp{}, &NoOp{}}, LatestMetadataVersion)
 		err := w.Close()
 		if room < 200 && (err == nil || !strings.Contains(err.Error(), "disk full")) {
 			t.Fatalf("disk of %d bytes: %v", room, err)
 		}
 	}
-	w := NewCheckpointWriter(io.Discard, SnapshotID{}, 0, 0, nil, nil)
+	w := new(SnapshotHeader).NewWriter(io.Discard, SnapshotID{}, 0, nil, nil)
 	if err := w.Append([]Record{&Partition{Directories: make([]UUID, 1)}}, MinMetadataVersion); err == nil {
 		t.Error("accepted directories at a level without them")
 	}
 	if err := w.Close(); err == nil {
 		t.Error("Close returns no error after a failed Append")
 	}
-	w = NewCheckpointWriter(io.Discard, SnapshotID{}, 0, 0, nil, nil)
+	w = new(SnapshotHeader).NewWriter(io.Discard, SnapshotID{}, 0, nil, nil)
 	if err := w.Close(); err != nil {
 		t.Error(err)
 	}

@@ -12,21 +12,20 @@ package records
 //	c.tagUUIDs(tagNumber(0), sinceVersion(3), "logDirs", &r.LogDirs)
 //	c.unknownTags(&r.Unknown)
 //
-// One call of fields is a "walk", and the codec's mode says what the walk does with each field. Reading, writing,
-// printing and parsing all use the same list of fields, so they cannot disagree.
+// One call of fields is a "walk", and the codec's mode says what the walk does with each field. Reading, writing
+// and printing all use the same list of fields, so they cannot disagree.
 //
 // A tagged field can be declared between untagged ones. Therefore the tagged section takes a walk of its own, in
 // which untagged fields do nothing, and a tagged field acts only if the codec is at its tag. Tags may be declared
 // in any order. So that walk repeats until no tag is left, which is once if they ascend.
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/bits"
 	"sync"
 )
 
-// A codec reads, writes, prints or parses a struct by walking its list of fields. It serves one goroutine at a time.
+// A codec reads, writes or prints a struct by walking its list of fields. It serves one goroutine at a time.
 type codec struct {
 	// mode says what the current walk does with each field.
 	mode mode
@@ -46,9 +45,6 @@ type codec struct {
 
 	// hasMember says that the JSON object being printed has a member already, so the next one needs a comma.
 	hasMember bool
-
-	// members has the members of the JSON object being parsed that no field has taken yet.
-	members map[string]json.RawMessage
 
 	// pendingTags has bit n set if the field with tag n still has to be written. A tagged field that equals its
 	// default is not written. In the mode listingTags, it collects all tags of the schema instead.
@@ -83,8 +79,6 @@ const (
 	listingTags
 	// printing appends all fields as JSON.
 	printing
-	// parsing reads all fields from JSON.
-	parsing
 )
 
 // A tagNumber identifies a tagged field within its struct.
@@ -190,10 +184,6 @@ func (c *codec) beginTagged(tag tagNumber, since sinceVersion, name string, hasV
 		c.pendingTags |= 1 << tag
 	case printing:
 		return hasValue && c.checkFieldVersion(since, name, true)
-	case parsing:
-		// A member that this version does not have stays in c.members, and parse fails on it.
-		_, present := c.members[name]
-		return present && c.version >= int16(since)
 	}
 	return false
 }

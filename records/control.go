@@ -251,7 +251,7 @@ func (c *codec) voterIDs(name string, field *[]int32) {
 	structs(c, name, &refs)
 
 	// Only these modes change the record. In the others, further goroutines may be reading it.
-	if c.mode == reading || c.mode == parsing {
+	if c.mode == reading {
 		*field = nil
 		for _, ref := range refs {
 			*field = append(*field, ref.id)

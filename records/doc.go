@@ -5,7 +5,7 @@
 //	values.go, lists.go          the kinds of fields
 //	varint.go, utf8.go           integers of variable length; invalid UTF-8 as Java reads it
 //	uuid.go, replicakey.go       Kafka's ids; the identity of a voter
-//	json.go, parse.go            records to and from JSON, in the format of Apache's tools
+//	json.go                      records as JSON, in the format of Apache's tools
 //	version.go                   the record versions of each metadata.version
 //	batch.go, builder.go         read, check and build v2 record batches
 //	envelope.go                  the envelope of each record in a batch

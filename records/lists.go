@@ -63,8 +63,6 @@ func (c *codec) int32List(name string, field *[]int32, nullable bool) {
 		printList(c, name, *field, nullable, func(v *int32) {
 			c.output = strconv.AppendInt(c.output, int64(*v), 10)
 		})
-	case parsing:
-		*field = parseList(c, name, nullable, parseInt[int32])
 	}
 }
 
@@ -133,8 +131,6 @@ func (c *codec) uuidList(name string, field *[]UUID, nullable bool) {
 		printList(c, name, *field, nullable, func(id *UUID) {
 			c.output = appendJSONUUID(c.output, *id)
 		})
-	case parsing:
-		*field = parseList(c, name, nullable, (*codec).parseUUID)
 	}
 }
 
@@ -152,8 +148,6 @@ func (c *codec) strings(name string, field *[]string) {
 		printList(c, name, *field, nullForbidden, func(s *string) {
 			c.output = appendJSONString(c.output, *s)
 		})
-	case parsing:
-		*field = parseList(c, name, nullForbidden, (*codec).parseString)
 	}
 }
 
@@ -182,12 +176,6 @@ func structs[T any, Pointer structPointer[T]](c *codec, name string, field *[]T)
 		printList(c, name, *field, nullForbidden, func(element *T) {
 			c.print(Pointer(element))
 		})
-	case parsing:
-		*field = parseList(c, name, nullForbidden, func(c *codec, name string, text []byte) T {
-			var element T
-			c.parse(name, text, Pointer(&element))
-			return element
-		})
 	}
 }
 
@@ -201,8 +189,6 @@ func (c *codec) nestedStruct(name string, s fieldLister) {
 	case printing:
 		c.printName(name)
 		c.print(s)
-	case parsing:
-		c.parse(name, c.takeMember(name), s)
 	}
 }
 

@@ -116,14 +116,6 @@ func (k Key) String() string {
 	return recordTypes[k].name
 }
 
-// newRecord returns an empty record of the type. An empty PartitionChange changes nothing.
-func newRecord(k Key) (Record, bool) {
-	if !k.known() {
-		return nil, false
-	}
-	return recordTypes[k].new(), true
-}
-
 // HighestVersion returns the highest version of the type in Kafka 4.4.0, or -1 for an unknown key.
 func HighestVersion(k Key) int16 {
 	if !k.known() {

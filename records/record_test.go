@@ -153,17 +153,17 @@ func TestKeysAndNames(t *testing.T) {
 		t.Errorf("%d types", len(allKeys()))
 	}
 	for _, k := range allKeys() {
-		r, ok := newRecord(k)
-		if !ok || r.APIKey() != k || !strings.HasSuffix(k.String(), "Record") {
+		r := recordTypes[k].new()
+		if r.APIKey() != k || !strings.HasSuffix(k.String(), "Record") {
 			t.Errorf("%v: %v", k, r)
 		}
 	}
 	for _, k := range []Key{6, 13, 16, 30, 65535} {
-		if r, ok := newRecord(k); ok || r != nil || HighestVersion(k) != -1 {
-			t.Errorf("%d: %v", k, r)
+		if k.known() || HighestVersion(k) != -1 {
+			t.Errorf("%d is known", k)
 		}
 	}
-	if r, _ := newRecord(KeyPartitionChange); !reflect.DeepEqual(r, NewPartitionChange(ZeroUUID, 0)) {
+	if r := recordTypes[KeyPartitionChange].new(); !reflect.DeepEqual(r, NewPartitionChange(ZeroUUID, 0)) {
 		t.Errorf("%+v", r)
 	}
 }
@@ -217,14 +217,6 @@ func TestRandomUUIDsAreUsable(t *testing.T) {
 		// Reserved ids have 0 in these bits, so the version also excludes them.
 		if u.String()[0] == '-' || u[6]>>4 != 4 || u[8]>>6 != 2 {
 			t.Fatal(u)
-		}
-	}
-}
-
-func TestFirstHundredUUIDsAreReserved(t *testing.T) {
-	for u, want := range map[UUID]bool{{}: true, {15: 99}: true, {15: 100}: false, {8: 0x80}: false, {0: 1}: false} {
-		if u.reserved() != want {
-			t.Errorf("%v: want %v", u, want)
 		}
 	}
 }

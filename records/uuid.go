@@ -36,8 +36,6 @@ const (
 	uuidTextLength = 22
 	// uuidPadding is what base64 with padding adds to that text.
 	uuidPadding = "=="
-	// reservedIDs is the number of ids, from zero on, that Kafka keeps for directories with a special meaning.
-	reservedIDs = 100
 	// base64Dash is the value of the six bits that URL-safe base64 writes as '-'.
 	base64Dash = 62
 )
@@ -100,13 +98,6 @@ func RandomUUID(r io.Reader) UUID {
 			return id
 		}
 	}
-}
-
-// reserved reports whether the id is one of the first hundred, which Kafka keeps for directories
-// with a special meaning.
-func (u UUID) reserved() bool {
-	high, low := u.halves()
-	return high == 0 && uint64(low) < reservedIDs
 }
 
 // Compare returns -1, 0 or 1 by Kafka's order of ids: as two signed numbers of 64 bits.

@@ -50,8 +50,6 @@ func (c *codec) bool(name string, field *bool) {
 	case printing:
 		c.printName(name)
 		c.output = strconv.AppendBool(c.output, *field)
-	case parsing:
-		*field = c.parseBool(name, c.takeMember(name))
 	}
 }
 
@@ -72,8 +70,6 @@ func (c *codec) int8(name string, field *int8) {
 		}
 	case printing:
 		c.printInt(name, int64(*field))
-	case parsing:
-		*field = parseInt[int8](c, name, c.takeMember(name))
 	}
 }
 
@@ -82,7 +78,7 @@ func (c *codec) tagInt8(tag tagNumber, since sinceVersion, name string, field *i
 	if c.skipsTagged(tag, *field != defaultValue) {
 		return
 	}
-	if c.mode == reading || c.mode == parsing {
+	if c.mode == reading {
 		*field = defaultValue
 	}
 	if c.beginTagged(tag, since, name, *field != defaultValue, int8Size) {
@@ -101,8 +97,6 @@ func (c *codec) int16(name string, field *int16) {
 		}
 	case printing:
 		c.printInt(name, int64(*field))
-	case parsing:
-		*field = parseInt[int16](c, name, c.takeMember(name))
 	}
 }
 
@@ -116,8 +110,6 @@ func (c *codec) uint16(name string, field *uint16) {
 		}
 	case printing:
 		c.printInt(name, int64(*field))
-	case parsing:
-		*field = parseInt[uint16](c, name, c.takeMember(name))
 	}
 }
 
@@ -131,8 +123,6 @@ func (c *codec) int32(name string, field *int32) {
 		}
 	case printing:
 		c.printInt(name, int64(*field))
-	case parsing:
-		*field = parseInt[int32](c, name, c.takeMember(name))
 	}
 }
 
@@ -141,7 +131,7 @@ func (c *codec) tagInt32(tag tagNumber, since sinceVersion, name string, field *
 	if c.skipsTagged(tag, *field != defaultValue) {
 		return
 	}
-	if c.mode == reading || c.mode == parsing {
+	if c.mode == reading {
 		*field = defaultValue
 	}
 	if c.beginTagged(tag, since, name, *field != defaultValue, int32Size) {
@@ -160,8 +150,6 @@ func (c *codec) int64(name string, field *int64) {
 		}
 	case printing:
 		c.printInt(name, *field)
-	case parsing:
-		*field = parseInt[int64](c, name, c.takeMember(name))
 	}
 }
 
@@ -177,8 +165,6 @@ func (c *codec) float64(name string, field *float64) {
 	case printing:
 		c.printName(name)
 		c.output = appendDouble(c.output, *field)
-	case parsing:
-		*field = c.parseDouble(name, c.takeMember(name))
 	}
 }
 
@@ -191,8 +177,6 @@ func (c *codec) uuid(name string, field *UUID) {
 	case printing:
 		c.printName(name)
 		c.output = appendJSONUUID(c.output, *field)
-	case parsing:
-		*field = c.parseUUID(name, c.takeMember(name))
 	}
 }
 
@@ -206,8 +190,6 @@ func (c *codec) string(name string, field *string) {
 	case printing:
 		c.printName(name)
 		c.output = appendJSONString(c.output, *field)
-	case parsing:
-		*field = c.parseString(name, c.takeMember(name))
 	}
 }
 
@@ -233,11 +215,6 @@ func (c *codec) stringOrNull(name string, field **string) {
 			c.output = append(c.output, "null"...)
 		} else {
 			c.output = appendJSONString(c.output, **field)
-		}
-	case parsing:
-		text := c.takeMember(name)
-		if !isNull(text) {
-			*field = new(c.parseString(name, text))
 		}
 	}
 }
@@ -315,8 +292,6 @@ func (c *codec) bytes(name string, field *[]byte) {
 		c.output = append(c.output, '"')
 		c.output = base64.StdEncoding.AppendEncode(c.output, *field)
 		c.output = append(c.output, '"')
-	case parsing:
-		*field = c.parseBytes(name, c.takeMember(name))
 	}
 }
 

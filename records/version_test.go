@@ -74,7 +74,7 @@ func TestRecordVersionsDependOnTheLevel(t *testing.T) {
 			broker = 4
 		}
 		for _, k := range allKeys() {
-			r, _ := newRecord(k)
+			r := recordTypes[k].new()
 			want := int16(0)
 			switch k {
 			case KeyRegisterBroker:

@@ -241,7 +241,7 @@ func TestBadCheckpointIsRefused(t *testing.T) {
 		t.Error("accepted an incomplete checkpoint")
 	}
 	bad := new(bytes.Buffer)
-	w := records.NewCheckpointWriter(bad, at, 0, 0, nil, nil)
+	w := new(records.SnapshotHeader).NewWriter(bad, at, 0, nil, nil)
 	_ = w.Append([]records.Record{&records.RemoveTopic{TopicID: id(1)}}, 30)
 	if err := w.Close(); err != nil {
 		t.Fatal(err)

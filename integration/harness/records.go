@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"strings"
 
 	"yakt/records"
 )
@@ -12,12 +13,11 @@ import (
 // ParseRecord returns the record that HTTP or `yakt dump` has printed as JSON. The type is Apache's
 // name, such as TopicRecord. ParseRecord fails unless the record prints as the same JSON again.
 func ParseRecord(typeName string, version int16, data []byte) (records.Record, error) {
-	key, ok := parseKey(typeName)
-	if !ok {
+	r := emptyRecord(typeName)
+	if r == nil {
 		return nil, fmt.Errorf("there is no record type %s", typeName)
 	}
-	r, err := records.UnmarshalJSON(key, version, data)
-	if err != nil {
+	if err := json.Unmarshal([]byte(toGoNames.Replace(string(data))), r); err != nil {
 		return nil, err
 	}
 	printed, err := records.AppendJSON(nil, r, version)
@@ -30,16 +30,31 @@ func ParseRecord(typeName string, version int16, data []byte) (records.Record, e
 	return r, nil
 }
 
-// parseKey returns the key of a record type by Apache's name.
-func parseKey(name string) (records.Key, bool) {
-	const keyLimit = 128 // A key takes one byte of a varint.
-	for key := range records.Key(keyLimit) {
-		isKnown := records.HighestVersion(key) >= 0
-		if isKnown && key.String() == name {
-			return key, true
+// toGoNames renames the members whose fields differ from Apache's names by more than case.
+var toGoNames = strings.NewReplacer(
+	`"entityName":`, `"name":`, `"entityType":`, `"type":`, `"featureLevel":`, `"level":`,
+	`"minSupportedVersion":`, `"min":`, `"maxSupportedVersion":`, `"max":`, `"zkMigrationState":`, `"state":`,
+)
+
+// emptyRecord returns a new record of the type with Apache's name, or nil.
+func emptyRecord(typeName string) records.Record {
+	for _, r := range []records.Record{
+		records.NewPartitionChange(records.ZeroUUID, 0),
+		new(records.RegisterBroker), new(records.UnregisterBroker), new(records.Topic),
+		new(records.Partition), new(records.Config), new(records.FenceBroker),
+		new(records.UnfenceBroker), new(records.RemoveTopic), new(records.DelegationToken),
+		new(records.UserScramCredential), new(records.FeatureLevel), new(records.ClientQuota),
+		new(records.ProducerIDs), new(records.BrokerRegistrationChange), new(records.AccessControlEntry),
+		new(records.RemoveAccessControlEntry), new(records.NoOp), new(records.ZkMigrationState),
+		new(records.RemoveUserScramCredential), new(records.BeginTransaction), new(records.EndTransaction),
+		new(records.AbortTransaction), new(records.RemoveDelegationToken), new(records.RegisterController),
+		new(records.ClearELR), new(records.UnregisterController),
+	} {
+		if r.APIKey().String() == typeName {
+			return r
 		}
 	}
-	return 0, false
+	return nil
 }
 
 // sameJSON compares JSON values. Numbers are equal only if their text is.

@@ -30,7 +30,7 @@ func checkpointAt(t *testing.T, offset int64, epoch int32) *bytes.Reader {
 	t.Helper()
 	var file bytes.Buffer
 	id := records.SnapshotID{EndOffset: offset, Epoch: epoch}
-	if err := records.NewCheckpointWriter(&file, id, 1, 1, nil, nil).Close(); err != nil {
+	if err := (&records.SnapshotHeader{LastContainedLogTimestamp: 1}).NewWriter(&file, id, 1, nil, nil).Close(); err != nil {
 		t.Fatal(err)
 	}
 	return bytes.NewReader(file.Bytes())
