@@ -17,6 +17,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"yakt/httpapi/internal/rest"
 )
 
 // checkBrowserHost passes on the requests of browsers only if their Host is an IP address, localhost,
@@ -24,9 +26,9 @@ import (
 func (s *Server) checkBrowserHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if fromBrowser(r) && !s.isOwnHost(r.Host) {
-			writeProblem(w, newProblem(http.StatusForbidden,
+			rest.WriteProblem(w, rest.NewProblem(http.StatusForbidden,
 				"A browser sent this request to %s, which is not an advertised name of a controller. "+
-					"Use an IP address or a host from advertised.listeners, or add the name to yakt.http.host.names.", quoted(r.Host)))
+					"Use an IP address or a host from advertised.listeners, or add the name to yakt.http.host.names.", rest.Quoted(r.Host)))
 			return
 		}
 		next.ServeHTTP(w, r)

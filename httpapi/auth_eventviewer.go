@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/events"
+	"yakt/httpapi/internal/rest"
 )
 
 // maxRemembered limits the permissions that an eventViewer remembers. The loss of a further one does not end a stream,
@@ -57,7 +58,7 @@ func (v *eventViewer) mayAndRemember(op access.Operation, on access.Resource) bo
 
 // authorizeQuery restricts a query to what the caller may see. It returns a problem if the caller may not use one of
 // its filters, or could see no event at all.
-func (v *eventViewer) authorizeQuery(query *events.Query) *problem {
+func (v *eventViewer) authorizeQuery(query *events.Query) *rest.Problem {
 	query.Show = v.redactAndAllow
 	// An event about many topics needs permission on the cluster. Other callers get one event for each topic instead.
 	query.ByTopic = !v.seesCluster

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/access"
+	"yakt/httpapi/internal/rest"
 	"yakt/records/sleep"
 )
 
@@ -72,7 +73,7 @@ func (s *Server) requireAuthentication(next http.Handler) http.Handler {
 			principal, err := s.authenticate(r, logins)
 			if err != nil {
 				logins.addChallenges(w.Header())
-				s.writeError(w, r, err, newProblem(http.StatusServiceUnavailable,
+				s.writeError(w, r, err, rest.NewProblem(http.StatusServiceUnavailable,
 					"This node cannot authenticate requests right now. Ask another node of the quorum, or retry in a moment."))
 				return
 			}
@@ -84,7 +85,7 @@ func (s *Server) requireAuthentication(next http.Handler) http.Handler {
 		}
 
 		if outdated && s.needsCurrentACLs(r, needsLogin) {
-			writeProblem(w, newProblem(http.StatusServiceUnavailable,
+			rest.WriteProblem(w, rest.NewProblem(http.StatusServiceUnavailable,
 				"This node cannot check permissions, because its users and ACLs may be out of date. "+
 					"Ask another node of the quorum, or retry in a moment."))
 			return
@@ -183,13 +184,15 @@ func (l *Logins) checkCredentials(ctx context.Context, r *http.Request) (princip
 }
 
 // cleartextPassword returns the response to a password on a connection that others could read.
-func cleartextPassword() *problem {
-	return newProblem(http.StatusForbidden, "This connection would send the password in cleartext. "+
+func cleartextPassword() *rest.Problem {
+	return rest.NewProblem(http.StatusForbidden, "This connection would send the password in cleartext. "+
 		"Use TLS, or set yakt.allow.cleartext.passwords=true on this node.")
 }
 
 // unauthorized returns the response to missing or wrong credentials, with the status 401.
-func unauthorized(detail string) *problem { return kafkaProblem(kerr.SaslAuthenticationFailed, detail) }
+func unauthorized(detail string) *rest.Problem {
+	return rest.KafkaProblem(kerr.SaslAuthenticationFailed, detail)
+}
 
 // acceptsPasswords reports whether a client can log in with a password on this connection.
 func (l *Logins) acceptsPasswords() bool { return l.Password != nil && !l.Cleartext }

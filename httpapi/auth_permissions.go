@@ -16,6 +16,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/internal/rest"
 )
 
 // Sender is what a connection has proved about its other end. With the credentials and headers of a
@@ -125,7 +126,7 @@ func forwardedPrincipal(r *http.Request) string {
 }
 
 // checkPermission returns a problem, and logs a warning, if the caller of a request lacks a permission.
-func (s *Server) checkPermission(r *http.Request, op access.Operation, on access.Resource) *problem {
+func (s *Server) checkPermission(r *http.Request, op access.Operation, on access.Resource) *rest.Problem {
 	v := s.viewerOf(r)
 	if v.may(op, on) {
 		return nil
@@ -134,23 +135,23 @@ func (s *Server) checkPermission(r *http.Request, op access.Operation, on access
 }
 
 // deny logs that a caller lacks a permission, and returns the response.
-func (s *Server) deny(r *http.Request, caller access.Caller, op access.Operation, on access.Resource) *problem {
+func (s *Server) deny(r *http.Request, caller access.Caller, op access.Operation, on access.Resource) *rest.Problem {
 	s.config.Logger.Warn("request denied", "principal", caller.Principal, "host", caller.Host,
 		"path", r.URL.Path, "operation", op, "resource", on)
 	return permissionDenied(op, on)
 }
 
 // permissionDenied returns the response to a caller that lacks a permission, with the controller's error and words.
-func permissionDenied(op access.Operation, on access.Resource) *problem {
+func permissionDenied(op access.Operation, on access.Resource) *rest.Problem {
 	denied := plan.Denied(access.Denial{Operation: op, Resource: on})
-	return kafkaProblem(denied.Err, denied.Message)
+	return rest.KafkaProblem(denied.Err, denied.Message)
 }
 
 // requireDescribe passes a request on only if its caller may describe the cluster.
 func (s *Server) requireDescribe(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if p := s.checkPermission(r, access.Describe, access.Cluster); p != nil {
-			writeProblem(w, p)
+			rest.WriteProblem(w, p)
 			return
 		}
 		next(w, r)

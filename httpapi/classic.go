@@ -4,7 +4,7 @@ package httpapi
 // fields are named as in Kafka's metadata records. The handlers are in the file of each resource: classic_cluster.go,
 // classic_brokers.go, classic_registration.go, classic_topics.go, classic_producers.go and classic_changes.go.
 //
-// The changes also accept the bodies of the original YAKt, see request_envelope.go. Their rows list the fields that they ignore.
+// The changes also accept the bodies of the original YAKt, see internal/rest/envelope.go. Their rows list the fields that they ignore.
 
 import (
 	"math"
@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"yakt/controller"
+	"yakt/httpapi/internal/rest"
 )
 
 // classicRoutes returns the fourteen routes.
@@ -148,25 +149,25 @@ const changesDescription = "Start with 0, and then pass each response's `timesta
 
 // changesParameters describes the parameters of /broker_mgmt and /client_mgmt.
 func changesParameters() []param {
-	milliseconds := integerIn(0, math.MaxInt64)
-	seconds := integerIn(minSeconds, maxSeconds)
-	seconds.Type = jsonTypes{"number"}
-	timeFrom1970 := schema{
-		Type:    jsonTypes{"string"},
+	milliseconds := rest.IntegerIn(0, math.MaxInt64)
+	seconds := rest.IntegerIn(minSeconds, maxSeconds)
+	seconds.Type = rest.JSONTypes{"number"}
+	timeFrom1970 := rest.Schema{
+		Type:    rest.JSONTypes{"string"},
 		Format:  "date-time",
 		Pattern: "^(19[7-9]|[2-9])[0-9-]+T[0-9:.+Z-]+$",
 	}
 	// The days follow the month. The pattern does not know leap years, and leaves out February 29.
 	const monthAndDay = "((0[1-9]|1[0-2])-(0[1-9]|1[0-9]|2[0-8])|(0[13-9]|1[0-2])-(29|30)|(0[13578]|1[02])-31)"
-	originalTime := stringMatching("[0-9]{4}-" + monthAndDay + "_([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9]")
+	originalTime := rest.StringMatching("[0-9]{4}-" + monthAndDay + "_([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9]")
 	return []param{{
 		name: "timestamp",
 		description: "Milliseconds since 1970, a time as in RFC 3339, or one such as 2026-07-01_12:00:00 in the " +
 			"controller's time zone. A number with 10 or 11 digits is read as seconds. Start with 0.",
-		schema: schema{AnyOf: []schema{milliseconds, seconds, timeFrom1970, originalTime}},
+		schema: rest.Schema{AnyOf: []rest.Schema{milliseconds, seconds, timeFrom1970, originalTime}},
 	}, {
 		name:        "limit",
 		description: "About how many changes to return. The default is the maximum.",
-		schema:      integerIn(1, controller.MaxChanges),
+		schema:      rest.IntegerIn(1, controller.MaxChanges),
 	}}
 }

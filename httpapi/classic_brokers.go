@@ -18,6 +18,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
@@ -103,12 +104,12 @@ func (s *Server) getBroker(w http.ResponseWriter, r *http.Request) error {
 	if p != nil {
 		return p
 	}
-	writeJSON(w, http.StatusOK, toBroker(broker))
+	rest.WriteJSON(w, http.StatusOK, toBroker(broker))
 	return nil
 }
 
 // brokerNamed returns the broker whose id a request has as text, or a problem if there is no such broker.
-func brokerNamed(img *image.Image, text string) (*image.Broker, *problem) {
+func brokerNamed(img *image.Image, text string) (*image.Broker, *rest.Problem) {
 	id, p := parseBrokerID(text)
 	if p != nil {
 		return nil, p
@@ -117,16 +118,16 @@ func brokerNamed(img *image.Image, text string) (*image.Broker, *problem) {
 	broker, ok := img.Broker(id)
 	if !ok {
 		message := fmt.Sprintf("Broker %d is not registered; check the id.", id)
-		return nil, kafkaProblem(kerr.BrokerIDNotRegistered, message)
+		return nil, rest.KafkaProblem(kerr.BrokerIDNotRegistered, message)
 	}
 	return broker, nil
 }
 
 // parseBrokerID parses the id of a broker in a path or a query string.
-func parseBrokerID(text string) (int32, *problem) {
+func parseBrokerID(text string) (int32, *rest.Problem) {
 	id, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || id < 0 {
-		return 0, badRequest("%s is not a broker id; use an integer of 0 or more.", quoted(text))
+		return 0, rest.BadRequest("%s is not a broker id; use an integer of 0 or more.", rest.Quoted(text))
 	}
 	return int32(id), nil
 }
@@ -196,7 +197,7 @@ func (p *securityProtocol) UnmarshalJSON(text []byte) error {
 	number := slices.Index(plan.SecurityProtocols[:], name) // It is -1 for an unknown name.
 	isNumber := json.Unmarshal(text, &number) == nil
 	if !isName && !isNumber || number < 0 || number >= len(plan.SecurityProtocols) {
-		return mustBe("PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, or its number from 0 to 3")
+		return rest.MustBe("PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, or its number from 0 to 3")
 	}
 	*p = securityProtocol(number)
 	return nil

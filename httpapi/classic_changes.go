@@ -18,6 +18,7 @@ import (
 	"yakt/controller"
 	"yakt/controller/image"
 	"yakt/controller/query"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
@@ -144,7 +145,7 @@ const (
 
 // parseTimestamp returns milliseconds since 1970. text contains them, or seconds, or a time as in RFC 3339 or
 // originalTimeLayout.
-func parseTimestamp(text string) (int64, *problem) {
+func parseTimestamp(text string) (int64, *rest.Problem) {
 	// Python's time.time() has a fraction. The client has not seen the records of exactly that time, so they are included.
 	seconds, err := strconv.ParseFloat(text, 64)
 	if err == nil && minSeconds <= seconds && seconds <= maxSeconds {
@@ -167,12 +168,12 @@ func parseTimestamp(text string) (int64, *problem) {
 		return max(at.UnixMilli()-1, 0), nil
 	}
 
-	return 0, badRequest(
-		"%s is not a timestamp; use milliseconds or seconds since 1970, or a time such as 2026-07-01T12:00:00Z.", quoted(text))
+	return 0, rest.BadRequest(
+		"%s is not a timestamp; use milliseconds or seconds since 1970, or a time such as 2026-07-01T12:00:00Z.", rest.Quoted(text))
 }
 
 // parseChangesLimit returns how many changes a request asks for. The default is the most that it may ask for.
-func parseChangesLimit(r *http.Request) (int, *problem) {
+func parseChangesLimit(r *http.Request) (int, *rest.Problem) {
 	values := r.URL.Query()
 	if !values.Has("limit") {
 		return controller.MaxChanges, nil
@@ -181,8 +182,8 @@ func parseChangesLimit(r *http.Request) (int, *problem) {
 	text := values.Get("limit")
 	limit, err := parseIntIn(text, 1, controller.MaxChanges)
 	if err != nil {
-		return 0, badRequest("The parameter limit must be an integer from 1 to %d, not %s.",
-			controller.MaxChanges, quoted(text))
+		return 0, rest.BadRequest("The parameter limit must be an integer from 1 to %d, not %s.",
+			controller.MaxChanges, rest.Quoted(text))
 	}
 	return limit, nil
 }
@@ -267,7 +268,7 @@ func toClientChange(c controller.Change, latest *image.Image) clientChangeJSON {
 
 	broker, registered := latest.Broker(id)
 	if registered && usableByClients(broker) {
-		change.Broker = mustEncode(toBroker(broker))
+		change.Broker = rest.MustEncode(toBroker(broker))
 	} else {
 		change.Broker = json.RawMessage("null")
 	}

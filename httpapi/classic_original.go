@@ -1,6 +1,6 @@
 package httpapi
 
-// This file maps the records of the original YAKt, as request_envelope.go parses them, to the handlers of the flat bodies.
+// This file maps the records of the original YAKt, as internal/rest/envelope.go parses them, to the handlers of the flat bodies.
 // docs/reference/http.md has the same mapping as a table.
 
 import (
@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
@@ -40,7 +41,7 @@ func (s *brokerStatus) UnmarshalJSON(text []byte) error {
 	err := json.Unmarshal(text, &word)
 	*s = brokerStatus(strings.ToUpper(strings.TrimSpace(word)))
 	if err != nil || !slices.Contains([]brokerStatus{statusInit, statusAlive, statusClosed}, *s) {
-		return mustBe("ALIVE, INIT or CLOSED")
+		return rest.MustBe("ALIVE, INIT or CLOSED")
 	}
 	return nil
 }
@@ -116,7 +117,7 @@ func (s *Server) changeRegistrationByRecord(r *changeRequest, record registratio
 
 	// A new registration would replace a stopped broker with a dummy, which would then lead its offline partitions.
 	if !broker.Manual() || len(listeners) != 1 {
-		return brokerResult{}, kafkaProblem(kerr.BrokerNotAvailable, fmt.Sprintf(
+		return brokerResult{}, rest.KafkaProblem(kerr.BrokerNotAvailable, fmt.Sprintf(
 			"Broker %d registers its own listeners; change advertised.listeners in its properties.", broker.ID))
 	}
 	listener := record.appliedTo(listeners[0])
@@ -154,7 +155,7 @@ func forBrokerInPath[Result any](
 			return none, p
 		}
 		if inBody := valueOr(record.BrokerID, 0); inBody != 0 && inBody != inPath {
-			return none, badRequest("The path names broker %d, but the field brokerId is %d; correct one of them.", inPath, inBody)
+			return none, rest.BadRequest("The path names broker %d, but the field brokerId is %d; correct one of them.", inPath, inBody)
 		}
 		return serve(r, noBody{})
 	}
@@ -171,7 +172,7 @@ type partitionRecord struct {
 // create partition 0 themselves.
 func (s *Server) createPartitionByRecord(r *changeRequest, record partitionRecord) (createdPartitionJSON, error) {
 	if record.TopicUUID == records.ZeroUUID {
-		return createdPartitionJSON{}, badRequest("The field topicUUID is zero, which no topic has; correct it.")
+		return createdPartitionJSON{}, rest.BadRequest("The field topicUUID is zero, which no topic has; correct it.")
 	}
 	return s.ensurePartition(r, createPartitionBody{TopicID: &record.TopicUUID, PartitionID: record.PartitionID, Replicas: record.Replicas})
 }

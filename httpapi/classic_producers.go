@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"yakt/controller/image"
+	"yakt/httpapi/internal/rest"
 )
 
 // producerIDsJSON says which producer ids have been given out.
@@ -44,7 +45,7 @@ type allProducerIDsJSON struct {
 // getProducerIDs answers with the last block of each broker and the first free id.
 func (s *Server) getProducerIDs(w http.ResponseWriter, _ *http.Request) error {
 	img := s.config.Controller.Image()
-	writeJSON(w, http.StatusOK, allProducerIDsJSON{Offset: img.EndOffset(), producerIDsJSON: producerIDs(img)})
+	rest.WriteJSON(w, http.StatusOK, allProducerIDsJSON{Offset: img.EndOffset(), producerIDsJSON: producerIDs(img)})
 	return nil
 }
 

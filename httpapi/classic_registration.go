@@ -14,6 +14,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
@@ -47,27 +48,27 @@ type endpointBody struct {
 }
 
 // listener returns the broker's address, from either form of the body.
-func (body registerBrokerBody) listener() (endpointBody, *problem) {
+func (body registerBrokerBody) listener() (endpointBody, *rest.Problem) {
 	hasShortForm := body.BrokerHost != nil || body.BrokerPort != nil || body.SecurityProtocol != nil
 	switch {
 	case body.EndPoints != nil && hasShortForm:
-		return endpointBody{}, badRequest("The field endPoints excludes brokerHost, brokerPort and securityProtocol; give the address once.")
+		return endpointBody{}, rest.BadRequest("The field endPoints excludes brokerHost, brokerPort and securityProtocol; give the address once.")
 	case body.EndPoints != nil && len(body.EndPoints) == 0:
-		return endpointBody{}, badRequest("The field endPoints is empty; add a listener.")
+		return endpointBody{}, rest.BadRequest("The field endPoints is empty; add a listener.")
 	case body.EndPoints != nil:
 		return body.EndPoints[0], nil
 	case body.BrokerHost == nil:
-		return endpointBody{}, badRequest("The field brokerHost is missing; it must be a string.")
+		return endpointBody{}, rest.BadRequest("The field brokerHost is missing; it must be a string.")
 	case body.BrokerPort == nil:
-		return endpointBody{}, badRequest("The field brokerPort is missing; it must be an integer from 0 to 65535.")
+		return endpointBody{}, rest.BadRequest("The field brokerPort is missing; it must be an integer from 0 to 65535.")
 	}
 	return endpointBody{Host: *body.BrokerHost, Port: *body.BrokerPort, SecurityProtocol: body.SecurityProtocol}, nil
 }
 
 // toManual returns the registration that the body asks for.
-func (body registerBrokerBody) toManual() (plan.ManualBroker, *problem) {
+func (body registerBrokerBody) toManual() (plan.ManualBroker, *rest.Problem) {
 	if body.Rack != nil && body.RackID != nil {
-		return plan.ManualBroker{}, badRequest("The field rack excludes rackId; give the rack once.")
+		return plan.ManualBroker{}, rest.BadRequest("The field rack excludes rackId; give the rack once.")
 	}
 	listener, p := body.listener()
 	return plan.ManualBroker{
@@ -103,7 +104,7 @@ func (s *Server) registerBroker(r *changeRequest, body registerBrokerBody) (brok
 		if p := s.checkPermission(r.Request, access.Alter, access.Cluster); p != nil {
 			return brokerResult{}, p
 		}
-		return brokerResult{}, kafkaProblem(kerr.DuplicateBrokerRegistration, fmt.Sprintf(
+		return brokerResult{}, rest.KafkaProblem(kerr.DuplicateBrokerRegistration, fmt.Sprintf(
 			"Broker %d is a real broker, which registers itself; use another id for a dummy broker.", body.BrokerID))
 	}
 
@@ -125,7 +126,7 @@ func (s *Server) registerBroker(r *changeRequest, body registerBrokerBody) (brok
 	changed, err := s.changeRegistration(r, change)
 	if err != nil {
 		// The status of this error could promise that nothing was changed.
-		return brokerResult{}, newProblem(http.StatusGatewayTimeout,
+		return brokerResult{}, rest.NewProblem(http.StatusGatewayTimeout,
 			"Broker %d was registered, but the requested fencing or shutdown may not have been applied; repeat the request.", body.BrokerID)
 	}
 	return changed, nil

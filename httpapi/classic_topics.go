@@ -21,6 +21,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -81,7 +82,7 @@ func (s *Server) getTopic(w http.ResponseWriter, r *http.Request) error {
 }
 
 // topicNamed returns the topic with a name, or a problem if the caller may not describe it or it does not exist.
-func (s *Server) topicNamed(r *http.Request, img *image.Image, name string) (*image.Topic, *problem) {
+func (s *Server) topicNamed(r *http.Request, img *image.Image, name string) (*image.Topic, *rest.Problem) {
 	// The permission comes first, so that the response does not tell others whether the topic exists.
 	if p := s.checkPermission(r, access.Describe, access.Topic(name)); p != nil {
 		return nil, p
@@ -95,16 +96,16 @@ func (s *Server) topicNamed(r *http.Request, img *image.Image, name string) (*im
 }
 
 // unknownTopic returns the response to a request for a topic that does not exist.
-func unknownTopic(name string) *problem {
-	message := fmt.Sprintf("Topic %s does not exist; check the name.", quoted(name))
-	return kafkaProblem(kerr.UnknownTopicOrPartition, message)
+func unknownTopic(name string) *rest.Problem {
+	message := fmt.Sprintf("Topic %s does not exist; check the name.", rest.Quoted(name))
+	return rest.KafkaProblem(kerr.UnknownTopicOrPartition, message)
 }
 
 // unknownPartition returns the response to a request for a partition that its topic lacks.
-func unknownPartition(t *image.Topic, id int32) *problem {
+func unknownPartition(t *image.Topic, id int32) *rest.Problem {
 	lastID := t.NumPartitions() - 1
-	message := fmt.Sprintf("Topic %s has no partition %d; its last one is %d.", quoted(t.Name), id, lastID)
-	return kafkaProblem(kerr.UnknownTopicOrPartition, message)
+	message := fmt.Sprintf("Topic %s has no partition %d; its last one is %d.", rest.Quoted(t.Name), id, lastID)
+	return rest.KafkaProblem(kerr.UnknownTopicOrPartition, message)
 }
 
 // topicPartitionJSON is a partition with the name and the id of its topic.
@@ -182,7 +183,7 @@ func (s *Server) createTopic(r *changeRequest, body createTopicBody) (api.Create
 		return api.CreatedTopic{}, err
 	}
 	created := resp.(*kmsg.CreateTopicsResponse).Topics[0]
-	if err := kafkaError(created.ErrorCode, created.ErrorMessage); err != nil {
+	if err := rest.KafkaError(created.ErrorCode, created.ErrorMessage); err != nil {
 		return api.CreatedTopic{}, err
 	}
 	return s.describeCreation(r, body, created), nil
@@ -264,7 +265,7 @@ func (s *Server) ensurePartition(r *changeRequest, body createPartitionBody) (cr
 	created, err := s.addPartition(r, body)
 
 	// The controller refuses a wrong partition id only after it has checked the permission.
-	p, refused := errors.AsType[*problem](err)
+	p, refused := errors.AsType[*rest.Problem](err)
 	if !refused || p.Name != kerr.InvalidUpdateVersion.Message {
 		return created, err
 	}
@@ -292,7 +293,7 @@ func (body createPartitionBody) findIn(img *image.Image) (*image.Topic, bool) {
 func (s *Server) addPartition(r *changeRequest, body createPartitionBody) (createdPartitionJSON, error) {
 	// To the controller, a zero id would look as if the field were missing.
 	if body.TopicID != nil && *body.TopicID == records.ZeroUUID {
-		return createdPartitionJSON{}, badRequest("The field topicId is zero, which no topic has; correct or omit it.")
+		return createdPartitionJSON{}, rest.BadRequest("The field topicId is zero, which no topic has; correct or omit it.")
 	}
 	partition := plan.NewPartition{
 		TopicName:   valueOr(body.TopicName, ""),

@@ -12,6 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
@@ -19,7 +20,7 @@ import (
 type idleAdmin struct{}
 
 var (
-	errIdle     = newProblem(http.StatusInternalServerError, "The test's controller does not do this.")
+	errIdle     = rest.NewProblem(http.StatusInternalServerError, "The test's controller does not do this.")
 	idleRefusal = &plan.Refusal{Err: kerr.UnknownServerError, Message: errIdle.Detail}
 )
 

@@ -29,6 +29,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"yakt/httpapi/internal/rest"
 	"yakt/wire/minrate"
 )
 
@@ -56,7 +57,7 @@ const (
 //
 // If there is no response to pass on, forward writes nothing and returns the problem. mayRetry then says that the request
 // has certainly changed nothing, and that an election may remove the cause.
-func (s *Server) forward(w http.ResponseWriter, r *http.Request, body []byte) (_ *problem, mayRetry bool) {
+func (s *Server) forward(w http.ResponseWriter, r *http.Request, body []byte) (_ *rest.Problem, mayRetry bool) {
 	leader, addr, p := s.forwardingTarget(r)
 	if p != nil {
 		return p, true
@@ -112,7 +113,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, body []byte) (_
 }
 
 // forwardingTarget returns the leader and its address, or the reason why a request cannot be forwarded now.
-func (s *Server) forwardingTarget(r *http.Request) (leader int32, addr string, p *problem) {
+func (s *Server) forwardingTarget(r *http.Request) (leader int32, addr string, p *rest.Problem) {
 	leader, _ = s.config.Controller.Leader()
 	switch {
 	case wasForwarded(r): // A second hop could begin a loop.
@@ -161,8 +162,8 @@ func (s *Server) requestToLeader(r *http.Request, addr string) *http.Request {
 
 // refusalToServe returns a problem if the response of the supposed leader says that it has not run the route at all.
 // The results are those of forward. Any other response is for the client.
-func refusalToServe(leader int32, status int, body []byte) (_ *problem, mayRetry bool) {
-	var p problem
+func refusalToServe(leader int32, status int, body []byte) (_ *rest.Problem, mayRetry bool) {
+	var p rest.Problem
 	if json.Unmarshal(body, &p) != nil {
 		return nil, false
 	}
@@ -181,7 +182,7 @@ func refusalToServe(leader int32, status int, body []byte) (_ *problem, mayRetry
 		// This node has accepted the query string, so the client has made no mistake.
 		if strings.HasPrefix(p.Detail, unknownParameter) {
 			refusal, _, _ := strings.Cut(p.Detail, ";")
-			return badRequest("%s; node %d, the active controller, runs an older version. Nothing was changed; upgrade it.",
+			return rest.BadRequest("%s; node %d, the active controller, runs an older version. Nothing was changed; upgrade it.",
 				refusal, leader), false
 		}
 
@@ -189,7 +190,7 @@ func refusalToServe(leader int32, status int, body []byte) (_ *problem, mayRetry
 		// A 404 for a missing topic or broker names a Kafka error. One for a missing route does not. It must not reach
 		// the client, which would take it to mean that a topic is gone. The commands recognize this text.
 		if !hasKafkaError {
-			return newProblem(http.StatusServiceUnavailable,
+			return rest.NewProblem(http.StatusServiceUnavailable,
 				"Node %d, the active controller, runs an older version without this route. Nothing was changed; upgrade it.", leader), false
 		}
 	}
@@ -223,14 +224,14 @@ func firstFieldOf(object []byte) []byte {
 }
 
 // noLeader returns the response to a change that was not made because there is no leader now.
-func noLeader(reason string) *problem {
-	p := newProblem(http.StatusServiceUnavailable, "%s Nothing was changed; retry in a moment.", reason)
+func noLeader(reason string) *rest.Problem {
+	p := rest.NewProblem(http.StatusServiceUnavailable, "%s Nothing was changed; retry in a moment.", reason)
 	p.Name = kerr.NotController.Message
 	return p
 }
 
 // notDelivered returns the response to a request on which the leader cannot have acted.
-func notDelivered(leader int32, addr string, err error) *problem {
+func notDelivered(leader int32, addr string, err error) *rest.Problem {
 	if netErr, ok := errors.AsType[*net.OpError](err); ok && netErr.Op == "dial" {
 		return noLeader(fmt.Sprintf("Node %d, the active controller, cannot be reached at %s.", leader, addr))
 	}
@@ -242,23 +243,23 @@ func notDelivered(leader int32, addr string, err error) *problem {
 
 // noResponse returns the response to a change that the leader may have received, but has not answered. A blind retry
 // might make it twice.
-func noResponse(leader int32, err error) *problem {
+func noResponse(leader int32, err error) *rest.Problem {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return unknownOutcome()
 	}
-	p := newProblem(http.StatusGatewayTimeout,
-		"The connection to node %d, the active controller, was lost during the request. "+checkOutcome, leader)
+	p := rest.NewProblem(http.StatusGatewayTimeout,
+		"The connection to node %d, the active controller, was lost during the request. "+rest.CheckOutcome, leader)
 	p.Name = kerr.NetworkException.Message
 	return p
 }
 
 // readOnly returns the response to a change on a node with --http=read.
-func (s *Server) readOnly(r *http.Request) *problem {
+func (s *Server) readOnly(r *http.Request) *rest.Problem {
 	// Asking another node would not help the client of a forwarded request: each one sends it here.
 	if wasForwarded(r) {
-		return newProblem(http.StatusForbidden,
+		return rest.NewProblem(http.StatusForbidden,
 			"Node %d, the active controller, runs with --http=read; restart it with --http=full.", s.config.NodeID)
 	}
-	return newProblem(http.StatusForbidden,
+	return rest.NewProblem(http.StatusForbidden,
 		"Node %d runs with --http=read; ask another node, or restart this one with --http=full.", s.config.NodeID)
 }

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"yakt/httpapi/internal/rest"
 	"yakt/records/sleep"
 	"yakt/wire/minrate"
 )
@@ -42,7 +43,7 @@ func (s *Server) forwardUnlessActive(w http.ResponseWriter, r *http.Request, bod
 
 		// Only the client's node holds a change. It will look for the next leader, which this node must not do for it.
 		if !mayRetry || wasForwarded(r) {
-			writeProblem(w, p)
+			rest.WriteProblem(w, p)
 			return true
 		}
 
@@ -52,7 +53,7 @@ func (s *Server) forwardUnlessActive(w http.ResponseWriter, r *http.Request, bod
 		if time.Now().After(giveUpAt) || !sleep.For(r.Context(), pause) {
 			s.config.Logger.Warn("no active controller has accepted the "+
 				"request", "method", r.Method, "path", r.URL.Path, "reason", p.Detail)
-			writeProblem(w, p)
+			rest.WriteProblem(w, p)
 			return true
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
@@ -155,7 +156,7 @@ func TestLongBodiesAreNotForwarded(t *testing.T) {
 	leader := new(fakeController)
 	addr := serving(t, followerOf(t, startNode(t, 1, leader)))
 	response, body := request(t, "POST", "http://"+addr+"/create_topic", longTopic)
-	var p problem
+	var p rest.Problem
 	err := json.Unmarshal([]byte(body), &p)
 	if err != nil || response.StatusCode != 413 || p.Status != 413 || leader.asked != nil {
 		t.Errorf("response %d %s %v, the leader got %v", response.StatusCode, body, err, leader.asked)

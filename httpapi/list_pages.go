@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+
+	"yakt/httpapi/internal/rest"
 )
 
 const (
@@ -19,11 +21,11 @@ const (
 )
 
 // pageParameters describes the parameters of a list. searched is a sentence that says what a search looks at.
-func pageParameters(searched string, cursor schema) []param {
+func pageParameters(searched string, cursor rest.Schema) []param {
 	return []param{{
 		name:        "search",
 		description: searched + " Case does not matter.",
-		schema:      stringSchema(),
+		schema:      rest.StringSchema(),
 	}, {
 		name:        "after",
 		description: "Where the page begins: the field `next` of the previous page.",
@@ -32,7 +34,7 @@ func pageParameters(searched string, cursor schema) []param {
 		name: "limit",
 		description: "The size of a page. The default is " + strconv.Itoa(defaultPageSize) +
 			", and no page has more than " + strconv.Itoa(maxPageSize) + ".",
-		schema: integerFrom(1),
+		schema: rest.IntegerFrom(1),
 	}}
 }
 
@@ -47,7 +49,7 @@ type pageRequest struct {
 }
 
 // parsePage reads the parameters that pageParameters describes.
-func parsePage(r *http.Request) (pageRequest, *problem) {
+func parsePage(r *http.Request) (pageRequest, *rest.Problem) {
 	query := r.URL.Query()
 	asked := pageRequest{
 		search: strings.ToLower(strings.TrimSpace(query.Get("search"))),
@@ -61,7 +63,7 @@ func parsePage(r *http.Request) (pageRequest, *problem) {
 	text := query.Get("limit")
 	limit, ok := parseDigits(text)
 	if !ok || limit == 0 {
-		return asked, badRequest("The parameter limit must be an integer of 1 or more, not %s.", quoted(text))
+		return asked, rest.BadRequest("The parameter limit must be an integer of 1 or more, not %s.", rest.Quoted(text))
 	}
 	asked.limit = int(min(limit, maxPageSize))
 	return asked, nil

@@ -1,7 +1,7 @@
 package httpapi
 
 // This file makes /openapi.json from the table of routes. Its types are the parts of OpenAPI 3.0 that the routes need,
-// and their fields mean what they mean there. Version 3.1 would promise that 2.0 is an integer, which parseBody
+// and their fields mean what they mean there. Version 3.1 would promise that 2.0 is an integer, which rest.ParseBody
 // refuses.
 
 import (
@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 	"unicode"
+
+	"yakt/httpapi/internal/rest"
 )
 
 // openAPIDocument is the whole description.
@@ -31,7 +33,7 @@ type openAPIDocument struct {
 	Paths map[string]map[string]openAPIOperation `json:"paths"`
 	// Components has the parts that the routes refer to by name.
 	Components struct {
-		Schemas         map[string]schema            `json:"schemas"`
+		Schemas         map[string]rest.Schema       `json:"schemas"`
 		Responses       map[string]openAPIBody       `json:"responses"`
 		SecuritySchemes map[string]map[string]string `json:"securitySchemes"`
 	} `json:"components"`
@@ -56,7 +58,7 @@ type openAPIParameter struct {
 	In          string          `json:"in"`
 	Description string          `json:"description,omitempty"`
 	Required    bool            `json:"required,omitempty"`
-	Schema      schema          `json:"schema"`
+	Schema      rest.Schema     `json:"schema"`
 	Example     json.RawMessage `json:"example,omitempty"`
 }
 
@@ -71,7 +73,7 @@ type openAPIBody struct {
 
 // openAPIMedia describes one form of a body. Only JSON has a schema.
 type openAPIMedia struct {
-	Schema  schema          `json:"schema,omitzero"`
+	Schema  rest.Schema     `json:"schema,omitzero"`
 	Example json.RawMessage `json:"example,omitempty"`
 }
 
@@ -98,17 +100,17 @@ func (s *Server) openAPIRoutes() []route {
 		method:    "GET",
 		pattern:   "/openapi.json",
 		summary:   "Read this description of all routes",
-		serve:     func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, document()) },
+		serve:     func(w http.ResponseWriter, _ *http.Request) { rest.WriteJSON(w, http.StatusOK, document()) },
 		responses: textOf("application/json"),
 	}}
 }
 
 // openAPI returns the document that describes a table of routes.
 func openAPI(table []route) openAPIDocument {
-	builder := newSchemaBuilder()
+	builder := rest.NewSchemaBuilder(schemaRules)
 	document := emptyOpenAPIDocument()
-	problemContent := builder.ofContents([]content{
-		{mediaType: "application/problem+json", goType: reflect.TypeFor[problem]()},
+	problemContent := mediaOf(builder, []content{
+		{mediaType: "application/problem+json", goType: reflect.TypeFor[rest.Problem]()},
 	})
 	examples := examplesByRoute()
 
@@ -121,13 +123,13 @@ func openAPI(table []route) openAPIDocument {
 		for _, status := range row.textErrorStatuses {
 			op.Responses[strconv.Itoa(status)] = openAPIBody{
 				Description: http.StatusText(status),
-				Content:     builder.ofContents(textOf("text/plain")),
+				Content:     mediaOf(builder, textOf("text/plain")),
 			}
 		}
 		document.addOperation(row, op)
 	}
 
-	document.Components.Schemas = builder.components
+	document.Components.Schemas = builder.Components
 	return document
 }
 
@@ -169,7 +171,7 @@ func (d *openAPIDocument) addOperation(row route, op openAPIOperation) {
 }
 
 // operation describes a route without its errors.
-func (r route) operation(builder *schemaBuilder) openAPIOperation {
+func (r route) operation(builder *rest.SchemaBuilder) openAPIOperation {
 	op := openAPIOperation{
 		ID:          camelCase(r.method + r.path()),
 		Summary:     r.summary,
@@ -185,7 +187,7 @@ func (r route) operation(builder *schemaBuilder) openAPIOperation {
 
 	takesBody := r.isChange() && r.change.body.NumField() > 0
 	if takesBody {
-		media := openAPIMedia{Schema: builder.ofBody(r.change.body)}
+		media := openAPIMedia{Schema: builder.OfBody(r.change.body)}
 		op.Body = &openAPIBody{Required: !isBodyOptional(r.method), Content: map[string]openAPIMedia{"application/json": media}}
 	}
 
@@ -195,7 +197,7 @@ func (r route) operation(builder *schemaBuilder) openAPIOperation {
 	}
 	status := r.successStatus()
 	op.Responses = map[string]openAPIBody{
-		strconv.Itoa(status): {Description: http.StatusText(status), Content: builder.ofContents(responses)},
+		strconv.Itoa(status): {Description: http.StatusText(status), Content: mediaOf(builder, responses)},
 	}
 	return op
 }
@@ -241,18 +243,18 @@ func (r route) errorStatuses() []int {
 
 	// The controller may refuse a change with any of Kafka's errors.
 	if r.isChange() {
-		all = slices.AppendSeq(all, maps.Values(statusByKafkaError))
+		all = slices.AppendSeq(all, maps.Values(rest.StatusByKafkaError))
 	}
 	return all
 }
 
-// ofContents describes the forms of a response, by media type.
-func (b *schemaBuilder) ofContents(forms []content) map[string]openAPIMedia {
+// mediaOf describes the forms of a response, by media type.
+func mediaOf(b *rest.SchemaBuilder, forms []content) map[string]openAPIMedia {
 	byMediaType := map[string]openAPIMedia{}
 	for _, form := range forms {
 		var media openAPIMedia
 		if form.goType != nil {
-			media.Schema = b.of(form.goType)
+			media.Schema = b.Of(form.goType)
 		}
 		byMediaType[form.mediaType] = media
 	}
@@ -264,7 +266,7 @@ func camelCase(text string) string {
 	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
 	words := strings.FieldsFunc(strings.ToLower(text), isSeparator)
 	for i := 1; i < len(words); i++ {
-		words[i] = capitalized(words[i])
+		words[i] = rest.Capitalized(words[i])
 	}
 	return strings.Join(words, "")
 }

@@ -12,121 +12,160 @@ import (
 
 	"yakt/controller/plan"
 	"yakt/httpapi/api"
+	"yakt/httpapi/health"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
+var schemaRules = rest.SchemaRules{Override: ownSchema, Refine: addRules, Names: publishedNames}
+
 // addRules adds the rules of a struct to its schema.
-func addRules(t reflect.Type, s *schema) {
+func addRules(t reflect.Type, s *rest.Schema) {
 	switch reflect.Zero(t).Interface().(type) {
 	case api.CreateTopicRequest, createTopicBody:
 		s.Properties["name"] = topicNameSchema()
-		s.setMinimum("numPartitions", useDefault)
-		s.setMinimum("replicationFactor", useDefault)
+		s.SetMinimum("numPartitions", useDefault)
+		s.SetMinimum("replicationFactor", useDefault)
 	case api.PreviewTopicsRequest:
-		s.need("topics")
-		s.needEntry("topics")
+		s.Need("topics")
+		s.NeedEntry("topics")
 	case api.PatchTopicRequest:
-		s.needOneOf("numPartitions", "configs")
+		s.NeedOneOf("numPartitions", "configs")
 	case createPartitionBody:
-		s.needOneOf("topicName", "topicId")
+		s.NeedOneOf("topicName", "topicId")
 
 	case registerBrokerBody:
-		s.needEntry("endPoints")
-		s.needOneOf("brokerHost", "endPoints")
+		s.NeedEntry("endPoints")
+		s.NeedOneOf("brokerHost", "endPoints")
 		withHost := &s.AnyOf[0]
-		withHost.Properties["brokerPort"] = integerIn(0, math.MaxUint16)
-		withHost.need("brokerPort")
+		withHost.Properties["brokerPort"] = rest.IntegerIn(0, math.MaxUint16)
+		withHost.Need("brokerPort")
 	case registrationChangeBody:
-		s.needOneOf("fenced", "inControlledShutdown", "logDirs")
+		s.NeedOneOf("fenced", "inControlledShutdown", "logDirs")
 	case api.PatchConfigsRequest:
-		s.need("configs")
+		s.Need("configs")
 	case api.PatchFeaturesRequest:
-		s.need("features")
+		s.Need("features")
 
 	case api.ACLBinding, api.CreateACLRequest, api.CreatedACL:
 		for _, e := range []aclEnum{aclResourceTypes, aclPatternTypes, aclOperations, aclPermissionTypes} {
-			s.edit(e.field, func(field *schema) { field.Enum = e.values })
+			s.Edit(e.field, func(field *rest.Schema) { field.Enum = e.values })
 		}
 	case api.CreateACLsRequest:
-		s.need("acls")
-		s.needEntry("acls")
+		s.Need("acls")
+		s.NeedEntry("acls")
 	case api.DeleteACLsRequest:
-		s.needEntry("filters")
-		s.setEntries(nonEmptyStringSchema(), "filters")
+		s.NeedEntry("filters")
+		s.SetEntries(rest.NonEmptyStringSchema(), "filters")
 	case api.PatchQuotasRequest:
-		s.need("quotas")
+		s.Need("quotas")
 	case api.PutUserRequest:
-		s.needOneOf("password", "salted")
-		s.setRange("iterations", plan.MinScramIterations, plan.MaxScramIterations)
+		s.NeedOneOf("password", "salted")
+		s.SetRange("iterations", plan.MinScramIterations, plan.MaxScramIterations)
 	case api.SaltedCredential:
-		s.need("salt")
-		s.need("saltedPassword")
+		s.Need("salt")
+		s.Need("saltedPassword")
 
 	case api.ReassignmentsRequest:
-		s.need("partitions")
-		s.setRange("version", 1, 1)
+		s.Need("partitions")
+		s.SetRange("version", 1, 1)
 	case api.Assignment:
-		s.need("replicas")
+		s.Need("replicas")
 	case api.CancellationsRequest:
-		s.need("partitions")
+		s.Need("partitions")
 
 	case api.GoalsRequest:
 		const minRate = 1 << 10 // The controller refuses less than 1 KiB a second.
-		s.setEntries(goalSchema(), "add", "undo")
-		s.setMinimum("rate", minRate)
-		s.setMinimum("diskLimit", 1)
+		s.SetEntries(goalSchema(), "add", "undo")
+		s.SetMinimum("rate", minRate)
+		s.SetMinimum("diskLimit", 1)
 	case api.PoliciesRequest:
-		s.setEntries(stringMatching(`[a-zA-Z0-9._*?-]{1,249}`), "protect", "unprotect", "exempt", "unexempt")
+		s.SetEntries(rest.StringMatching(`[a-zA-Z0-9._*?-]{1,249}`), "protect", "unprotect", "exempt", "unexempt")
 	}
 }
 
 // goalSchema describes a goal as an operator sets it. A goal in a response can also be one of a policy.
-func goalSchema() schema {
-	kind := stringSchema()
+func goalSchema() rest.Schema {
+	kind := rest.StringSchema()
 	kind.Enum = []string{"drain", "demote", "rebalance", "replicas"}
 
-	return schema{
-		Type: jsonTypes{"object"},
-		Properties: map[string]schema{
-			"kind":     kind.described("The type of the goal, named after the command that sets it."),
-			"broker":   brokerIDSchema().described("For drain and demote: the broker."),
-			"topic":    topicNameSchema().described("For replicas: the topic."),
-			"replicas": integerIn(1, math.MaxInt16).described("For replicas: the new replication factor."),
-			"topics":   stringSchema().described("For rebalance: the topics to move, as names or patterns with commas."),
-			"except":   stringSchema().described("For rebalance: the topics to leave alone, in the same form."),
+	return rest.Schema{
+		Type: rest.JSONTypes{"object"},
+		Properties: map[string]rest.Schema{
+			"kind":     kind.Described("The type of the goal, named after the command that sets it."),
+			"broker":   brokerIDSchema().Described("For drain and demote: the broker."),
+			"topic":    topicNameSchema().Described("For replicas: the topic."),
+			"replicas": rest.IntegerIn(1, math.MaxInt16).Described("For replicas: the new replication factor."),
+			"topics":   rest.StringSchema().Described("For rebalance: the topics to move, as names or patterns with commas."),
+			"except":   rest.StringSchema().Described("For rebalance: the topics to leave alone, in the same form."),
 		},
 		Required:             []string{"kind"},
-		AdditionalProperties: new(forbiddenSchema()),
+		AdditionalProperties: new(rest.ForbiddenSchema()),
 	}
 }
 
-func configValuesSchema() schema {
-	value := schema{AnyOf: []schema{
-		stringSchema().orNull(),
-		{Type: jsonTypes{"number", "boolean"}},
-		{Type: jsonTypes{"array"}, Items: new(stringSchema())},
+func configValuesSchema() rest.Schema {
+	value := rest.Schema{AnyOf: []rest.Schema{
+		rest.StringSchema().OrNull(),
+		{Type: rest.JSONTypes{"number", "boolean"}},
+		{Type: rest.JSONTypes{"array"}, Items: new(rest.StringSchema())},
 	}}
-	return schema{Type: jsonTypes{"object"}, AdditionalProperties: &value}
+	return rest.Schema{Type: rest.JSONTypes{"object"}, AdditionalProperties: &value}
 }
 
-func requestedLevelsSchema() schema {
-	releases := stringSchema()
+func requestedLevelsSchema() rest.Schema {
+	releases := rest.StringSchema()
 	for level := records.MinMetadataVersion; level.Known(); level++ {
 		release, _, _ := strings.Cut(level.String(), "-")
 		releases.Enum = append(releases.Enum, release, level.String(), fmt.Sprint(int16(level)))
 	}
 	releases.Enum = slices.Compact(slices.Sorted(slices.Values(releases.Enum)))
 
-	level := integerIn(math.MinInt16, math.MaxInt16)
-	s := emptyObjectSchema()
-	s.Properties[records.FeatureMetadataVersion] = schema{AnyOf: []schema{level, releases}}.described("A level or a release.")
+	level := rest.IntegerIn(math.MinInt16, math.MaxInt16)
+	s := rest.EmptyObjectSchema()
+	s.Properties[records.FeatureMetadataVersion] = rest.Schema{AnyOf: []rest.Schema{level, releases}}.Described("A level or a release.")
 	s.AdditionalProperties = &level
 	return s
 }
 
-func securityProtocolSchema() schema {
+func securityProtocolSchema() rest.Schema {
 	names := plan.SecurityProtocols[:]
-	byName := schema{Type: jsonTypes{"string"}, Enum: names}
-	byNumber := integerIn(0, int64(len(names)-1))
-	return schema{AnyOf: []schema{byName, byNumber}}
+	byName := rest.Schema{Type: rest.JSONTypes{"string"}, Enum: names}
+	byNumber := rest.IntegerIn(0, int64(len(names)-1))
+	return rest.Schema{AnyOf: []rest.Schema{byName, byNumber}}
+}
+
+func brokerIDSchema() rest.Schema { return rest.IntegerIn(0, math.MaxInt32) }
+
+// topicNameSchema returns Kafka's rules for the name of a topic.
+func topicNameSchema() rest.Schema {
+	const maxTopicNameLength = 249
+	s := rest.StringMatching("[a-zA-Z0-9._-]+")
+	s.MaxLength = maxTopicNameLength
+	s.Not = &rest.Schema{Enum: []string{".", ".."}}
+	return s
+}
+
+// publishedNames has the components whose names differ from those of their Go types. Generated clients depend on them.
+var publishedNames = map[reflect.Type]string{
+	reflect.TypeFor[api.ACLBinding]():   "AclBinding",
+	reflect.TypeFor[api.ACLPage]():      "AclPage",
+	reflect.TypeFor[api.AppliedValue](): "Value",
+	reflect.TypeFor[api.GoalProgress](): "Goals",
+}
+
+// ownSchema returns the schema of a type of this API for which its kind does not tell enough. ok is false for any other type.
+func ownSchema(t reflect.Type) (s rest.Schema, ok bool) {
+	switch reflect.New(t).Interface().(type) {
+	case *api.ConfigValues:
+		return configValuesSchema(), true
+	case *api.RequestedLevels:
+		return requestedLevelsSchema(), true
+	case *securityProtocol:
+		return securityProtocolSchema(), true
+	case *health.State:
+		return rest.Schema{Type: rest.JSONTypes{"string"}, Enum: stateNames()}, true
+	default:
+		return rest.Schema{}, false
+	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"yakt/controller"
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
@@ -83,7 +84,7 @@ func TestReadsHaveTheTypesOfTheirRows(t *testing.T) {
 			if err := json.Unmarshal(w.Body.Bytes(), typed); err != nil {
 				t.Fatal(err)
 			}
-			again, err := encode(typed)
+			again, err := rest.Encode(typed)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -106,9 +107,9 @@ func TestSchemasFollowTheTypes(t *testing.T) {
 		Name string  `json:"name"`
 		IDs  []int32 `json:"ids"`
 	}
-	c := newSchemaBuilder()
+	c := rest.NewSchemaBuilder(schemaRules)
 	w := httptest.NewRecorder()
-	writeJSON(w, 200, []any{c.of(reflect.TypeFor[node]()), c.components, c.ofBody(reflect.TypeFor[body]())})
+	rest.WriteJSON(w, 200, []any{c.Of(reflect.TypeFor[node]()), c.Components, c.OfBody(reflect.TypeFor[body]())})
 	checkJSON(t, w, 200, `[{"$ref":"#/components/schemas/Node"},
 		{"Node":{"type":"object","required":["kind","parent","side","names","raw"],"properties":{
 			"kind":{"type":"string","enum":["a","b"],"description":"Its kind."},
@@ -160,8 +161,8 @@ var selfExplaining = []string{
 func TestEachFieldAndParameterHasASentence(t *testing.T) {
 	isSentence := func(text string) bool { return strings.Contains(text, " ") && strings.HasSuffix(text, ".") }
 	fields := 0
-	var walk func(path string, s schema)
-	walk = func(path string, s schema) {
+	var walk func(path string, s rest.Schema)
+	walk = func(path string, s rest.Schema) {
 		for name, field := range s.Properties {
 			// An alternative without a type only requires a field that its object describes.
 			if s.Type != nil && !isSentence(field.Description) && !slices.Contains(selfExplaining, name) {
@@ -176,7 +177,7 @@ func TestEachFieldAndParameterHasASentence(t *testing.T) {
 		for _, part := range slices.Concat(s.AllOf, s.AnyOf) {
 			walk(path, part)
 		}
-		for _, element := range []*schema{s.Items, s.AdditionalProperties} {
+		for _, element := range []*rest.Schema{s.Items, s.AdditionalProperties} {
 			if element != nil {
 				walk(path+"[]", *element)
 			}

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"yakt/wire/minrate"
+	"yakt/httpapi/internal/rest"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 
 // readBody reads the body of a request into memory. After a success, the caller must call release when it no longer
 // needs the body. That returns the body's share of the budget.
-func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (body []byte, release func(), p *problem) {
+func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (body []byte, release func(), p *rest.Problem) {
 	// Errors of setting a deadline are ignored: the response recorders of tests have no deadlines, and need none.
 	connection := http.NewResponseController(w)
 	limited := http.MaxBytesReader(w, r.Body, maxBodyBytes)
@@ -49,14 +49,13 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (body []byte, 
 		}
 		if !s.reserveBodyBytes(r.Context(), size) {
 			closeAfterResponse(w)
-			return nil, nil, newProblem(http.StatusServiceUnavailable,
+			return nil, nil, rest.NewProblem(http.StatusServiceUnavailable,
 				"Too many large requests are in progress. Nothing was changed; retry in a moment.")
 		}
 		release = func() { s.bodyBudget.Release(size) }
 
 		// The client did not cause the wait for the budget, so its time starts again.
-		rest := &minRateBody{body: limited, connection: connection, deadline: minrate.NewDeadline(s.config.BodyTimeout)}
-		body, err = readRest(body, rest, size)
+		body, err = readRest(body, rest.NewMinRateBody(limited, connection, s.config.BodyTimeout), size)
 
 		// A slow body must not use up the time of the response.
 		connection.SetWriteDeadline(time.Now().Add(s.config.WriteTimeout))
@@ -83,16 +82,16 @@ func (s *Server) reserveBodyBytes(ctx context.Context, size int64) bool {
 }
 
 // readRest returns a whole body of at most size bytes, whose beginning has been read already.
-func readRest(beginning []byte, rest io.Reader, size int64) ([]byte, error) {
+func readRest(beginning []byte, remainder io.Reader, size int64) ([]byte, error) {
 	// ReadFrom wants MinRead bytes of room before each read. With those, the buffer never has to grow.
 	all := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
 	all.Write(beginning)
-	_, err := all.ReadFrom(rest)
+	_, err := all.ReadFrom(remainder)
 	return all.Bytes(), err
 }
 
 // abandonBody deals with the unread rest of a body after an error, and returns the response to the request.
-func abandonBody(w http.ResponseWriter, r *http.Request, err error) *problem {
+func abandonBody(w http.ResponseWriter, r *http.Request, err error) *rest.Problem {
 	var overLimit *http.MaxBytesError
 	switch {
 	case errors.As(err, &overLimit):
@@ -100,10 +99,10 @@ func abandonBody(w http.ResponseWriter, r *http.Request, err error) *problem {
 		return tooLarge()
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		closeAfterResponse(w)
-		return newProblem(http.StatusRequestTimeout,
+		return rest.NewProblem(http.StatusRequestTimeout,
 			"The body did not arrive in time; check its Content-Length and the connection.")
 	default:
-		return newProblem(http.StatusBadRequest, "The body cannot be read: %v. Send the request again.", err)
+		return rest.NewProblem(http.StatusBadRequest, "The body cannot be read: %v. Send the request again.", err)
 	}
 }
 
@@ -120,6 +119,6 @@ func discardBody(r *http.Request) {
 }
 
 // tooLarge returns the response to a body of more than maxBodyBytes.
-func tooLarge() *problem {
-	return newProblem(http.StatusRequestEntityTooLarge, "The body is too large; send at most %d bytes.", maxBodyBytes)
+func tooLarge() *rest.Problem {
+	return rest.NewProblem(http.StatusRequestEntityTooLarge, "The body is too large; send at most %d bytes.", maxBodyBytes)
 }

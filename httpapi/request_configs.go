@@ -11,10 +11,11 @@ import (
 	"strings"
 
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 )
 
 // configTexts returns the values as Kafka has them, with nil for a null. The map is nil if the body has no such field.
-func configTexts(values api.ConfigValues) (map[string]*string, *problem) {
+func configTexts(values api.ConfigValues) (map[string]*string, *rest.Problem) {
 	if values == nil {
 		return nil, nil
 	}
@@ -25,8 +26,8 @@ func configTexts(values api.ConfigValues) (map[string]*string, *problem) {
 		text, ok := configText(values[name])
 		if !ok {
 			// The problem does not repeat the value, which may be a secret.
-			return nil, badRequest("The config %s must be a string, a number, true, false, a list of strings or null.",
-				quoted(name))
+			return nil, rest.BadRequest("The config %s must be a string, a number, true, false, a list of strings or null.",
+				rest.Quoted(name))
 		}
 		all[name] = text
 	}

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"yakt/httpapi/internal/rest"
 )
 
 // invalid has a body that a route refuses. message is a part of "ERROR_NAME: detail", or the allowed method for a 405.
@@ -278,7 +280,7 @@ func TestSlowBodyTimesOut(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v", route.path, err)
 			}
-			var got problem
+			var got rest.Problem
 			err = json.NewDecoder(response.Body).Decode(&got)
 			if err != nil || got.Status != 408 || response.StatusCode != 408 {
 				t.Errorf("%s: %d %+v %v", route.path, response.StatusCode, got, err)

@@ -9,6 +9,8 @@ import (
 	"io"
 	"iter"
 	"net/http"
+
+	"yakt/httpapi/internal/rest"
 )
 
 const (
@@ -28,13 +30,13 @@ type streamedObject func(*objectWriter)
 // stream writes a response of one JSON object, with the status 200. It shares the processors with other work, as
 // response_turns.go explains.
 func stream(w http.ResponseWriter, writeFields streamedObject) {
-	setCommonHeaders(w, "application/json")
+	rest.SetCommonHeaders(w, "application/json")
 	turns := &turnWriter{client: w}
 	turns.begin()
 	defer turns.end()
 
 	buffered := bufio.NewWriterSize(turns, streamBuffer)
-	o := objectWriter{out: buffered, encoder: newValueEncoder(), separator: lineSeparator}
+	o := objectWriter{out: buffered, encoder: rest.NewValueEncoder(), separator: lineSeparator}
 	writeFields(&o)
 	o.end()
 	o.writeText("\n")
@@ -54,7 +56,7 @@ type objectWriter struct {
 	// out receives the text.
 	out io.Writer
 	// encoder encodes the names and the values. All objects of one response share it.
-	encoder *valueEncoder
+	encoder *rest.ValueEncoder
 	// separator goes between two fields, and between two elements of a list.
 	separator string
 	// begun says that the opening brace and a field have been written.
@@ -77,7 +79,7 @@ func (o *objectWriter) object(name string, writeFields streamedObject) {
 
 // beginWithFields begins the object with all fields of a struct, which must have at least one.
 func (o *objectWriter) beginWithFields(of any) {
-	text, err := o.encoder.encode(of)
+	text, err := o.encoder.Encode(of)
 	if o.err == nil {
 		o.err = err
 	}
@@ -137,7 +139,7 @@ func (o *objectWriter) writeValue(value any) {
 		return
 	}
 
-	text, err := o.encoder.encode(value)
+	text, err := o.encoder.Encode(value)
 	if err != nil {
 		o.err = err
 		return

@@ -7,6 +7,7 @@ package httpapi
 
 import (
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 	"yakt/httpapi/risks"
 )
 
@@ -18,7 +19,7 @@ func validateOnlyParameter() param {
 	return param{
 		name:        validateOnlyName,
 		description: "If true, the change is checked and answered as usual, but not made. The response lists its risks.",
-		schema:      booleanSchema(),
+		schema:      rest.BooleanSchema(),
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"yakt/controller/access"
 	"yakt/httpapi/api"
 	"yakt/httpapi/internal/lint"
+	"yakt/httpapi/internal/rest"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -27,7 +28,7 @@ const aclRequestsVersion = 3
 // aclRoutes returns the routes of /v1/acls.
 func (s *Server) aclRoutes() []route {
 	const needsAuthorizer = " The status is 409 if the controllers have no authorizer."
-	paging := pageParameters("Only ACLs with this text in their resourceName or principal.", stringSchema())
+	paging := pageParameters("Only ACLs with this text in their resourceName or principal.", rest.StringSchema())
 	return []route{{
 		method:  "GET",
 		pattern: "/v1/acls",
@@ -121,16 +122,16 @@ func (e aclEnum) name(number int8) string {
 }
 
 // number returns the number for a name, which must be among the allowed ones.
-func (e aclEnum) number(name string, allowed []string) (int8, *problem) {
+func (e aclEnum) number(name string, allowed []string) (int8, *rest.Problem) {
 	if !slices.Contains(allowed, name) {
-		return 0, badRequest("The %s cannot be %s; use one of %s.", e.field, quoted(name), strings.Join(allowed, ", "))
+		return 0, rest.BadRequest("The %s cannot be %s; use one of %s.", e.field, rest.Quoted(name), strings.Join(allowed, ", "))
 	}
 	return int8(1 + slices.Index(e.all(), name)), nil
 }
 
 // parameter describes the field as a parameter of a filter.
 func (e aclEnum) parameter(description string) param {
-	return param{name: e.field, description: description, schema: schema{Type: jsonTypes{"string"}, Enum: e.all()}}
+	return param{name: e.field, description: description, schema: rest.Schema{Type: rest.JSONTypes{"string"}, Enum: e.all()}}
 }
 
 func toACLBinding(acl *records.AccessControlEntry) api.ACLBinding {
@@ -152,24 +153,24 @@ func aclFilterParameters() []param {
 		{
 			name:        "resourceName",
 			description: "Only ACLs with exactly this name or prefix. A * selects only the ACLs that have a * there.",
-			schema:      nonEmptyStringSchema(),
+			schema:      rest.NonEmptyStringSchema(),
 		},
 		aclPatternTypes.parameter("Only ACLs with this pattern type. MATCH selects each ACL that applies to the " +
 			"resource called `resourceName`, including those for its prefixes and for *."),
 		{
 			name:        "principal",
 			description: "Only ACLs with exactly this principal. User:* selects only the ACLs for everybody.",
-			schema:      nonEmptyStringSchema(),
+			schema:      rest.NonEmptyStringSchema(),
 		},
-		{name: "host", description: "Only ACLs with exactly this text as their host.", schema: nonEmptyStringSchema()},
+		{name: "host", description: "Only ACLs with exactly this text as their host.", schema: rest.NonEmptyStringSchema()},
 		aclOperations.parameter("Only ACLs with this operation. ALL selects only the ACLs that have ALL there."),
 		aclPermissionTypes.parameter("Only ACLs that allow, or only those that deny."),
 	}
 }
 
 // parseACLFilter returns the filter in a query string. A parameter that is missing matches everything.
-func parseACLFilter(query url.Values) (kmsg.DeleteACLsRequestFilter, *problem) {
-	var first *problem
+func parseACLFilter(query url.Values) (kmsg.DeleteACLsRequestFilter, *rest.Problem) {
+	var first *rest.Problem
 	number := func(e aclEnum) int8 {
 		name := "ANY"
 		if query.Has(e.field) {
@@ -231,7 +232,7 @@ func (s *Server) listACLs(w http.ResponseWriter, r *http.Request) error {
 		page.ACLs = append(page.ACLs, toACLBinding(acl))
 	}
 	page.Notes = s.bypassesOf(r, selected)
-	writeJSON(w, http.StatusOK, page)
+	rest.WriteJSON(w, http.StatusOK, page)
 	return nil
 }
 
@@ -268,7 +269,7 @@ func (s *Server) checkMayListACLs(r *http.Request) error {
 		return err
 	}
 	described := resp.(*kmsg.DescribeACLsResponse)
-	return kafkaError(described.ErrorCode, described.ErrorMessage)
+	return rest.KafkaError(described.ErrorCode, described.ErrorMessage)
 }
 
 // createACL creates one ACL.
@@ -302,8 +303,8 @@ func withDefaults(body api.CreateACLRequest) api.ACLBinding {
 }
 
 // toCreation returns an ACL as an entry of Kafka's request.
-func toCreation(acl api.ACLBinding) (kmsg.CreateACLsRequestCreation, *problem) {
-	var first *problem
+func toCreation(acl api.ACLBinding) (kmsg.CreateACLsRequestCreation, *rest.Problem) {
+	var first *rest.Problem
 	number := func(e aclEnum, name string) int8 {
 		n, p := e.number(name, e.values)
 		first = cmp.Or(first, p)
@@ -325,7 +326,7 @@ func toCreation(acl api.ACLBinding) (kmsg.CreateACLsRequestCreation, *problem) {
 // resource could lock out the caller, or the brokers, before their own ACLs exist.
 func (s *Server) createACLs(r *changeRequest, body api.CreateACLsRequest) (api.CreatedACLs, error) {
 	if len(body.ACLs) == 0 {
-		return api.CreatedACLs{}, badRequest("The body requests no change; add at least one ACL to the field acls.")
+		return api.CreatedACLs{}, rest.BadRequest("The body requests no change; add at least one ACL to the field acls.")
 	}
 
 	var result api.CreatedACLs
@@ -334,7 +335,7 @@ func (s *Server) createACLs(r *changeRequest, body api.CreateACLsRequest) (api.C
 	for i, entry := range body.ACLs {
 		creation, p := toCreation(withDefaults(entry))
 		if p != nil {
-			return api.CreatedACLs{}, inEntry(i, "acls", p)
+			return api.CreatedACLs{}, rest.InEntry(i, "acls", p)
 		}
 		req.Creations = append(req.Creations, creation)
 		result.Created = append(result.Created, withDefaults(entry))
@@ -376,7 +377,7 @@ func firstACLError(results []kmsg.CreateACLsResponseResult, validateOnly bool) e
 		}
 		message = new(fmt.Sprintf("%s This is about ACL %d of %d; %s.", valueOr(message, ""), index+1, len(results), outcome))
 	}
-	return kafkaError(results[index].ErrorCode, message)
+	return rest.KafkaError(results[index].ErrorCode, message)
 }
 
 // requestedACL returns a new ACL as a record without an id.

@@ -21,6 +21,7 @@ import (
 	"yakt/controller/image"
 	"yakt/httpapi/api"
 	"yakt/httpapi/internal/lint"
+	"yakt/httpapi/internal/rest"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -30,13 +31,13 @@ var checkableOperations = namesFrom(access.Read)
 
 // accessCheckParameters describes the parameters that parseAccessCheck reads.
 func accessCheckParameters() []param {
-	oneOf := func(names []string) schema { return schema{Type: jsonTypes{"string"}, Enum: names} }
+	oneOf := func(names []string) rest.Schema { return rest.Schema{Type: rest.JSONTypes{"string"}, Enum: names} }
 	return []param{
-		{name: "principal", description: "The client's principal, such as User:alice.", schema: nonEmptyStringSchema(), required: true},
-		{name: "host", description: "The client's IP address. Without it, only the ACLs for all hosts count.", schema: nonEmptyStringSchema()},
+		{name: "principal", description: "The client's principal, such as User:alice.", schema: rest.NonEmptyStringSchema(), required: true},
+		{name: "host", description: "The client's IP address. Without it, only the ACLs for all hosts count.", schema: rest.NonEmptyStringSchema()},
 		{name: "operation", description: "What the client wants to do.", schema: oneOf(checkableOperations), required: true},
 		{name: "resourceType", description: "The type of the resource.", schema: oneOf(aclResourceTypes.values), required: true},
-		{name: "resourceName", description: "Its whole name. The cluster is called kafka-cluster.", schema: stringSchema(), required: true},
+		{name: "resourceName", description: "Its whole name. The cluster is called kafka-cluster.", schema: rest.StringSchema(), required: true},
 	}
 }
 
@@ -50,10 +51,10 @@ type accessCheck struct {
 // unknownHost is the host of a check that names none. Only the ACLs for all hosts match it.
 const unknownHost = "*"
 
-func parseAccessCheck(query url.Values) (accessCheck, *problem) {
+func parseAccessCheck(query url.Values) (accessCheck, *rest.Problem) {
 	for _, p := range accessCheckParameters() {
 		if p.required && !query.Has(p.name) {
-			return accessCheck{}, badRequest("The parameter %s is missing; add it.", p.name)
+			return accessCheck{}, rest.BadRequest("The parameter %s is missing; add it.", p.name)
 		}
 	}
 	operation, badOperation := aclOperations.number(query.Get("operation"), checkableOperations)
@@ -71,9 +72,9 @@ func parseAccessCheck(query url.Values) (accessCheck, *problem) {
 	_, hostErr := netip.ParseAddr(check.client.Host)
 	switch {
 	case !strings.Contains(check.client.Principal, ":"):
-		return accessCheck{}, badRequest("The principal %s has no type; write it as User:NAME.", quoted(check.client.Principal))
+		return accessCheck{}, rest.BadRequest("The principal %s has no type; write it as User:NAME.", rest.Quoted(check.client.Principal))
 	case hostErr != nil && check.client.Host != unknownHost:
-		return accessCheck{}, badRequest("The host %s is not an IP address; give the one that the brokers see.", quoted(check.client.Host))
+		return accessCheck{}, rest.BadRequest("The host %s is not an IP address; give the one that the brokers see.", rest.Quoted(check.client.Host))
 	}
 	return check, nil
 }
@@ -91,7 +92,7 @@ func (s *Server) checkAccess(w http.ResponseWriter, r *http.Request) error {
 	// A shadow lists the ACLs even without an authorizer, but would then allow everything.
 	v := s.viewerOf(r)
 	if v.authorizer == nil {
-		return kafkaProblem(kerr.SecurityDisabled, "This node lacks the settings of an authorizer; list the ACLs instead.")
+		return rest.KafkaProblem(kerr.SecurityDisabled, "This node lacks the settings of an authorizer; list the ACLs instead.")
 	}
 	security := s.aclSecurityFor(r.Context(), v)
 	verdict := check.verdictFor(v)
@@ -106,7 +107,7 @@ func (s *Server) checkAccess(w http.ResponseWriter, r *http.Request) error {
 	})
 	answer.Notes = append(answer.Notes,
 		"This is the controller's decision. A broker's own super.users and its default for resources without ACLs may differ.")
-	writeJSON(w, http.StatusOK, answer)
+	rest.WriteJSON(w, http.StatusOK, answer)
 	return nil
 }
 

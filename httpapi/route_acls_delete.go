@@ -11,17 +11,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 	"yakt/httpapi/risks"
 )
 
 // deletionFilters returns the filters of a body, or else the one of the query string.
-func deletionFilters(body api.DeleteACLsRequest, query url.Values) ([]kmsg.DeleteACLsRequestFilter, *problem) {
+func deletionFilters(body api.DeleteACLsRequest, query url.Values) ([]kmsg.DeleteACLsRequestFilter, *rest.Problem) {
 	query.Del(validateOnlyName)
 	texts := body.Filters
 	if texts == nil {
 		texts = []string{query.Encode()}
 	} else if len(texts) == 0 || len(query) > 0 {
-		return nil, badRequest("Give either the parameters of one filter, or at least one filter in the field filters.")
+		return nil, rest.BadRequest("Give either the parameters of one filter, or at least one filter in the field filters.")
 	}
 
 	names := route{parameters: aclFilterParameters()}.queryNames()
@@ -29,7 +30,7 @@ func deletionFilters(body api.DeleteACLsRequest, query url.Values) ([]kmsg.Delet
 	for i, text := range texts {
 		filter, p := parseDeletionFilter(text, names)
 		if p != nil && body.Filters != nil {
-			return nil, inEntry(i, "filters", p)
+			return nil, rest.InEntry(i, "filters", p)
 		}
 		if p != nil {
 			return nil, p
@@ -40,11 +41,11 @@ func deletionFilters(body api.DeleteACLsRequest, query url.Values) ([]kmsg.Delet
 }
 
 // parseDeletionFilter returns the filter in a query string that may have some parameters.
-func parseDeletionFilter(text string, names []string) (filter kmsg.DeleteACLsRequestFilter, p *problem) {
+func parseDeletionFilter(text string, names []string) (filter kmsg.DeleteACLsRequestFilter, p *rest.Problem) {
 	// A parameter that was skipped would widen the deletion.
 	query, p := parseQuery(text, names)
 	if p != nil {
-		return filter, badRequest("The filter %s is refused. %s", quoted(text), p.Detail)
+		return filter, rest.BadRequest("The filter %s is refused. %s", rest.Quoted(text), p.Detail)
 	}
 	if filter, p = parseACLFilter(query); p != nil {
 		return filter, p
@@ -53,7 +54,7 @@ func parseDeletionFilter(text string, names []string) (filter kmsg.DeleteACLsReq
 	// Kafka accepts a filter that matches everything, which would lock out all clients. The other five parameters are
 	// no protection: in many clusters each ACL is ALLOW, LITERAL and for the host *.
 	if filter.Principal == nil && filter.ResourceName == nil {
-		return filter, badRequest("A deletion of ACLs needs the parameter principal or resourceName, so " +
+		return filter, rest.BadRequest("A deletion of ACLs needs the parameter principal or resourceName, so " +
 			"that a mistake cannot remove them all. A GET with the same parameters lists what they match.")
 	}
 	return filter, nil
@@ -74,7 +75,7 @@ func (s *Server) deleteACLs(r *changeRequest, body api.DeleteACLsRequest) (api.D
 	firstFilter := map[api.ACLBinding]int{} // Kafka's response lists an ACL for each filter that it matches.
 	for i, result := range resp.(*kmsg.DeleteACLsResponse).Results {
 		// Each filter is valid, so a refusal is one of the whole request.
-		if err := kafkaError(result.ErrorCode, result.ErrorMessage); err != nil {
+		if err := rest.KafkaError(result.ErrorCode, result.ErrorMessage); err != nil {
 			return api.DeletedACLs{}, err
 		}
 		for _, match := range result.MatchingACLs {

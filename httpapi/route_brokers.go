@@ -18,13 +18,14 @@ import (
 	"yakt/controller/report"
 	"yakt/httpapi/api"
 	"yakt/httpapi/internal/effective"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
 // brokerRoutes returns the routes of /v1/brokers.
 func (s *Server) brokerRoutes() []route {
 	idInPath := []param{{name: "id", description: "The id of the broker.", schema: brokerIDSchema()}}
-	cursor := schema{Type: jsonTypes{"string"}, Pattern: "^[0-9]*$"}
+	cursor := rest.Schema{Type: rest.JSONTypes{"string"}, Pattern: "^[0-9]*$"}
 	paging := pageParameters("Only brokers with this id, or with this text in their rack or a host.", cursor)
 	return []route{{
 		method:        "GET",
@@ -209,19 +210,19 @@ func (s *Server) listBrokers(w http.ResponseWriter, r *http.Request) error {
 		shown = append(shown, b.BrokerID)
 	}
 	page.SizesOrigin = sizes.originForBrokers(v.image, shown)
-	writeJSON(w, http.StatusOK, page)
+	rest.WriteJSON(w, http.StatusOK, page)
 	return nil
 }
 
 // parseBrokerCursor returns the id after which a page of brokers begins. Without a cursor, that is below all ids.
-func parseBrokerCursor(cursor string) (int64, *problem) {
+func parseBrokerCursor(cursor string) (int64, *rest.Problem) {
 	if cursor == "" {
 		return -1, nil
 	}
 
 	afterID, ok := parseDigits(cursor)
 	if !ok {
-		return 0, badRequest("The parameter after must be the field next of the previous page, not %s.", quoted(cursor))
+		return 0, rest.BadRequest("The parameter after must be the field next of the previous page, not %s.", rest.Quoted(cursor))
 	}
 	return afterID, nil
 }
@@ -280,7 +281,7 @@ func (s *Server) readBroker(w http.ResponseWriter, r *http.Request) error {
 		answers, whyUnknown := s.askConfigs(r, v, []int32{broker.ID})
 		detail.AppliedConfigs = api.AppliedConfigs{EffectiveConfigs: effective.OfBroker(v.image, broker.ID, answers), WhyConfigsUnknown: whyUnknown}
 	}
-	writeJSON(w, http.StatusOK, detail)
+	rest.WriteJSON(w, http.StatusOK, detail)
 	return nil
 }
 
@@ -306,13 +307,13 @@ func (s *Server) retireBroker(r *changeRequest, _ noBody) (api.RetiredBroker, er
 }
 
 // retirementProblem returns the response if the controller refuses to unregister a broker.
-func retirementProblem(refusal *plan.Refusal) *problem {
+func retirementProblem(refusal *plan.Refusal) *rest.Problem {
 	if refusal.Err != kerr.PolicyViolation {
-		return kafkaProblem(refusal.Err, refusal.Message)
+		return rest.KafkaProblem(refusal.Err, refusal.Message)
 	}
 
 	// This error usually gets the status 400. But the request is valid; only the cluster's state is in the way.
-	p := newProblem(http.StatusConflict, "%s", refusal.Message)
+	p := rest.NewProblem(http.StatusConflict, "%s", refusal.Message)
 	p.Name = refusal.Err.Message
 	return p
 }

@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/plan"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
@@ -171,7 +172,7 @@ func TestLostLeadershipLeavesTheOutcomeUnknown(t *testing.T) {
 	for _, route := range changing {
 		w := send(serverOf(refusing(kerr.NotController, "Refresh the metadata.")), route.method, route.path, route.body)
 		detail := checkProblem(t, w, 504)
-		if !strings.Contains(detail, checkOutcome) || w.Header().Get("Retry-After") != "" {
+		if !strings.Contains(detail, rest.CheckOutcome) || w.Header().Get("Retry-After") != "" {
 			t.Errorf("%s: %q, %v", route.path, detail, w.Header())
 		}
 	}
@@ -185,7 +186,7 @@ func TestSlowCommitLeavesTheOutcomeUnknown(t *testing.T) {
 		})
 		w := send(s, route.method, route.path, route.body)
 		detail := checkProblem(t, w, 504)
-		if !strings.Contains(detail, checkOutcome) || errorNameOf(t, w) != "REQUEST_TIMED_OUT" {
+		if !strings.Contains(detail, rest.CheckOutcome) || errorNameOf(t, w) != "REQUEST_TIMED_OUT" {
 			t.Errorf("%s: %s", route.path, w.Body)
 		}
 	}
@@ -219,7 +220,7 @@ func TestEveryKafkaErrorHasAStatus(t *testing.T) {
 		if e == kerr.UnknownServerError {
 			continue
 		}
-		if s := httpStatus(e); s < 400 || s == 500 || s > 599 {
+		if s := rest.HTTPStatus(e); s < 400 || s == 500 || s > 599 {
 			t.Errorf("%s has status %d", e.Message, s)
 		}
 	}
@@ -235,7 +236,7 @@ func TestEveryKafkaErrorHasAStatus(t *testing.T) {
 		kerr.RequestTimedOut:         503,
 		kerr.NotController:           504,
 	} {
-		if got := httpStatus(e); got != want {
+		if got := rest.HTTPStatus(e); got != want {
 			t.Errorf("%s has status %d, want %d", e.Message, got, want)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 	"yakt/httpapi/risks"
 )
 
@@ -33,11 +34,11 @@ func (s *Server) configRoutes() []route {
 	id := param{name: "id", description: "The id of a broker, or of a controller.", schema: brokerIDSchema()}
 	ofCluster := configResource{
 		server: s,
-		nameIn: func(*http.Request) (string, *problem) { return allBrokers, nil },
+		nameIn: func(*http.Request) (string, *rest.Problem) { return allBrokers, nil },
 	}
 	ofBroker := configResource{
 		server: s,
-		nameIn: func(r *http.Request) (string, *problem) {
+		nameIn: func(r *http.Request) (string, *rest.Problem) {
 			id, p := parseBrokerID(pathParameter(r, "id"))
 			return idText(id), p
 		},
@@ -52,14 +53,14 @@ func (s *Server) configRoutes() []route {
 type configResource struct {
 	server *Server
 	// nameIn returns the name of the broker resource that a request is about.
-	nameIn func(*http.Request) (string, *problem)
+	nameIn func(*http.Request) (string, *rest.Problem)
 }
 
 // routes returns the three routes below a path. owner says in words whose configs they are.
 func (c configResource) routes(path, owner string, inPath ...param) []route {
 	const changeRule = "A change that only a broker can validate, such as a new key store, is refused. " +
 		"It needs the permission AlterConfigs on the cluster."
-	name := param{name: "name", description: "The config, such as log.retention.ms.", schema: nonEmptyStringSchema()}
+	name := param{name: "name", description: "The config, such as log.retention.ms.", schema: rest.NonEmptyStringSchema()}
 	return []route{{
 		method:  "GET",
 		pattern: path,
@@ -109,7 +110,7 @@ func (c configResource) list(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 
-	writeJSON(w, http.StatusOK, api.DynamicConfigs{Configs: stored, Offset: v.image.EndOffset()})
+	rest.WriteJSON(w, http.StatusOK, api.DynamicConfigs{Configs: stored, Offset: v.image.EndOffset()})
 	return nil
 }
 
@@ -124,7 +125,7 @@ func (c configResource) patch(r *changeRequest, body api.PatchConfigsRequest) (a
 		return api.ChangedConfigs{}, p
 	}
 	if values == nil {
-		return api.ChangedConfigs{}, badRequest("The body requests no change; add the field configs.")
+		return api.ChangedConfigs{}, rest.BadRequest("The body requests no change; add the field configs.")
 	}
 	if p := checkNoPlaceholder(values); p != nil {
 		return api.ChangedConfigs{}, p
@@ -161,12 +162,12 @@ func configWarnings(resource string, values map[string]*string) (warnings []stri
 
 // checkNoPlaceholder refuses the text that responses show instead of a secret, as the new value of that secret. A script
 // that reads the configs, changes one and sends them all back would otherwise destroy it.
-func checkNoPlaceholder(values map[string]*string) *problem {
+func checkNoPlaceholder(values map[string]*string) *rest.Problem {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		placeholder := query.PublicConfig(image.ConfigBroker, name, "") // It stays empty for a config that is no secret.
 		if placeholder != "" && valueOr(values[name], "") == placeholder {
-			return badRequest("The config %s is %s, which is only a placeholder for secrets in responses; "+
-				"send the real value, or leave the config out.", quoted(name), quoted(placeholder))
+			return rest.BadRequest("The config %s is %s, which is only a placeholder for secrets in responses; "+
+				"send the real value, or leave the config out.", rest.Quoted(name), rest.Quoted(placeholder))
 		}
 	}
 	return nil
@@ -211,5 +212,5 @@ func (c configResource) alter(r *changeRequest, resource string, values map[stri
 		return err
 	}
 	altered := resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0]
-	return kafkaError(altered.ErrorCode, altered.ErrorMessage)
+	return rest.KafkaError(altered.ErrorCode, altered.ErrorMessage)
 }

@@ -26,6 +26,7 @@ import (
 	"yakt/controller/report"
 	"yakt/httpapi/api"
 	"yakt/httpapi/health"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
@@ -59,16 +60,16 @@ func (s *Server) elect(r *changeRequest, body api.ElectionsRequest) (api.Electio
 
 	unclean := isTrue(body.Unclean)
 	if body.Broker != nil && !unclean {
-		return api.Elections{}, badRequest("A broker can be chosen only for an unclean election; " +
+		return api.Elections{}, rest.BadRequest("A broker can be chosen only for an unclean election; " +
 			"to move leadership off a broker, use `yakt demote ID --yes`.")
 	}
 
 	restored := isTrue(body.Restored)
 	if restored && unclean {
-		return api.Elections{}, badRequest("The elections after a restore and unclean elections follow different rules; request only one kind.")
+		return api.Elections{}, rest.BadRequest("The elections after a restore and unclean elections follow different rules; request only one kind.")
 	}
 	if isTrue(body.IncludeEmpty) && !restored {
-		return api.Elections{}, badRequest("Empty partitions can be included only in the elections after a restore; " +
+		return api.Elections{}, rest.BadRequest("Empty partitions can be included only in the elections after a restore; " +
 			"`yakt elect --restored --include-empty` previews those.")
 	}
 
@@ -123,7 +124,7 @@ type electionRun struct {
 }
 
 // duePartitions returns the partitions that a request covers and that need its kind of election, topic by topic.
-func (e *electionRun) duePartitions(body api.ElectionsRequest) ([]image.Place, *problem) {
+func (e *electionRun) duePartitions(body api.ElectionsRequest) ([]image.Place, *rest.Problem) {
 	img := e.before.image
 	demoted := report.Demoted(img)
 
@@ -138,7 +139,7 @@ func (e *electionRun) duePartitions(body api.ElectionsRequest) ([]image.Place, *
 
 	if body.Topic == nil {
 		if body.Partition != nil {
-			return nil, badRequest("A partition needs its topic; add the field topic.")
+			return nil, rest.BadRequest("A partition needs its topic; add the field topic.")
 		}
 		// This visits each partition that its preferred leader does not lead, including those without a leader.
 		img.EachUnpreferred(image.Place{}, addIfDue)
@@ -154,8 +155,8 @@ func (e *electionRun) duePartitions(body api.ElectionsRequest) ([]image.Place, *
 		if id < 0 || int(id) >= topic.NumPartitions() {
 			// Kafka's ElectLeaders tells this caller that the partition does not exist, but not the topic's size.
 			if !e.before.seesTopic(topic.Name) {
-				message := fmt.Sprintf("Topic %s has no partition %d; check the number.", quoted(topic.Name), id)
-				return nil, kafkaProblem(kerr.UnknownTopicOrPartition, message)
+				message := fmt.Sprintf("Topic %s has no partition %d; check the number.", rest.Quoted(topic.Name), id)
+				return nil, rest.KafkaProblem(kerr.UnknownTopicOrPartition, message)
 			}
 			return nil, unknownPartition(topic, id)
 		}
@@ -191,7 +192,7 @@ func (e *electionRun) hold(partitions []image.Place) error {
 	if err != nil {
 		return err
 	}
-	if err := kafkaError(held.Response.ErrorCode, nil); err != nil {
+	if err := rest.KafkaError(held.Response.ErrorCode, nil); err != nil {
 		return err
 	}
 
@@ -206,7 +207,7 @@ func (e *electionRun) failure(err error) error {
 	if !changedLeaders {
 		return err
 	}
-	return newProblem(http.StatusGatewayTimeout, "The elections stopped after %d of them: %v", e.result.Elected, err)
+	return rest.NewProblem(http.StatusGatewayTimeout, "The elections stopped after %d of them: %v", e.result.Elected, err)
 }
 
 // electLeadersRequest returns Kafka's request for some partitions. Those of one topic must follow each other.
@@ -253,7 +254,7 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 			outcome := api.Election{Topic: at.Topic, Partition: at.Partition, Leader: partitionAt(after, at).Leader}
 			finding := held.Findings[at] // This is what the brokers have said about their logs.
 
-			if err := kafkaError(partition.ErrorCode, partition.ErrorMessage); err != nil {
+			if err := rest.KafkaError(partition.ErrorCode, partition.ErrorMessage); err != nil {
 				outcome.Detail = err.Error()
 				e.noteWaiting(partition.ErrorCode, finding)
 			} else {

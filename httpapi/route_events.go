@@ -18,6 +18,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
+	"yakt/httpapi/internal/rest"
 )
 
 const (
@@ -55,16 +56,16 @@ func (s *Server) eventRoutes() []route {
 func eventParameters() []param {
 	// The id of an event is two numbers with a hyphen between them, see events.ParsePosition.
 	const idPattern = "[0-9]{1,9}-[0-9]{1,18}"
-	id := stringMatching(idPattern)
+	id := rest.StringMatching(idPattern)
 
 	typeNames := strings.Join(events.TypeNames(), "|")
 	typePattern := "(" + strings.ReplaceAll(typeNames, ".", `\.`) + ")"
-	typeList := commaSeparated(typePattern)
+	typeList := rest.CommaSeparated(typePattern)
 
-	ageOrTime := schema{AnyOf: []schema{
-		stringMatching("(0|[0-9]{1,4}d|([0-9]{1,5}[hms]){1,3})"),
-		{Type: jsonTypes{"string"}, Format: "date"},
-		{Type: jsonTypes{"string"}, Format: "date-time"},
+	ageOrTime := rest.Schema{AnyOf: []rest.Schema{
+		rest.StringMatching("(0|[0-9]{1,4}d|([0-9]{1,5}[hms]){1,3})"),
+		{Type: rest.JSONTypes{"string"}, Format: "date"},
+		{Type: rest.JSONTypes{"string"}, Format: "date-time"},
 	}}
 
 	return []param{
@@ -75,7 +76,7 @@ func eventParameters() []param {
 		},
 		{name: "topic", description: "Only events of this topic, even a deleted one.", schema: topicNameSchema()},
 		{name: "broker", description: "Only events that involve this broker.", schema: brokerIDSchema()},
-		{name: "principal", description: "Only changes by this principal, such as User:alice.", schema: stringSchema()},
+		{name: "principal", description: "Only changes by this principal, such as User:alice.", schema: rest.StringSchema()},
 		{name: "type", description: "Only events of these types, separated by commas.", schema: typeList},
 		{name: "after", description: "Only events after this id, such as `next` of a page.", schema: id},
 		{
@@ -83,11 +84,11 @@ func eventParameters() []param {
 			description: "Only events before this id, such as `previous` of a page. Not for streams.",
 			schema:      id,
 		},
-		{name: "limit", description: "The maximum number of events in a page; 100 by default.", schema: integerIn(1, maxEvents)},
+		{name: "limit", description: "The maximum number of events in a page; 100 by default.", schema: rest.IntegerIn(1, maxEvents)},
 		{
 			name:        lastEventIDHeader,
 			description: "The id of the last event that a stream has delivered. It overrides `after`.",
-			schema:      stringMatching("(" + idPattern + ")?"),
+			schema:      rest.StringMatching("(" + idPattern + ")?"),
 			inHeader:    true,
 		},
 	}
@@ -107,7 +108,7 @@ func (s *Server) getEvents(w http.ResponseWriter, r *http.Request) error {
 		return p
 	}
 	if s.config.History == nil {
-		return kafkaProblem(kerr.ResourceNotFound,
+		return rest.KafkaProblem(kerr.ResourceNotFound,
 			"This node keeps no history. Ask another node, or remove yakt.history.retention.bytes=0 from its settings.")
 	}
 
@@ -120,7 +121,7 @@ func (s *Server) getEvents(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return historyError(err, query)
 	}
-	writeJSON(w, http.StatusOK, page)
+	rest.WriteJSON(w, http.StatusOK, page)
 	return nil
 }
 
@@ -152,15 +153,15 @@ func historyError(err error, query events.Query) error {
 		return err
 	}
 	if query.After == nil {
-		return newProblem(http.StatusServiceUnavailable, "This node is still loading its history. Retry in a moment.")
+		return rest.NewProblem(http.StatusServiceUnavailable, "This node is still loading its history. Retry in a moment.")
 	}
-	return newProblem(http.StatusConflict, "This node does not have event %s yet. Ask another node or retry; "+
+	return rest.NewProblem(http.StatusConflict, "This node does not have event %s yet. Ask another node or retry; "+
 		"if the event id is from another cluster, omit it.", query.After)
 }
 
 // parseEventQuery returns the query for the parameters of a request. lastID is its header Last-Event-ID, which
 // replaces the parameter after unless it is empty. The problem is that of the first invalid parameter.
-func parseEventQuery(values url.Values, lastID string) (events.Query, *problem) {
+func parseEventQuery(values url.Values, lastID string) (events.Query, *rest.Problem) {
 	type given struct{ name, text string }
 	var parameters []given
 	if values.Has("after") {
@@ -178,7 +179,7 @@ func parseEventQuery(values url.Values, lastID string) (events.Query, *problem) 
 	var query events.Query
 	for _, parameter := range parameters {
 		if err := setEventParameter(&query, parameter.name, parameter.text); err != nil {
-			return events.Query{}, badRequest("The parameter %s is invalid: %v.", parameter.name, err)
+			return events.Query{}, rest.BadRequest("The parameter %s is invalid: %v.", parameter.name, err)
 		}
 	}
 	return query, nil

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"yakt/controller/events"
+	"yakt/httpapi/internal/rest"
 )
 
 const (
@@ -57,7 +58,7 @@ type eventWriter struct {
 // begun, so that the client can still get a status for it.
 func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request, query events.Query, v *eventViewer) error {
 	if query.Before != nil {
-		return badRequest("The parameter \"before\" cannot be used with a stream; remove it.")
+		return rest.BadRequest("The parameter \"before\" cannot be used with a stream; remove it.")
 	}
 
 	// The stream has to end if the caller loses the permission to describe a topic. authorizeQuery has remembered those
@@ -203,7 +204,7 @@ func (e *eventWriter) recheck(ctx context.Context) error {
 		e.leaderLastKnown = now
 	}
 	if e.isCutOff(now) {
-		return newProblem(http.StatusServiceUnavailable, "This node has lost contact with the active controller. "+
+		return rest.NewProblem(http.StatusServiceUnavailable, "This node has lost contact with the active controller. "+
 			"Ask another node of the quorum, or retry in a moment.")
 	}
 
@@ -227,7 +228,7 @@ func (e *eventWriter) isCutOff(now time.Time) bool {
 // write sends some messages, after the header if they are the first. Config.WriteTimeout begins anew with each write.
 func (e *eventWriter) write(text []byte) error {
 	if !e.hasBegun() {
-		setCommonHeaders(e.response, eventStreamType)
+		rest.SetCommonHeaders(e.response, eventStreamType)
 		e.response.Header().Set("X-Accel-Buffering", "no") // This tells nginx to pass each message on at once.
 	}
 
@@ -249,7 +250,7 @@ func (e *eventWriter) write(text []byte) error {
 // writeEnd tells the client why the stream ends, in a message named "end". It writes nothing unless the reason is a
 // problem, which is meant for clients.
 func (e *eventWriter) writeEnd(reason error) {
-	var p *problem
+	var p *rest.Problem
 	if errors.As(historyError(reason, e.query), &p) {
 		_ = e.write(appendMessage([]byte("event: end\n"), p))
 	}
@@ -279,6 +280,6 @@ func eventMessages(all []events.Event) []byte {
 // one line, because JSON has no line breaks in its strings.
 func appendMessage[T any](text []byte, value *T) []byte {
 	text = append(text, "data: "...)
-	text = append(text, mustEncode(value)...)
+	text = append(text, rest.MustEncode(value)...)
 	return append(text, "\n\n"...)
 }

@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/events"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
@@ -72,7 +73,7 @@ func TestEachEventNeedsThePermissionOfItsObject(t *testing.T) {
 			for want, granted := range map[bool]acls{false: c.has, true: slices.Concat(c.has, c.lacks)} {
 				s := guarded(t, granted...)
 				s.config.History = fixedHistory{c.event}
-				looked, err := encode(s.historyLookupFor(httptest.NewRequest("GET", "/", nil)).redacted(c.event))
+				looked, err := rest.Encode(s.historyLookupFor(httptest.NewRequest("GET", "/", nil)).redacted(c.event))
 				if err != nil {
 					t.Fatal(err)
 				}

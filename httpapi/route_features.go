@@ -16,6 +16,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -79,18 +80,18 @@ func describeFeatures(levels map[string]int16) (all []api.FeatureLevel) {
 // listFeatures answers with all features.
 func (s *Server) listFeatures(w http.ResponseWriter, _ *http.Request) error {
 	img := s.config.Controller.Image()
-	writeJSON(w, http.StatusOK, api.FeatureLevels{Offset: img.EndOffset(), Features: describeFeatures(levelsOf(img))})
+	rest.WriteJSON(w, http.StatusOK, api.FeatureLevels{Offset: img.EndOffset(), Features: describeFeatures(levelsOf(img))})
 	return nil
 }
 
 // parseLevels returns the levels of a request as numbers.
-func parseLevels(requested api.RequestedLevels) (map[string]int16, *problem) {
+func parseLevels(requested api.RequestedLevels) (map[string]int16, *rest.Problem) {
 	levels := map[string]int16{}
 	for _, name := range slices.Sorted(maps.Keys(requested)) {
 		if release, isString := requested[name].(string); isString && name == records.FeatureMetadataVersion {
 			level, err := records.ParseMetadataVersion(release)
 			if err != nil {
-				return nil, badRequest(`The value of %s in features must be a level or a known release, such as "4.3".`, quoted(name))
+				return nil, rest.BadRequest(`The value of %s in features must be a level or a known release, such as "4.3".`, rest.Quoted(name))
 			}
 			levels[name] = int16(level)
 			continue
@@ -100,7 +101,7 @@ func parseLevels(requested api.RequestedLevels) (map[string]int16, *problem) {
 		number, _ := requested[name].(json.Number)
 		level, err := strconv.ParseInt(number.String(), 10, 16)
 		if err != nil {
-			return nil, badRequest("The value of %s in features must be an integer of 16 bits.", quoted(name))
+			return nil, rest.BadRequest("The value of %s in features must be an integer of 16 bits.", rest.Quoted(name))
 		}
 		levels[name] = int16(level)
 	}
@@ -110,7 +111,7 @@ func parseLevels(requested api.RequestedLevels) (map[string]int16, *problem) {
 // patchFeatures changes the levels of features, all or nothing.
 func (s *Server) patchFeatures(r *changeRequest, body api.PatchFeaturesRequest) (api.ChangedFeatures, error) {
 	if len(body.Features) == 0 {
-		return api.ChangedFeatures{}, badRequest("The request names no feature; add a level to the field features.")
+		return api.ChangedFeatures{}, rest.BadRequest("The request names no feature; add a level to the field features.")
 	}
 	levels, p := parseLevels(body.Features)
 	if p != nil {
@@ -126,8 +127,8 @@ func (s *Server) patchFeatures(r *changeRequest, body api.PatchFeaturesRequest) 
 		update := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: name, MaxVersionLevel: level, UpgradeType: featureUpgrade}
 		if 0 <= level && level < before[name] {
 			if !isTrue(body.AllowDowngrade) {
-				return api.ChangedFeatures{}, kafkaProblem(kerr.InvalidUpdateVersion, fmt.Sprintf(
-					"Feature %s has level %d, so %d is a downgrade; add the field allowDowngrade.", quoted(name), before[name], level))
+				return api.ChangedFeatures{}, rest.KafkaProblem(kerr.InvalidUpdateVersion, fmt.Sprintf(
+					"Feature %s has level %d, so %d is a downgrade; add the field allowDowngrade.", rest.Quoted(name), before[name], level))
 			}
 			update.UpgradeType = featureDowngrade
 		}
@@ -139,7 +140,7 @@ func (s *Server) patchFeatures(r *changeRequest, body api.PatchFeaturesRequest) 
 		return api.ChangedFeatures{}, err
 	}
 	updated := resp.(*kmsg.UpdateFeaturesResponse)
-	if err := kafkaError(updated.ErrorCode, updated.ErrorMessage); err != nil {
+	if err := rest.KafkaError(updated.ErrorCode, updated.ErrorMessage); err != nil {
 		return api.ChangedFeatures{}, err
 	}
 

@@ -11,6 +11,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/report"
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 	"yakt/wire/minrate"
 )
 
@@ -27,7 +28,7 @@ func (s *Server) goalRoutes() []route {
 		parameters: []param{{
 			name:        "brokers",
 			description: "If false, the response leaves out the brokers' load, which avoids a scan of all partitions. Use it for polling.",
-			schema:      booleanSchema(),
+			schema:      rest.BooleanSchema(),
 		}},
 		needsDescribe: true,
 		read:          s.getGoals,
@@ -79,7 +80,7 @@ func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 	if withBrokers {
 		result.Brokers = orEmpty(s.config.Admin.BrokerLoads())
 	}
-	writeJSON(w, http.StatusOK, result)
+	rest.WriteJSON(w, http.StatusOK, result)
 	return nil
 }
 
@@ -100,13 +101,13 @@ func voterAddresses(img *image.Image) []string {
 }
 
 // toGoalChange returns a change in the controller's terms.
-func toGoalChange(body api.GoalsRequest) (report.GoalChange, *problem) {
+func toGoalChange(body api.GoalsRequest) (report.GoalChange, *rest.Problem) {
 	// To the controller, a rate or a limit of zero would look as if the field were missing. It checks the rest.
 	if body.Rate != nil && *body.Rate <= 0 {
-		return report.GoalChange{}, badRequest("The field rate must be positive; its unit is bytes/s.")
+		return report.GoalChange{}, rest.BadRequest("The field rate must be positive; its unit is bytes/s.")
 	}
 	if body.DiskLimit != nil && *body.DiskLimit <= 0 {
-		return report.GoalChange{}, badRequest("The disk limit must be a percentage, such as 90.")
+		return report.GoalChange{}, rest.BadRequest("The disk limit must be a percentage, such as 90.")
 	}
 
 	return report.GoalChange{
@@ -134,7 +135,7 @@ func (s *Server) changeGoals(r *changeRequest, body api.GoalsRequest) (report.Pr
 		return report.Preview{}, err
 	}
 	if refusal != nil {
-		return report.Preview{}, kafkaProblem(refusal.Err, refusal.Message)
+		return report.Preview{}, rest.KafkaProblem(refusal.Err, refusal.Message)
 	}
 
 	// These lists must not name topics that the caller may not describe.

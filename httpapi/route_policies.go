@@ -13,6 +13,7 @@ import (
 	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 )
 
 // policyRoutes returns the routes of /v1/policies.
@@ -51,19 +52,19 @@ func (v viewer) policies() api.Policies {
 
 // getPolicies answers with the present policies.
 func (s *Server) getPolicies(w http.ResponseWriter, r *http.Request) error {
-	writeJSON(w, http.StatusOK, s.viewerOf(r).policies())
+	rest.WriteJSON(w, http.StatusOK, s.viewerOf(r).policies())
 	return nil
 }
 
 // toPolicyChange returns a change in the controller's terms.
-func toPolicyChange(body api.PoliciesRequest) (plan.PolicyChange, *problem) {
+func toPolicyChange(body api.PoliciesRequest) (plan.PolicyChange, *rest.Problem) {
 	values, p := policyValues(body.Set)
 	if p != nil {
 		return plan.PolicyChange{}, p
 	}
 	// To the controller, an empty hold would look as if the field were missing.
 	if body.Hold != nil && *body.Hold == "" {
-		return plan.PolicyChange{}, badRequest("The field hold is empty; send a time such as 2h, or off.")
+		return plan.PolicyChange{}, rest.BadRequest("The field hold is empty; send a time such as 2h, or off.")
 	}
 
 	change := plan.PolicyChange{
@@ -78,7 +79,7 @@ func toPolicyChange(body api.PoliciesRequest) (plan.PolicyChange, *problem) {
 }
 
 // policyValues returns the policies of a body as people write them.
-func policyValues(set api.ConfigValues) (map[string]string, *problem) {
+func policyValues(set api.ConfigValues) (map[string]string, *rest.Problem) {
 	texts, p := configTexts(set)
 	if p != nil {
 		return nil, p
@@ -119,7 +120,7 @@ func (s *Server) commitPolicyChange(r *changeRequest, change plan.PolicyChange) 
 	select {
 	case refusal := <-done:
 		if refusal != nil {
-			return kafkaProblem(refusal.Err, refusal.Message)
+			return rest.KafkaProblem(refusal.Err, refusal.Message)
 		}
 		return nil
 	case <-r.ctx.Done():
@@ -136,13 +137,13 @@ func (v viewer) policyNotes(body api.PoliciesRequest, before report.Policies) []
 	// The caller may believe that it has lifted the protection of a topic that another pattern protects.
 	for _, pattern := range v.visiblePatterns(body.Unprotect) {
 		if !slices.Contains(before.Protected, pattern) {
-			notes = append(notes, quoted(pattern)+" was not in the list of protected names and patterns. "+
+			notes = append(notes, rest.Quoted(pattern)+" was not in the list of protected names and patterns. "+
 				"If another entry protects it, it stays protected.")
 		}
 	}
 	for _, pattern := range v.visiblePatterns(body.Unexempt) {
 		if !slices.Contains(before.Exempt, pattern) {
-			notes = append(notes, quoted(pattern)+" was not in the list of exempt names and patterns. "+
+			notes = append(notes, rest.Quoted(pattern)+" was not in the list of exempt names and patterns. "+
 				"If another entry exempts it, it stays exempt.")
 		}
 	}
@@ -158,7 +159,7 @@ func (s *Server) tryPolicies(r *changeRequest, body api.TrialRequest) (report.Po
 
 	trial, refusal := s.config.Admin.TryPolicies(r.ctx, r.caller, report.TrialAssumptions{Set: values, Dead: body.Dead})
 	if refusal != nil {
-		return report.PolicyTrial{}, kafkaProblem(refusal.Err, refusal.Message)
+		return report.PolicyTrial{}, rest.KafkaProblem(refusal.Err, refusal.Message)
 	}
 	return trial.Visible(s.viewerOf(r.Request).seesTopic), nil
 }

@@ -9,13 +9,14 @@ import (
 	"net/http/pprof"
 
 	"yakt/controller/query"
+	"yakt/httpapi/internal/rest"
 )
 
 // profileRoutes returns the routes below /debug/pprof. There is none for pprof.Cmdline, because the node's flag
 // --add-scram may have passwords.
 func (s *Server) profileRoutes() []route {
-	name := param{name: "name", description: "The profile, such as heap. Empty lists all profiles.", schema: stringSchema()}
-	seconds := param{name: "seconds", description: "The number of seconds to record.", schema: integerFrom(1)}
+	name := param{name: "name", description: "The profile, such as heap. Empty lists all profiles.", schema: rest.StringSchema()}
+	seconds := param{name: "seconds", description: "The number of seconds to record.", schema: rest.IntegerFrom(1)}
 	return []route{
 		s.profileRoute("*", "Read a profile", pprof.Index, name),
 		s.profileRoute("profile", "Record a CPU profile", pprof.Profile, seconds),
@@ -45,7 +46,7 @@ func localOnly(next http.HandlerFunc) http.HandlerFunc {
 		// browser, for a web page whose name has been made to point here; the Host reveals that.
 		local := isLoopback(r.RemoteAddr) && !cameThroughProxy(r) && isLoopback(r.Host)
 		if !local {
-			writeProblem(w, newProblem(http.StatusForbidden,
+			rest.WriteProblem(w, rest.NewProblem(http.StatusForbidden,
 				"Profiles are served only to localhost. Connect to 127.0.0.1 on the node itself, without a proxy."))
 			return
 		}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/go-chi/chi/v5"
 	"github.com/go-chi/chi/v5/middleware"
+
+	"yakt/httpapi/internal/rest"
 )
 
 // These are the paths of the two health checks and of the metrics.
@@ -60,7 +62,7 @@ func (s *Server) healthRouter() http.Handler {
 	router.Use(s.counters.countResponses, s.recoverPanics, s.checkBrowserHost, middleware.GetHead)
 
 	unknown := func(w http.ResponseWriter, _ *http.Request) {
-		writeProblem(w, newProblem(http.StatusNotFound,
+		rest.WriteProblem(w, rest.NewProblem(http.StatusNotFound,
 			"This is the monitoring port, which only serves GET /livez, /readyz and /metrics. "+
 				"Send other requests to the controller listener."))
 	}
@@ -79,7 +81,7 @@ func (s *Server) healthRouter() http.Handler {
 
 // refuseMetrics answers a request for the metrics at an address that serves only the health checks.
 func refuseMetrics(w http.ResponseWriter, _ *http.Request) {
-	writeProblem(w, newProblem(http.StatusForbidden, "This port serves only /livez and /readyz. Read /metrics at the controller "+
+	rest.WriteProblem(w, rest.NewProblem(http.StatusForbidden, "This port serves only /livez and /readyz. Read /metrics at the controller "+
 		"listener with credentials, or open them to all: with --health HOST:PORT, or with exposeMetrics in the Helm chart."))
 }
 
@@ -94,12 +96,12 @@ func (s *Server) requireStarted(next http.Handler) http.Handler {
 		case err == nil || servedWhileStarting(r.URL.Path):
 			next.ServeHTTP(w, r)
 		case errors.Is(err, net.ErrClosed): // The node will never start, so the response advises no retry.
-			writeProblem(w, newProblem(http.StatusServiceUnavailable, "%v", err))
+			rest.WriteProblem(w, rest.NewProblem(http.StatusServiceUnavailable, "%v", err))
 		case s.config.Shadow != nil: // A shadow belongs to no quorum, so there is no other node to ask.
-			writeProblem(w, newProblem(http.StatusServiceUnavailable,
+			rest.WriteProblem(w, rest.NewProblem(http.StatusServiceUnavailable,
 				"The cluster's state is unknown: %v. If this persists, check that the controllers are running.", err))
 		default:
-			writeProblem(w, newProblem(http.StatusServiceUnavailable,
+			rest.WriteProblem(w, rest.NewProblem(http.StatusServiceUnavailable,
 				"This node has not started yet: %v. Ask another node of the quorum, or retry in a moment.", err))
 		}
 	})
@@ -117,7 +119,7 @@ func (s *Server) livez(w http.ResponseWriter, _ *http.Request) { writeOK(w) }
 // readyz answers 200 if this node can serve requests, and 503 with the reason if not.
 func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
 	if err := s.config.Ready(); err != nil {
-		writeProblem(w, newProblem(http.StatusServiceUnavailable, "%v", err))
+		rest.WriteProblem(w, rest.NewProblem(http.StatusServiceUnavailable, "%v", err))
 		return
 	}
 	writeOK(w)
@@ -125,6 +127,6 @@ func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
 
 // writeOK writes the response of a health check that has passed.
 func writeOK(w http.ResponseWriter) {
-	setCommonHeaders(w, "text/plain; charset=utf-8")
+	rest.SetCommonHeaders(w, "text/plain; charset=utf-8")
 	io.WriteString(w, "ok\n") // An error means that the client has left.
 }

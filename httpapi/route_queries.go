@@ -2,7 +2,10 @@ package httpapi
 
 // This file has the route with which an operator ends the suspension of the controller's queries to a broker.
 
-import "yakt/httpapi/api"
+import (
+	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
+)
 
 // resumeQueries clears the mark of a broker. The controller checks the permission.
 func (s *Server) resumeQueries(r *changeRequest, _ noBody) (api.ResumedQueries, error) {
@@ -16,7 +19,7 @@ func (s *Server) resumeQueries(r *changeRequest, _ noBody) (api.ResumedQueries, 
 		return api.ResumedQueries{}, err
 	}
 	if refusal := response.Refusal; refusal != nil {
-		return api.ResumedQueries{}, kafkaProblem(refusal.Err, refusal.Message)
+		return api.ResumedQueries{}, rest.KafkaProblem(refusal.Err, refusal.Message)
 	}
 	return api.ResumedQueries{BrokerID: id, Offset: response.Offset}, nil
 }

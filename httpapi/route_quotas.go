@@ -21,6 +21,7 @@ import (
 	"yakt/controller/image"
 	"yakt/httpapi/api"
 	"yakt/httpapi/internal/lint"
+	"yakt/httpapi/internal/rest"
 	"yakt/httpapi/risks"
 	"yakt/records"
 )
@@ -32,7 +33,7 @@ const quotaRequestsVersion = 1
 func (s *Server) quotaRoutes() []route {
 	const entityRule = "The parameters name exactly one entity: a user, a client id, a pair of the two, or an IP " +
 		"address. It needs the permission AlterConfigs on the cluster."
-	paging := pageParameters("Only entities with this text in a name.", stringSchema())
+	paging := pageParameters("Only entities with this text in a name.", rest.StringSchema())
 	return []route{{
 		method:  "GET",
 		pattern: "/v1/quotas",
@@ -80,18 +81,18 @@ func quotaEntityParameters() []param {
 		all = append(all, param{
 			name:        t.byName,
 			description: "The " + t.inWords + " of the entity, compared as text.",
-			schema:      nonEmptyStringSchema(),
+			schema:      rest.NonEmptyStringSchema(),
 		}, param{
 			name:        t.asDefault,
 			description: "If true, the entity has the default " + t.inWords + " instead of `" + t.byName + "`.",
-			schema:      booleanSchema(),
+			schema:      rest.BooleanSchema(),
 		})
 	}
 	return all
 }
 
 // parseQuotaEntity returns the parts of an entity that a query string names, if any.
-func parseQuotaEntity(query url.Values) ([]records.QuotaEntity, *problem) {
+func parseQuotaEntity(query url.Values) ([]records.QuotaEntity, *rest.Problem) {
 	var entity []records.QuotaEntity
 	for _, t := range quotaEntityTypes {
 		name, p := nameParameter(query, t.byName)
@@ -104,7 +105,7 @@ func parseQuotaEntity(query url.Values) ([]records.QuotaEntity, *problem) {
 		}
 
 		if name != nil && isDefault {
-			return nil, badRequest("The parameters %s and %s exclude each other; give one.", t.byName, t.asDefault)
+			return nil, rest.BadRequest("The parameters %s and %s exclude each other; give one.", t.byName, t.asDefault)
 		}
 		if name != nil || isDefault {
 			entity = append(entity, records.QuotaEntity{Type: t.inKafka, Name: name})
@@ -144,7 +145,7 @@ func (s *Server) listQuotas(w http.ResponseWriter, r *http.Request) error {
 		return p
 	}
 	if e := toEntity(parts); len(parts) > 1 && (e.IP != nil || e.DefaultIP) {
-		return badRequest("An ip cannot be combined with a user or client-id; send two requests.")
+		return rest.BadRequest("An ip cannot be combined with a user or client-id; send two requests.")
 	}
 
 	isSearched := func(part records.QuotaEntity) bool { return asked.matches(valueOr(part.Name, "")) }
@@ -169,7 +170,7 @@ func (s *Server) listQuotas(w http.ResponseWriter, r *http.Request) error {
 	for _, q := range quotas {
 		page.Entities = append(page.Entities, api.EntityQuotas{Entity: toEntity(q.Entity), Quotas: quotasByKey(q)})
 	}
-	writeJSON(w, http.StatusOK, page)
+	rest.WriteJSON(w, http.StatusOK, page)
 	return nil
 }
 
@@ -215,7 +216,7 @@ func (s *Server) patchQuotas(r *changeRequest, body api.PatchQuotasRequest) (api
 		return api.ChangedQuotas{}, p
 	}
 	if body.Quotas == nil {
-		return api.ChangedQuotas{}, badRequest("The body requests no change; add the field quotas.")
+		return api.ChangedQuotas{}, rest.BadRequest("The body requests no change; add the field quotas.")
 	}
 	if err := s.alterQuotas(r, entity, body.Quotas); err != nil {
 		return api.ChangedQuotas{}, err
@@ -270,10 +271,10 @@ func (s *Server) deleteQuotas(r *changeRequest, _ noBody) (api.DeletedQuotas, er
 }
 
 // entityToChange returns the entity that a change names.
-func entityToChange(r *changeRequest) ([]records.QuotaEntity, *problem) {
+func entityToChange(r *changeRequest) ([]records.QuotaEntity, *rest.Problem) {
 	entity, p := parseQuotaEntity(r.URL.Query())
 	if p == nil && len(entity) == 0 {
-		return nil, badRequest("The request names no entity; add parameters such as user=alice, clientId=app, " +
+		return nil, rest.BadRequest("The request names no entity; add parameters such as user=alice, clientId=app, " +
 			"ip=192.0.2.1 or defaultUser=true.")
 	}
 	return entity, p
@@ -298,5 +299,5 @@ func (s *Server) alterQuotas(r *changeRequest, entity []records.QuotaEntity, val
 		return err
 	}
 	altered := resp.(*kmsg.AlterClientQuotasResponse).Entries[0]
-	return kafkaError(altered.ErrorCode, altered.ErrorMessage)
+	return rest.KafkaError(altered.ErrorCode, altered.ErrorMessage)
 }

@@ -17,6 +17,7 @@ import (
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 	"yakt/httpapi/risks"
 )
 
@@ -25,13 +26,13 @@ const alterAssignmentsVersion = 1
 
 // reassignmentRoutes returns the routes of /v1/reassignments.
 func (s *Server) reassignmentRoutes() []route {
-	topic := param{name: "topic", description: "Only the partitions of this topic.", schema: nonEmptyStringSchema()}
+	topic := param{name: "topic", description: "Only the partitions of this topic.", schema: rest.NonEmptyStringSchema()}
 	totals := param{
 		name:        "totals",
 		description: "If false, `total` counts only this page, which is quicker in a large cluster.",
-		schema:      booleanSchema(),
+		schema:      rest.BooleanSchema(),
 	}
-	paging := pageParameters("Only topics with this text in their name.", stringSchema())
+	paging := pageParameters("Only topics with this text in their name.", rest.StringSchema())
 	return []route{{
 		method:        "GET",
 		pattern:       "/v1/reassignments",
@@ -50,7 +51,7 @@ func (s *Server) reassignmentRoutes() []route {
 		parameters: []param{{
 			name:        "allowReplicationFactorChange",
 			description: "If false, each partition must keep its number of replicas. The default is true, as in Kafka.",
-			schema:      booleanSchema(),
+			schema:      rest.BooleanSchema(),
 		}, validateOnlyParameter()},
 		change: changeBy(s.postReassignments),
 	}, {
@@ -61,8 +62,8 @@ func (s *Server) reassignmentRoutes() []route {
 			"succeeds, or none fails. It needs the permission Alter on the cluster, and without `partition` also Describe.",
 		parameters: []param{
 			topic,
-			{name: "partition", description: "Only this partition of that topic.", schema: integerIn(0, math.MaxInt32)},
-			{name: "all", description: "If true, the partitions of all topics, instead of `topic`.", schema: booleanSchema()},
+			{name: "partition", description: "Only this partition of that topic.", schema: rest.IntegerIn(0, math.MaxInt32)},
+			{name: "all", description: "If true, the partitions of all topics, instead of `topic`.", schema: rest.BooleanSchema()},
 			validateOnlyParameter(),
 		},
 		change: changeBy(s.deleteReassignments),
@@ -96,7 +97,7 @@ func (s *Server) listReassignments(w http.ResponseWriter, r *http.Request) error
 	var page api.ReassignmentPage
 	v := s.viewerOf(r)
 	runInTurn(func() { page = v.reassignmentPage(asked, topic, totals) })
-	writeJSON(w, http.StatusOK, page)
+	rest.WriteJSON(w, http.StatusOK, page)
 	return nil
 }
 
@@ -183,19 +184,19 @@ func namesLogDir(a api.Assignment) bool {
 }
 
 // checkAssignments refuses an entry without replicas, and one that repeats a partition.
-func checkAssignments(entries []api.Assignment) *problem {
+func checkAssignments(entries []api.Assignment) *rest.Problem {
 	seen := map[image.Place]bool{}
 	for i, a := range entries {
 		at := image.Place{Topic: a.Topic, Partition: a.Partition}
 		switch {
 		case a.Replicas == nil: // In Kafka's request, that would cancel a reassignment.
-			return badRequest("Entry %d of partitions has no field replicas; add it.", i+1)
+			return rest.BadRequest("Entry %d of partitions has no field replicas; add it.", i+1)
 		case namesLogDir(a):
-			return badRequest("Entry %d of partitions names a log directory, which a reassignment cannot choose; "+
+			return rest.BadRequest("Entry %d of partitions names a log directory, which a reassignment cannot choose; "+
 				"use kafka-reassign-partitions.sh, or remove log_dirs.", i+1)
 		case seen[at]:
-			return badRequest("Entry %d of partitions repeats partition %d of topic %s; give each partition once.",
-				i+1, a.Partition, quoted(a.Topic))
+			return rest.BadRequest("Entry %d of partitions repeats partition %d of topic %s; give each partition once.",
+				i+1, a.Partition, rest.Quoted(a.Topic))
 		}
 		seen[at] = true
 	}
@@ -218,14 +219,14 @@ func appendAssignment(
 // postReassignments starts reassignments, all or none.
 func (s *Server) postReassignments(r *changeRequest, body api.ReassignmentsRequest) (api.StartedReassignments, error) {
 	if version := valueOr(body.Version, 1); version != 1 {
-		return api.StartedReassignments{}, badRequest("The field version must be 1, not %d.", version)
+		return api.StartedReassignments{}, rest.BadRequest("The field version must be 1, not %d.", version)
 	}
 	if len(body.Partitions) == 0 {
-		return api.StartedReassignments{}, badRequest("The request names no partition; add an entry to the field partitions.")
+		return api.StartedReassignments{}, rest.BadRequest("The request names no partition; add an entry to the field partitions.")
 	}
 
 	req := &kmsg.AlterPartitionAssignmentsRequest{Version: alterAssignmentsVersion}
-	var p *problem
+	var p *rest.Problem
 	if req.AllowReplicationFactorChange, p = booleanParameter(r.URL.Query(), "allowReplicationFactorChange", true); p != nil {
 		return api.StartedReassignments{}, p
 	}

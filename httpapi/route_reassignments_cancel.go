@@ -14,6 +14,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 	"yakt/httpapi/risks"
 )
 
@@ -52,14 +53,14 @@ func (s *Server) reassignmentsToCancel(r *changeRequest) ([]image.Place, error) 
 		return nil, p
 	}
 	if all == (topic != nil) || (all && parameters.Has("partition")) {
-		return nil, badRequest("Give either the parameter topic, with an optional partition, or all=true.")
+		return nil, rest.BadRequest("Give either the parameter topic, with an optional partition, or all=true.")
 	}
 
 	if parameters.Has("partition") {
 		text := parameters.Get("partition")
 		id, err := parseIntIn(text, 0, math.MaxInt32)
 		if err != nil {
-			return nil, badRequest("The parameter partition must be an integer from 0 to %d, not %s.", math.MaxInt32, quoted(text))
+			return nil, rest.BadRequest("The parameter partition must be an integer from 0 to %d, not %s.", math.MaxInt32, rest.Quoted(text))
 		}
 		return []image.Place{{Topic: *topic, Partition: int32(id)}}, nil
 	}
@@ -82,14 +83,14 @@ func (s *Server) reassignmentsToCancel(r *changeRequest) ([]image.Place, error) 
 }
 
 // placesOf returns the partitions of some cancellations, which must name each once.
-func placesOf(entries []api.Cancellation) (places []image.Place, _ *problem) {
+func placesOf(entries []api.Cancellation) (places []image.Place, _ *rest.Problem) {
 	if len(entries) == 0 {
-		return nil, badRequest("The request names no partition; add an entry to the field partitions.")
+		return nil, rest.BadRequest("The request names no partition; add an entry to the field partitions.")
 	}
 	seen := map[api.Cancellation]bool{}
 	for i, c := range entries {
 		if seen[c] {
-			return nil, badRequest("Entry %d of partitions repeats an earlier one; give each partition once.", i+1)
+			return nil, rest.BadRequest("Entry %d of partitions repeats an earlier one; give each partition once.", i+1)
 		}
 		seen[c] = true
 		places = append(places, image.Place(c))
@@ -113,7 +114,7 @@ func (s *Server) postCancellations(r *changeRequest, body api.CancellationsReque
 // refusedCancellation is the controller's refusal of one partition.
 type refusedCancellation struct {
 	at      image.Place
-	problem *problem
+	problem *rest.Problem
 }
 
 // cancelReassignments cancels the reassignments of some partitions in few commits, and returns the refusals of single ones.
@@ -145,7 +146,7 @@ func (s *Server) cancelChunk(r *changeRequest, partitions []image.Place) (refusa
 		return nil, err
 	}
 	altered := resp.(*kmsg.AlterPartitionAssignmentsResponse)
-	if err := kafkaError(altered.ErrorCode, altered.ErrorMessage); err != nil {
+	if err := rest.KafkaError(altered.ErrorCode, altered.ErrorMessage); err != nil {
 		return nil, err
 	}
 
@@ -154,7 +155,7 @@ func (s *Server) cancelChunk(r *changeRequest, partitions []image.Place) (refusa
 			if e := kerr.TypedErrorForCode(answer.ErrorCode); e != nil {
 				at := image.Place{Topic: topic.Topic, Partition: answer.Partition}
 				message := fmt.Sprintf("Cannot cancel %.249s-%d. %s", at.Topic, at.Partition, valueOr(answer.ErrorMessage, ""))
-				refusals = append(refusals, refusedCancellation{at: at, problem: kafkaProblem(e, message)})
+				refusals = append(refusals, refusedCancellation{at: at, problem: rest.KafkaProblem(e, message)})
 			}
 		}
 	}

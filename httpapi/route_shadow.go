@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"yakt/httpapi/health"
+	"yakt/httpapi/internal/rest"
 )
 
 // Shadow makes a Server that of a shadow. Such a server refuses all changes, and has no Admin.
@@ -41,7 +42,7 @@ func (s *Server) requireShadowToken(next http.Handler) http.Handler {
 		}
 
 		w.Header().Set("WWW-Authenticate", `Bearer realm="YAKt shadow"`)
-		writeProblem(w, unauthorized(ShadowDemandsToken+" Open the link that it has printed, or send the file \"token\" of its data "+
+		rest.WriteProblem(w, unauthorized(ShadowDemandsToken+" Open the link that it has printed, or send the file \"token\" of its data "+
 			"directory as a bearer token. For a command, use the shadow's account, or put the token into YAKT_SHADOW_TOKEN."))
 	})
 }
@@ -66,13 +67,13 @@ func (s *Server) shadowRoutes() []route {
 		summary:   "Compare the decisions of Apache's controllers with YAKt's plans",
 		responses: jsonOf[json.RawMessage](),
 		read: func(w http.ResponseWriter, _ *http.Request) error {
-			writeJSON(w, http.StatusOK, s.config.Shadow.Report())
+			rest.WriteJSON(w, http.StatusOK, s.config.Shadow.Report())
 			return nil
 		},
 	}}
 }
 
 // refusedByShadow returns the response to a request that needs a controller. lack says what a shadow does not have or do.
-func refusedByShadow(lack string) *problem {
-	return newProblem(http.StatusForbidden, "This is a shadow, which %s; use Kafka's tools instead.", lack)
+func refusedByShadow(lack string) *rest.Problem {
+	return rest.NewProblem(http.StatusForbidden, "This is a shadow, which %s; use Kafka's tools instead.", lack)
 }

@@ -17,6 +17,7 @@ import (
 	"yakt/controller/image"
 	"yakt/httpapi/health"
 	"yakt/httpapi/health/guarantee"
+	"yakt/httpapi/internal/rest"
 )
 
 // maxCanStopIDs limits the nodes that one request to /v1/can-stop may name.
@@ -43,7 +44,7 @@ func (s *Server) statusRoutes() []route {
 		summary: "Explain the state of a topic's partitions",
 		parameters: []param{
 			{name: "topic", description: "The name of the topic.", schema: topicNameSchema()},
-			{name: "partition", description: "Explain only the partition with this id.", schema: integerIn(0, math.MaxInt32)},
+			{name: "partition", description: "Explain only the partition with this id.", schema: rest.IntegerIn(0, math.MaxInt32)},
 		},
 		read:      s.getWhy,
 		responses: jsonOf[health.Why](),
@@ -55,7 +56,7 @@ func (s *Server) statusRoutes() []route {
 			name:        "ids",
 			description: "Comma-separated node ids.",
 			required:    true,
-			schema:      commaSeparated(nodeIDPattern),
+			schema:      rest.CommaSeparated(nodeIDPattern),
 		}},
 		needsDescribe:   true,
 		serve:           s.readHandlerWithoutMetadata(s.getCanStop, "ids"),
@@ -77,7 +78,7 @@ type healthInput struct {
 // gatherHealthInput asks the members of the quorum for their facts, and adds what this node knows.
 func (s *Server) gatherHealthInput(r *http.Request, collectFacts func(context.Context) (health.Facts, error)) (healthInput, error) {
 	if collectFacts == nil {
-		return healthInput{}, newProblem(http.StatusServiceUnavailable,
+		return healthInput{}, rest.NewProblem(http.StatusServiceUnavailable,
 			"This node is not configured to query the other controllers, so it cannot check the cluster's health.")
 	}
 	facts, err := collectFacts(r.Context())
@@ -109,7 +110,7 @@ func (s *Server) getHealth(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, health.Status(input.image, input.facts, input.sight))
+	rest.WriteJSON(w, http.StatusOK, health.Status(input.image, input.facts, input.sight))
 	return nil
 }
 
@@ -152,12 +153,12 @@ func (s *Server) getWhy(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 
-	writeJSON(w, http.StatusOK, health.Explain(input.image, input.facts, input.sight, topic, partition))
+	rest.WriteJSON(w, http.StatusOK, health.Explain(input.image, input.facts, input.sight, topic, partition))
 	return nil
 }
 
 // partitionToExplain returns the partition that a request to /v1/why names, or health.AllPartitions.
-func partitionToExplain(r *http.Request) (int32, *problem) {
+func partitionToExplain(r *http.Request) (int32, *rest.Problem) {
 	query := r.URL.Query()
 	if !query.Has("partition") {
 		return health.AllPartitions, nil
@@ -166,7 +167,7 @@ func partitionToExplain(r *http.Request) (int32, *problem) {
 	text := query.Get("partition")
 	partition, ok := parseUnsignedID(text)
 	if !ok {
-		return 0, badRequest("%s is not a partition; use an integer of 0 or more.", quoted(text))
+		return 0, rest.BadRequest("%s is not a partition; use an integer of 0 or more.", rest.Quoted(text))
 	}
 	return partition, nil
 }
@@ -188,26 +189,26 @@ func (s *Server) getCanStop(w http.ResponseWriter, r *http.Request) error {
 
 	answer, unknownIDs := health.CanStop(input.image, input.facts, input.sight, ids)
 	if len(unknownIDs) > 0 {
-		return kafkaProblem(kerr.ResourceNotFound,
+		return rest.KafkaProblem(kerr.ResourceNotFound,
 			fmt.Sprintf("Node %d is neither a registered broker nor a controller; check the id.", unknownIDs[0]))
 	}
-	writeJSON(w, http.StatusOK, answer)
+	rest.WriteJSON(w, http.StatusOK, answer)
 	return nil
 }
 
 // parseNodeIDs parses a list of one to maxCanStopIDs node ids, with commas between them.
-func parseNodeIDs(list string) ([]int32, *problem) {
+func parseNodeIDs(list string) ([]int32, *rest.Problem) {
 	var ids []int32
 	for text := range strings.SplitSeq(list, ",") {
 		id, ok := parseUnsignedID(text)
 		if !ok {
-			return nil, badRequest("%s is not a node id; list brokers and controllers as in ?ids=101,102.", quoted(text))
+			return nil, rest.BadRequest("%s is not a node id; list brokers and controllers as in ?ids=101,102.", rest.Quoted(text))
 		}
 		ids = append(ids, id)
 	}
 
 	if len(ids) > maxCanStopIDs {
-		return nil, badRequest("The request has %d ids; ask for at most %d.", len(ids), maxCanStopIDs)
+		return nil, rest.BadRequest("The request has %d ids; ask for at most %d.", len(ids), maxCanStopIDs)
 	}
 	return ids, nil
 }

@@ -18,18 +18,19 @@ import (
 	"yakt/controller/plan"
 	"yakt/httpapi/api"
 	"yakt/httpapi/internal/effective"
+	"yakt/httpapi/internal/rest"
 	"yakt/httpapi/risks"
 )
 
 // topicRoutes returns the routes of /v1/topics.
 func (s *Server) topicRoutes() []route {
 	nameInPath := []param{{name: "name", description: "The name of the topic.", schema: topicNameSchema()}}
-	paging := pageParameters("Only topics with this text in their name.", stringSchema())
+	paging := pageParameters("Only topics with this text in their name.", rest.StringSchema())
 	totals := param{
 		name: "totals",
 		description: "If false, the totals count only this page. A page by name or size then ends its scan once it is full, " +
 			"so that all pages of a filtered list take linear time.",
-		schema: booleanSchema(),
+		schema: rest.BooleanSchema(),
 	}
 	return []route{{
 		method:      "GET",
@@ -181,7 +182,7 @@ func (s *Server) postTopic(r *changeRequest, body api.CreateTopicRequest) (api.C
 }
 
 // toCreateTopicBody converts the configs of a new topic to strings.
-func toCreateTopicBody(body api.CreateTopicRequest) (createTopicBody, *problem) {
+func toCreateTopicBody(body api.CreateTopicRequest) (createTopicBody, *rest.Problem) {
 	values, p := configTexts(body.Configs)
 	return createTopicBody{
 		Name:              body.Name,
@@ -197,14 +198,14 @@ const maxPreviewedTopics = 10_000
 // previewTopics says how the creation of some topics, one after the other, would end.
 func (s *Server) previewTopics(r *changeRequest, body api.PreviewTopicsRequest) (api.TopicPreviews, error) {
 	if len(body.Topics) == 0 || len(body.Topics) > maxPreviewedTopics {
-		return api.TopicPreviews{}, badRequest("The field topics must have from 1 to %d entries.", maxPreviewedTopics)
+		return api.TopicPreviews{}, rest.BadRequest("The field topics must have from 1 to %d entries.", maxPreviewedTopics)
 	}
 	var topics []createTopicBody
 	var entries []kmsg.CreateTopicsRequestTopic
 	for i, entry := range body.Topics {
 		topic, p := toCreateTopicBody(entry)
 		if p != nil {
-			return api.TopicPreviews{}, inEntry(i, "topics", p)
+			return api.TopicPreviews{}, rest.InEntry(i, "topics", p)
 		}
 		topics = append(topics, topic)
 		entries = append(entries, topic.toKafka())
@@ -255,7 +256,7 @@ func (s *Server) patchTopic(r *changeRequest, body api.PatchTopicRequest) (api.C
 		return api.ChangedTopic{}, p
 	}
 	if values == nil && body.NumPartitions == nil {
-		return api.ChangedTopic{}, badRequest("The body requests no change; add the field numPartitions, configs or both.")
+		return api.ChangedTopic{}, rest.BadRequest("The body requests no change; add the field numPartitions, configs or both.")
 	}
 
 	name := pathParameter(r.Request, "name")
@@ -288,7 +289,7 @@ func (s *Server) deleteTopic(r *changeRequest, _ noBody) (api.ChangedTopic, erro
 		return api.ChangedTopic{}, err
 	}
 	deleted := resp.(*kmsg.DeleteTopicsResponse).Topics[0]
-	if err := kafkaError(deleted.ErrorCode, deleted.ErrorMessage); err != nil {
+	if err := rest.KafkaError(deleted.ErrorCode, deleted.ErrorMessage); err != nil {
 		return api.ChangedTopic{}, err
 	}
 

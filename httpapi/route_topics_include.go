@@ -13,6 +13,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/httpapi/internal/rest"
 	"yakt/wire/minrate"
 )
 
@@ -28,14 +29,14 @@ func includeParameter(accepted ...string) param {
 	if slices.Contains(accepted, includeConfigs) {
 		description += " `effectiveConfigs` needs DescribeConfigs."
 	}
-	return param{name: "include", description: description, schema: commaSeparated("(" + strings.Join(accepted, "|") + ")")}
+	return param{name: "include", description: description, schema: rest.CommaSeparated("(" + strings.Join(accepted, "|") + ")")}
 }
 
 // inclusion says what a caller has asked for.
 type inclusion struct{ sizes, configs bool }
 
 // parseInclude reads the parameter that includeParameter describes.
-func parseInclude(r *http.Request, accepted ...string) (inclusion, *problem) {
+func parseInclude(r *http.Request, accepted ...string) (inclusion, *rest.Problem) {
 	parameters := r.URL.Query()
 	if !parameters.Has("include") {
 		return inclusion{}, nil
@@ -44,7 +45,7 @@ func parseInclude(r *http.Request, accepted ...string) (inclusion, *problem) {
 	values := strings.Split(parameters.Get("include"), ",")
 	for _, value := range values {
 		if !slices.Contains(accepted, value) {
-			return inclusion{}, badRequest("This route cannot include %s; use %s.", quoted(value), strings.Join(accepted, " or "))
+			return inclusion{}, rest.BadRequest("This route cannot include %s; use %s.", rest.Quoted(value), strings.Join(accepted, " or "))
 		}
 	}
 	return inclusion{sizes: slices.Contains(values, includeSizes), configs: slices.Contains(values, includeConfigs)}, nil
@@ -79,7 +80,7 @@ func (s *Server) tryActiveController(w http.ResponseWriter, r *http.Request) (an
 
 // checkInclusion returns a problem unless the caller has the permissions of Kafka's DescribeLogDirs and DescribeConfigs, as
 // far as it has asked for their results. configsOf is the resource whose configs those are.
-func (s *Server) checkInclusion(r *http.Request, included inclusion, configsOf access.Resource) *problem {
+func (s *Server) checkInclusion(r *http.Request, included inclusion, configsOf access.Resource) *rest.Problem {
 	if included.sizes {
 		if p := s.checkPermission(r, access.Describe, access.Cluster); p != nil {
 			return p

@@ -18,6 +18,7 @@ import (
 	"yakt/controller/report"
 	"yakt/httpapi/api"
 	"yakt/httpapi/health"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
@@ -95,7 +96,7 @@ func TestSizesAreKnownOrNull(t *testing.T) {
 	c.image = with(c.image, topicOn("e", 2, 1, 2, 3)[2])
 	topic := read[api.TopicDetail](t, s, "/v1/topics/e?include=sizes")
 	if topic.SizeBytes != nil || **topic.Partitions[0].SizeBytes != 100 || topic.Partitions[1].SizeBytes != nil {
-		t.Errorf("got %s", mustEncode(topic))
+		t.Errorf("got %s", rest.MustEncode(topic))
 	}
 
 	for _, path := range []string{"/v1/topics?include=effectiveConfigs", "/v1/topics/a?include=", "/v1/brokers/1?include=sizes,x"} {
@@ -161,7 +162,7 @@ func TestPageWithoutTotalsLooksOnlyAtItsOwnTopics(t *testing.T) {
 		return health.Well
 	}, nil)
 	if len(seen) != 2 || page.Total != 1 || *page.Next != "b" {
-		t.Errorf("the page %s has looked at %v", mustEncode(page), seen)
+		t.Errorf("the page %s has looked at %v", rest.MustEncode(page), seen)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 )
 
 // topicListRequest has the parameters of the route.
@@ -21,7 +22,7 @@ type topicListRequest struct {
 	totals bool
 }
 
-func parseTopicList(r *http.Request) (asked topicListRequest, p *problem) {
+func parseTopicList(r *http.Request) (asked topicListRequest, p *rest.Problem) {
 	if asked.pageRequest, p = parsePage(r); p != nil {
 		return asked, p
 	}
@@ -71,7 +72,7 @@ func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
 	// A large cluster takes long to scan, so this waits for its share of the processors.
 	var page api.TopicPage
 	runInTurn(func() { page = v.topicPage(asked, stateOf, sizes) })
-	writeJSON(w, http.StatusOK, page)
+	rest.WriteJSON(w, http.StatusOK, page)
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/httpapi/health"
+	"yakt/httpapi/internal/rest"
 )
 
 // topicOrder is an order of the topics.
@@ -34,12 +35,12 @@ func topicOrderParameter() param {
 			"A minus sign reverses it. A topic whose state or partitions change between two pages may be missed or repeated. " +
 			"The order by size implies include=sizes, and has unknown sizes last. All its pages use the sizes of the first; " +
 			"the status is 409 if the node no longer has them.",
-		schema: schema{Type: jsonTypes{"string"}, Enum: topicOrders},
+		schema: rest.Schema{Type: rest.JSONTypes{"string"}, Enum: topicOrders},
 	}
 }
 
 // parseTopicOrder returns the order in the query string of a request.
-func parseTopicOrder(r *http.Request) (topicOrder, *problem) {
+func parseTopicOrder(r *http.Request) (topicOrder, *rest.Problem) {
 	query := r.URL.Query()
 	if !query.Has("sort") {
 		return topicOrder{column: topicOrders[0]}, nil
@@ -47,7 +48,7 @@ func parseTopicOrder(r *http.Request) (topicOrder, *problem) {
 
 	order := query.Get("sort")
 	if !slices.Contains(topicOrders, order) {
-		return topicOrder{}, badRequest("%s is not a valid sort order; use one of %s.", quoted(order), strings.Join(topicOrders, ", "))
+		return topicOrder{}, rest.BadRequest("%s is not a valid sort order; use one of %s.", rest.Quoted(order), strings.Join(topicOrders, ", "))
 	}
 	column, reversed := strings.CutPrefix(order, "-")
 	return topicOrder{column: column, reversed: reversed}, nil

@@ -18,6 +18,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
@@ -115,7 +116,7 @@ type rankingCache struct {
 }
 
 // rankingFor returns the ranking for a page: that of its cursor, or one of recent sizes for the first page.
-func (s *Server) rankingFor(r *http.Request, after string, descending bool) (*ranking, *problem) {
+func (s *Server) rankingFor(r *http.Request, after string, descending bool) (*ranking, *rest.Problem) {
 	if after == "" {
 		return s.rankings.of(s.askSizes(r, nil), descending), nil
 	}
@@ -124,7 +125,7 @@ func (s *Server) rankingFor(r *http.Request, after string, descending bool) (*ra
 	if found := s.rankings.named(id, descending); found != nil {
 		return found, nil
 	}
-	return nil, newProblem(http.StatusConflict, "This node does not have the sizes by which the earlier pages were sorted, "+
+	return nil, rest.NewProblem(http.StatusConflict, "This node does not have the sizes by which the earlier pages were sorted, "+
 		"so this page could repeat or skip topics. Start again without the parameter after.")
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/httpapi/health"
+	"yakt/httpapi/internal/rest"
 )
 
 // A partitionStateFunc returns the state of the partition with an id. Only one goroutine may call it.
@@ -119,7 +120,7 @@ func topicFilterParameters() []param {
 	return []param{{
 		name:        "state",
 		description: "Only topics in one of these comma-separated states.",
-		schema:      commaSeparated(statePattern),
+		schema:      rest.CommaSeparated(statePattern),
 	}, {
 		name:        "broker",
 		description: "Only topics with a replica on this broker.",
@@ -128,7 +129,7 @@ func topicFilterParameters() []param {
 }
 
 // parseTopicFilter returns the filter in the query string of a request.
-func parseTopicFilter(r *http.Request) (topicFilter, *problem) {
+func parseTopicFilter(r *http.Request) (topicFilter, *rest.Problem) {
 	var filter topicFilter
 	query := r.URL.Query()
 
@@ -137,7 +138,7 @@ func parseTopicFilter(r *http.Request) (topicFilter, *problem) {
 		known := stateNames()
 		for _, state := range filter.states {
 			if !slices.Contains(known, state) {
-				return filter, badRequest("%s is not a state; use any of %s.", quoted(state), strings.Join(known, ", "))
+				return filter, rest.BadRequest("%s is not a state; use any of %s.", rest.Quoted(state), strings.Join(known, ", "))
 			}
 		}
 	}

@@ -15,20 +15,21 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 )
 
 // userRoutes returns the routes of /v1/users.
 func (s *Server) userRoutes() []route {
-	name := param{name: "name", description: "The name of the user, such as alice.", schema: nonEmptyStringSchema()}
+	name := param{name: "name", description: "The name of the user, such as alice.", schema: rest.NonEmptyStringSchema()}
 	createOnly := param{
 		name:        "createOnly",
 		description: "If true, an existing user is refused, and keeps its password. It also needs Describe on the cluster.",
-		schema:      booleanSchema(),
+		schema:      rest.BooleanSchema(),
 	}
 	mechanism := param{
 		name:        "mechanism",
 		description: "Only the credential of this mechanism. The default is all.",
-		schema:      schema{Type: jsonTypes{"string"}, Enum: []string{scramSHA256, scramSHA512}},
+		schema:      rest.Schema{Type: rest.JSONTypes{"string"}, Enum: []string{scramSHA256, scramSHA512}},
 	}
 
 	put := changeBy(s.putUser)
@@ -37,7 +38,7 @@ func (s *Server) userRoutes() []route {
 		method:        "GET",
 		pattern:       "/v1/users",
 		summary:       "List SCRAM users",
-		parameters:    pageParameters("Only users with this text in their name.", stringSchema()),
+		parameters:    pageParameters("Only users with this text in their name.", rest.StringSchema()),
 		needsDescribe: true,
 		read:          s.listUsers,
 		responses:     jsonOf[api.UserPage](),
@@ -80,9 +81,9 @@ var scramMechanisms = []string{scramSHA256, scramSHA512}
 var scramMechanismIDs = map[string]int8{scramSHA256: image.ScramSHA256, scramSHA512: image.ScramSHA512}
 
 // checkMechanism refuses an unknown mechanism. It does not repeat the text, which may be a misplaced password.
-func checkMechanism(name string) *problem {
+func checkMechanism(name string) *rest.Problem {
 	if !slices.Contains(scramMechanisms, name) {
-		return badRequest("The mechanism must be %s or %s.", scramSHA256, scramSHA512)
+		return rest.BadRequest("The mechanism must be %s or %s.", scramSHA256, scramSHA512)
 	}
 	return nil
 }
@@ -118,7 +119,7 @@ func (s *Server) listUsers(w http.ResponseWriter, r *http.Request) error {
 	for _, first := range firsts {
 		page.Users = append(page.Users, api.User{Name: first.User, Credentials: credentialsOf(img, first.User)})
 	}
-	writeJSON(w, http.StatusOK, page)
+	rest.WriteJSON(w, http.StatusOK, page)
 	return nil
 }
 
@@ -142,9 +143,9 @@ func (s *Server) readUser(w http.ResponseWriter, r *http.Request) error {
 	name := pathParameter(r, "name")
 	user := api.User{Name: name, Credentials: credentialsOf(img, name)}
 	if len(user.Credentials) == 0 {
-		return kafkaProblem(kerr.ResourceNotFound, fmt.Sprintf("User %s does not exist; check the name.", quoted(name)))
+		return rest.KafkaProblem(kerr.ResourceNotFound, fmt.Sprintf("User %s does not exist; check the name.", rest.Quoted(name)))
 	}
-	writeJSON(w, http.StatusOK, api.UserDetail{User: user, Offset: img.EndOffset()})
+	rest.WriteJSON(w, http.StatusOK, api.UserDetail{User: user, Offset: img.EndOffset()})
 	return nil
 }
 

@@ -20,6 +20,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/httpapi/api"
+	"yakt/httpapi/internal/rest"
 )
 
 // saltedPasswordBytes has the length of a salted password, which is that of the mechanism's hash.
@@ -31,19 +32,19 @@ func hasMechanism(salted []api.SaltedCredential, mechanism string) bool {
 }
 
 // checkSalted refuses credentials with which nobody could log in. The controller checks the iterations.
-func checkSalted(salted []api.SaltedCredential) *problem {
+func checkSalted(salted []api.SaltedCredential) *rest.Problem {
 	if len(salted) == 0 {
-		return badRequest("The request has no password; add the field password.")
+		return rest.BadRequest("The request has no password; add the field password.")
 	}
 	for i, c := range salted {
 		if p := checkMechanism(c.Mechanism); p != nil {
 			return p
 		}
 		if hasMechanism(salted[:i], c.Mechanism) {
-			return badRequest("The request has two credentials for %s; send one.", c.Mechanism)
+			return rest.BadRequest("The request has two credentials for %s; send one.", c.Mechanism)
 		}
 		if size := saltedPasswordBytes[c.Mechanism]; len(c.Salt) == 0 || len(c.SaltedPassword) != size {
-			return badRequest("A credential for %s needs a salt, and a saltedPassword of %d bytes.", c.Mechanism, size)
+			return rest.BadRequest("A credential for %s needs a salt, and a saltedPassword of %d bytes.", c.Mechanism, size)
 		}
 	}
 	return nil
@@ -63,10 +64,10 @@ func toUpsertions(salted []api.SaltedCredential) (all []kmsg.AlterUserSCRAMCrede
 }
 
 // saltPassword checks the body of a PUT, and returns one that has only salted credentials.
-func (s *Server) saltPassword(r *http.Request, text []byte) ([]byte, *problem) {
+func (s *Server) saltPassword(r *http.Request, text []byte) ([]byte, *rest.Problem) {
 	var body api.PutUserRequest
-	if parseBody(text, &body) != nil {
-		return nil, badRequest("The body must be a JSON object in UTF-8 with the string password, and optionally the " +
+	if rest.ParseBody(text, &body) != nil {
+		return nil, rest.BadRequest("The body must be a JSON object in UTF-8 with the string password, and optionally the " +
 			"string mechanism and the integer iterations, each once. See /openapi.json for the alternative, salted. " +
 			"The mistake is not quoted, because it may be part of a password.")
 	}
@@ -97,31 +98,31 @@ func (s *Server) saltPassword(r *http.Request, text []byte) ([]byte, *problem) {
 			c.SaltedPassword, err = plan.SaltPassword(scramMechanismIDs[c.Mechanism], *body.Password, c.Salt, c.Iterations)
 		})
 		if err != nil {
-			return nil, badRequest("The password cannot be salted: %v.", err)
+			return nil, rest.BadRequest("The password cannot be salted: %v.", err)
 		}
 		salted = append(salted, c)
 	}
-	return mustEncode(api.PutUserRequest{Salted: salted}), nil
+	return rest.MustEncode(api.PutUserRequest{Salted: salted}), nil
 }
 
 // checkUserBody refuses an invalid body. That includes too many iterations, which would take long to compute.
-func checkUserBody(body api.PutUserRequest) *problem {
+func checkUserBody(body api.PutUserRequest) *rest.Problem {
 	if body.Salted != nil && (body.Password != nil || body.Mechanism != nil || body.Iterations != nil) {
-		return badRequest("The field salted excludes all others; send either it or password.")
+		return rest.BadRequest("The field salted excludes all others; send either it or password.")
 	}
 	if body.Password == nil {
 		return checkSalted(body.Salted)
 	}
 
 	if *body.Password == "" {
-		return badRequest("The password is empty; send one.")
+		return rest.BadRequest("The password is empty; send one.")
 	}
 	// encoding/json puts that character in the place of half a surrogate pair, and so would store another password.
 	if strings.ContainsRune(*body.Password, utf8.RuneError) {
-		return badRequest("The password contains an invalid character or U+FFFD; check its encoding.")
+		return rest.BadRequest("The password contains an invalid character or U+FFFD; check its encoding.")
 	}
 	if n := valueOr(body.Iterations, plan.MinScramIterations); n < plan.MinScramIterations || n > plan.MaxScramIterations {
-		return badRequest("The field iterations must be from %d to %d.", plan.MinScramIterations, plan.MaxScramIterations)
+		return rest.BadRequest("The field iterations must be from %d to %d.", plan.MinScramIterations, plan.MaxScramIterations)
 	}
 	return checkMechanism(valueOr(body.Mechanism, scramSHA512))
 }

@@ -10,6 +10,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/internal/rest"
 )
 
 // putPassword sends a body to a server that has no controller for users, and returns the response.
@@ -76,7 +77,7 @@ func TestPasswordIsNotNormalized(t *testing.T) {
 
 func TestOlderLeaderIsNamedIfItLacksAParameter(t *testing.T) {
 	refusal := checkQuery(httptest.NewRequest("POST", "/v1/topics?validateOnly=true", nil), nil)
-	p, mayRetry := refusalToServe(2, refusal.Status, mustEncode(refusal))
+	p, mayRetry := refusalToServe(2, refusal.Status, rest.MustEncode(refusal))
 	if p == nil || mayRetry || !strings.HasPrefix(p.Detail, `Unknown parameter "validateOnly"; node 2,`) {
 		t.Error(p, mayRetry)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"yakt/httpapi/internal/page"
+	"yakt/httpapi/internal/rest"
 )
 
 // pageFolder is the path below which the page has its scripts and its style sheet.
@@ -26,7 +27,7 @@ func (s *Server) pageRoutes() []route {
 		method:     "GET",
 		pattern:    pageFolder + "{file}",
 		summary:    "Read a script or the style sheet of the web page",
-		parameters: []param{{name: "file", description: "The file names may change in any release.", schema: stringSchema()}},
+		parameters: []param{{name: "file", description: "The file names may change in any release.", schema: rest.StringSchema()}},
 		serve:      servePage,
 		responses:  textOf("text/javascript", "text/css"),
 	}}
@@ -52,7 +53,7 @@ func servePage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	setCommonHeaders(w, contentType)
+	rest.SetCommonHeaders(w, contentType)
 	w.Header().Set("Content-Security-Policy", page.Policy)
 	w.Header().Set("Referrer-Policy", "no-referrer")
 	w.Write(text) // An error means that the client has left.

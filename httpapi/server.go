@@ -5,11 +5,11 @@
 //
 //	server    listeners and shutdown, the table of routes, and the checks that all handlers share
 //	auth      who the caller is, and what it may do and see
-//	request   reads a body, within limits, and parses it into a struct
+//	request   reads a body, within limits
 //	forward   sends changes on to the active controller, and holds them during an election
 //	route     the handlers, with a file for each resource, such as route_topics.go for /v1/topics
 //	classic   the handlers of the fourteen routes outside /v1
-//	response  encodes JSON and errors, and streams long responses
+//	response  streams long responses, and explains failures
 //
 // The handlers share these:
 //
@@ -17,6 +17,8 @@
 //	risk      gathers the facts by which package risks judges a change
 //	history   finds the events that the answers of package health quote
 //	openapi   /openapi.json, made from the table of routes, from Go types and from examples.json
+//
+// What needs no controller is in internal/rest: parsing bodies, encoding JSON and problems, and building schemas.
 //
 // Reads use the committed image of this node, or its log. The image is the immutable state of all
 // metadata at one offset. Changes call the same operations of the controller as the Kafka protocol
@@ -37,6 +39,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"yakt/controller/image"
+	"yakt/httpapi/internal/rest"
 	"yakt/records"
 )
 
@@ -193,7 +196,7 @@ func (s *Server) trackRequests(next http.Handler) http.Handler {
 			panic(http.ErrAbortHandler)
 		}
 		defer s.running.Done()
-		next.ServeHTTP(newMinRateResponse(w, s.config.WriteTimeout), r)
+		next.ServeHTTP(rest.NewMinRateResponse(w, s.config.WriteTimeout), r)
 	})
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"yakt/controller/access"
+	"yakt/httpapi/internal/rest"
 	"yakt/wire/minrate"
 )
 
@@ -62,7 +63,7 @@ func (s *Server) readHandler(serve readFunc, queryNames ...string) http.HandlerF
 func (s *Server) readHandlerWithoutMetadata(serve readFunc, queryNames ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if p := checkQuery(r, queryNames); p != nil {
-			writeProblem(w, p)
+			rest.WriteProblem(w, p)
 			return
 		}
 		if err := serve(w, r); err != nil {
@@ -72,13 +73,13 @@ func (s *Server) readHandlerWithoutMetadata(serve readFunc, queryNames ...string
 }
 
 // checkNoBody reads the body of a request, and returns a problem unless it is empty or an object without fields.
-func (s *Server) checkNoBody(w http.ResponseWriter, r *http.Request) *problem {
+func (s *Server) checkNoBody(w http.ResponseWriter, r *http.Request) *rest.Problem {
 	body, release, p := s.readBody(w, r)
 	if p != nil {
 		return p
 	}
 	defer release()
-	return parseBody(body, &noBody{})
+	return rest.ParseBody(body, &noBody{})
 }
 
 // changeRequest is a request to change metadata, whose body has been read.
@@ -106,7 +107,7 @@ type typedChange struct {
 	// isPreview reports whether a body only asks what would happen. It is nil if the route has no such form.
 	isPreview func(body []byte) bool
 	// prepare runs on the node that the client has reached, and returns the body to forward or serve. It is optional.
-	prepare func(r *http.Request, body []byte) ([]byte, *problem)
+	prepare func(r *http.Request, body []byte) ([]byte, *rest.Problem)
 }
 
 // noBody is the body of a request that needs none.
@@ -126,7 +127,7 @@ func changeBy[Body, Result any](serve func(*changeRequest, Body) (Result, error)
 			if isBodyOptional(r.Method) && len(bytes.TrimSpace(r.body)) == 0 {
 				return serve(r, body)
 			}
-			if p := parseBody(r.body, &body); p != nil {
+			if p := rest.ParseBody(r.body, &body); p != nil {
 				return nil, p
 			}
 			return serve(r, body)
@@ -144,7 +145,7 @@ func changeOrPreviewBy[Body previewable, Result any](serve func(*changeRequest, 
 	change := changeBy(serve)
 	change.isPreview = func(text []byte) bool {
 		var body Body
-		return parseBody(text, &body) == nil && body.IsPreview()
+		return rest.ParseBody(text, &body) == nil && body.IsPreview()
 	}
 	return change
 }
@@ -156,23 +157,23 @@ func (s *Server) changeHandler(row route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		validateOnly, p := s.checkChange(r, row.change, queryNames)
 		if p != nil {
-			writeProblem(w, p)
+			rest.WriteProblem(w, p)
 			return
 		}
 
 		body, release, p := s.readBody(w, r)
 		if p != nil {
-			writeProblem(w, p)
+			rest.WriteProblem(w, p)
 			return
 		}
 		defer release()
 		if s.config.ReadOnly && !validateOnly && !row.change.isPreview(body) {
-			writeProblem(w, s.readOnly(r))
+			rest.WriteProblem(w, s.readOnly(r))
 			return
 		}
 		if row.change.prepare != nil {
 			if body, p = row.change.prepare(r, body); p != nil {
-				writeProblem(w, p)
+				rest.WriteProblem(w, p)
 				return
 			}
 		}
@@ -191,20 +192,20 @@ func (s *Server) changeHandler(row route) http.HandlerFunc {
 			s.writeError(w, r, err, unknownOutcome())
 			return
 		}
-		writeJSON(w, row.successStatus(), result)
+		rest.WriteJSON(w, row.successStatus(), result)
 	}
 }
 
 // checkChange returns a problem if this node refuses a change before it reads the body. Otherwise it reports whether the
 // change is only to be validated.
-func (s *Server) checkChange(r *http.Request, change typedChange, queryNames []string) (validateOnly bool, p *problem) {
+func (s *Server) checkChange(r *http.Request, change typedChange, queryNames []string) (validateOnly bool, p *rest.Problem) {
 	if s.config.Shadow != nil {
 		return false, refusedByShadow("changes nothing")
 	}
 
 	// A page of another site could otherwise change the cluster through an operator's browser.
 	if err := s.crossOrigin.Check(r); err != nil {
-		return false, newProblem(http.StatusForbidden,
+		return false, rest.NewProblem(http.StatusForbidden,
 			"A web page on another site sent this request: %v. Use a tool such as curl instead.", err)
 	}
 
@@ -227,24 +228,24 @@ func (s *Server) checkChange(r *http.Request, change typedChange, queryNames []s
 const unknownParameter = "Unknown parameter "
 
 // checkQuery returns a problem if the query string is invalid, or has an unknown or repeated parameter.
-func checkQuery(r *http.Request, known []string) *problem {
+func checkQuery(r *http.Request, known []string) *rest.Problem {
 	_, p := parseQuery(r.URL.RawQuery, known)
 	return p
 }
 
 // parseQuery returns the parameters of a query string, or the problem of checkQuery.
-func parseQuery(text string, known []string) (url.Values, *problem) {
+func parseQuery(text string, known []string) (url.Values, *rest.Problem) {
 	query, err := url.ParseQuery(text)
 	if err != nil {
-		return nil, badRequest("The query string is invalid: %v. Escape its special characters.", err)
+		return nil, rest.BadRequest("The query string is invalid: %v. Escape its special characters.", err)
 	}
 
 	for name, values := range query {
 		if !slices.Contains(known, name) {
-			return nil, badRequest(unknownParameter+"%s; %s.", quoted(name), acceptedNames("parameter", known))
+			return nil, rest.BadRequest(unknownParameter+"%s; %s.", rest.Quoted(name), rest.AcceptedNames("parameter", known))
 		}
 		if len(values) > 1 {
-			return nil, badRequest("The parameter %s occurs twice; give it once.", name)
+			return nil, rest.BadRequest("The parameter %s occurs twice; give it once.", name)
 		}
 	}
 	return query, nil
@@ -267,28 +268,70 @@ func pathParameter(r *http.Request, name string) string {
 }
 
 // booleanParameter returns a parameter of the query string that is true or false, or the fallback if it is missing.
-func booleanParameter(query url.Values, name string, fallback bool) (bool, *problem) {
+func booleanParameter(query url.Values, name string, fallback bool) (bool, *rest.Problem) {
 	if !query.Has(name) {
 		return fallback, nil
 	}
 
 	text := query.Get(name)
 	if text != "true" && text != "false" {
-		return false, badRequest("The parameter %s must be true or false, not %s.", name, quoted(text))
+		return false, rest.BadRequest("The parameter %s must be true or false, not %s.", name, rest.Quoted(text))
 	}
 	return text == "true", nil
 }
 
 // nameParameter returns a parameter of the query string that selects something by its name, or nil if it is missing.
 // An empty one is refused. It comes from an unset variable of a script, which must not then act on other things.
-func nameParameter(query url.Values, name string) (*string, *problem) {
+func nameParameter(query url.Values, name string) (*string, *rest.Problem) {
 	if !query.Has(name) {
 		return nil, nil
 	}
 
 	text := query.Get(name)
 	if text == "" {
-		return nil, badRequest("The parameter %s is empty; give it a value.", name)
+		return nil, rest.BadRequest("The parameter %s is empty; give it a value.", name)
 	}
 	return &text, nil
+}
+
+// changeOrEnvelopeBy is changeBy for a route that also accepts an envelope, whose fields go to serveFields. ignored
+// names the fields that the envelope may have besides those of Fields.
+func changeOrEnvelopeBy[Body, Fields, Result any](
+	serve func(*changeRequest, Body) (Result, error),
+	serveFields func(*changeRequest, Fields) (Result, error),
+	ignored ...string,
+) typedChange {
+	change := changeBy(serve)
+	serveFlat := change.serve
+	change.serve = func(r *changeRequest) (any, error) {
+		if !rest.IsEnvelope(r.body) {
+			return serveFlat(r)
+		}
+
+		var fields Fields
+		if p := rest.ParseEnvelope(r.body, &fields, ignored); p != nil {
+			return nil, p
+		}
+		return serveFields(r, fields)
+	}
+	return change
+}
+
+// valueOr returns the value of an optional field, or the fallback if the field is nil.
+func valueOr[T any](optional *T, fallback T) T {
+	if optional == nil {
+		return fallback
+	}
+	return *optional
+}
+
+// isTrue reports whether an optional flag is given and true.
+func isTrue(flag *bool) bool { return flag != nil && *flag }
+
+// orEmpty returns an empty list instead of nil, which would become null in JSON.
+func orEmpty[T any](list []T) []T {
+	if list == nil {
+		return []T{}
+	}
+	return list
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/go-chi/chi/v5"
 	"github.com/go-chi/chi/v5/middleware"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/httpapi/internal/rest"
 )
 
 // recoverPanics reports the panic of a handler to Config.OnPanic, and fails its request. net/http
@@ -49,6 +51,6 @@ func (s *Server) failAfterPanic(w middleware.WrapResponseWriter, r *http.Request
 	if responseBegun {
 		panic(http.ErrAbortHandler)
 	}
-	writeProblem(w, kafkaProblem(kerr.UnknownServerError,
-		"The request failed because of a bug; this node's log has the details. "+checkOutcome))
+	rest.WriteProblem(w, rest.KafkaProblem(kerr.UnknownServerError,
+		"The request failed because of a bug; this node's log has the details. "+rest.CheckOutcome))
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/go-chi/chi/v5"
 	"github.com/go-chi/chi/v5/middleware"
+
+	"yakt/httpapi/internal/rest"
 )
 
 // routeTable returns all routes. Each file has the rows of its resource. A new route also needs a request in
@@ -87,7 +89,7 @@ type route struct {
 type param struct {
 	name        string
 	description string
-	schema      schema
+	schema      rest.Schema
 	// inHeader says that the parameter is a header of the request.
 	inHeader bool
 	// required says that a request must have the parameter, although it is not part of the path.

@@ -21,6 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"yakt/controller"
+	"yakt/httpapi/internal/rest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -108,7 +109,7 @@ func checkProblem(t *testing.T, w *httptest.ResponseRecorder, status int) string
 	if got := w.Header().Get("Content-Type"); got != "application/problem+json" {
 		t.Errorf("content type %q", got)
 	}
-	var p problem
+	var p rest.Problem
 	if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil {
 		t.Fatalf("%v in %s", err, w.Body)
 	}
@@ -121,7 +122,7 @@ func checkProblem(t *testing.T, w *httptest.ResponseRecorder, status int) string
 // errorNameOf returns the name of Kafka's error in a problem, or "" if it has none.
 func errorNameOf(t *testing.T, w *httptest.ResponseRecorder) string {
 	t.Helper()
-	var p problem
+	var p rest.Problem
 	if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil {
 		t.Fatalf("%v in %s", err, w.Body)
 	}

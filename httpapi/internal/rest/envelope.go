@@ -1,4 +1,4 @@
-package httpapi
+package rest
 
 // This file parses the bodies that clients of the original YAKt send. That program, written in Python, had the same
 // fourteen routes, and wrapped the fields of each change in an *envelope*:
@@ -6,7 +6,7 @@ package httpapi
 //	{"type": "metadata", "name": "TopicRecord", "fields": {"topicUUID": "", "name": "orders"}}
 //
 // Its clients fill in templates. So they write numbers as strings, leave unused fields empty, and send fields that only
-// the server can decide. Only an envelope gets that leniency. classic_original.go says what each route does with the fields.
+// the server can decide. Only an envelope gets that leniency. httpapi/classic_original.go says what each route does with the fields.
 
 import (
 	"encoding/json"
@@ -23,48 +23,25 @@ type envelope struct {
 	Timestamp json.RawMessage `json:"timestamp"`
 }
 
-// changeOrEnvelopeBy is changeBy for a route that also accepts an envelope, whose fields go to serveFields. ignored
-// names the fields that the envelope may have besides those of Fields.
-func changeOrEnvelopeBy[Body, Fields, Result any](
-	serve func(*changeRequest, Body) (Result, error),
-	serveFields func(*changeRequest, Fields) (Result, error),
-	ignored ...string,
-) typedChange {
-	change := changeBy(serve)
-	serveFlat := change.serve
-	change.serve = func(r *changeRequest) (any, error) {
-		if !isEnvelope(r.body) {
-			return serveFlat(r)
-		}
-
-		var fields Fields
-		if p := parseEnvelope(r.body, &fields, ignored); p != nil {
-			return nil, p
-		}
-		return serveFields(r, fields)
-	}
-	return change
-}
-
-// isEnvelope reports whether a body is an object with the member "fields", which no flat body has.
-func isEnvelope(body []byte) bool {
+// IsEnvelope reports whether a body is an object with the member "fields", which no flat body has.
+func IsEnvelope(body []byte) bool {
 	var members map[string]json.RawMessage
 	err := json.Unmarshal(body, &members)
 	return err == nil && members["fields"] != nil
 }
 
-// parseEnvelope is parseBody for the fields inside an envelope.
-func parseEnvelope(body []byte, into any, ignored []string) *problem {
+// ParseEnvelope is ParseBody for the fields inside an envelope.
+func ParseEnvelope(body []byte, into any, ignored []string) *Problem {
 	var outer envelope
-	if p := parseBody(body, &outer); p != nil {
+	if p := ParseBody(body, &outer); p != nil {
 		return p
 	}
 	if len(outer.Fields) == 0 || outer.Fields[0] != '{' {
-		return badRequest("The value of \"fields\" must be a JSON object, in braces.")
+		return BadRequest("The value of \"fields\" must be a JSON object, in braces.")
 	}
 
 	fields := newBodyFields(into)
-	return fields.fill(outer.Fields, func(name string, value json.RawMessage) *problem {
+	return fields.fill(outer.Fields, func(name string, value json.RawMessage) *Problem {
 		// The original adds a timestamp to each record, so a client that sends a record back has one.
 		if name == "timestamp" || slices.Contains(ignored, name) {
 			return nil
@@ -93,7 +70,7 @@ func normalized(value json.RawMessage, fieldType reflect.Type) json.RawMessage {
 			return value
 		}
 		if number, err := strconv.ParseInt(text, 10, 64); err == nil {
-			return mustEncode(number)
+			return MustEncode(number)
 		}
 
 	case reflect.Slice:
@@ -107,7 +84,7 @@ func normalized(value json.RawMessage, fieldType reflect.Type) json.RawMessage {
 		for i, element := range elements {
 			elements[i] = normalized(element, fieldType.Elem())
 		}
-		return mustEncode(elements)
+		return MustEncode(elements)
 	}
 	return value
 }

@@ -1,4 +1,4 @@
-package httpapi
+package rest
 
 // This file holds clients to the rate of package minrate. net/http has one deadline for a whole request, and one for a
 // whole response, so the metadata of a large cluster would never arrive over a slow link.
@@ -19,7 +19,8 @@ type minRateResponse struct {
 	body *minrate.Writer
 }
 
-func newMinRateResponse(w http.ResponseWriter, timeout time.Duration) *minRateResponse {
+// NewMinRateResponse wraps a response so that its write deadline moves with its progress.
+func NewMinRateResponse(w http.ResponseWriter, timeout time.Duration) http.ResponseWriter {
 	type conn struct {
 		io.Writer
 		*http.ResponseController
@@ -41,6 +42,11 @@ type minRateBody struct {
 	body       io.Reader
 	connection *http.ResponseController
 	deadline   minrate.Deadline
+}
+
+// NewMinRateBody returns a reader that moves the read deadline of a connection while the body arrives.
+func NewMinRateBody(body io.Reader, connection *http.ResponseController, timeout time.Duration) io.Reader {
+	return &minRateBody{body: body, connection: connection, deadline: minrate.NewDeadline(timeout)}
 }
 
 // Read implements io.Reader.

@@ -1,4 +1,4 @@
-package httpapi
+package rest
 
 // This file parses the value of one field of a body. It goes through lists and maps entry by entry, so that a refusal
 // names the entry, and so that it notices what encoding/json would accept silently: a null in a list, which would become
@@ -17,7 +17,7 @@ import (
 
 // parseValue stores a JSON value in target. subject names the value at the beginning of a sentence, such as "The field acls",
 // and name does so for the entries of a list or a map, such as "acls".
-func parseValue(subject, name string, value json.RawMessage, target reflect.Value) *problem {
+func parseValue(subject, name string, value json.RawMessage, target reflect.Value) *Problem {
 	t := target.Type()
 	switch {
 	case string(value) == "null": // It needs a rule of its own, because json.Unmarshal accepts it for any type.
@@ -36,7 +36,7 @@ func parseValue(subject, name string, value json.RawMessage, target reflect.Valu
 	decoder := json.NewDecoder(bytes.NewReader(value))
 	decoder.UseNumber() // A number in a field of the type any keeps all its digits.
 	err := decoder.Decode(target.Addr().Interface())
-	if expected, hasOwnParser := errors.AsType[mustBe](err); hasOwnParser {
+	if expected, hasOwnParser := errors.AsType[MustBe](err); hasOwnParser {
 		return wrongValue(subject, string(expected), value)
 	}
 	if err != nil {
@@ -45,13 +45,13 @@ func parseValue(subject, name string, value json.RawMessage, target reflect.Valu
 	return nil
 }
 
-// mustBe is the error of a type with its own method UnmarshalJSON. It ends the sentence "The field must be …".
-type mustBe string
+// MustBe is the error of a type with its own method UnmarshalJSON. It ends the sentence "The field must be …".
+type MustBe string
 
-func (m mustBe) Error() string { return string(m) }
+func (m MustBe) Error() string { return string(m) }
 
 // parseList is parseValue for a slice. An empty list differs from a missing one, which is nil.
-func parseList(subject, name string, value json.RawMessage, list reflect.Value) *problem {
+func parseList(subject, name string, value json.RawMessage, list reflect.Value) *Problem {
 	var entries []json.RawMessage
 	if json.Unmarshal(value, &entries) != nil {
 		return wrongValue(subject, expectedValues(list.Type()), value)
@@ -69,38 +69,38 @@ func parseList(subject, name string, value json.RawMessage, list reflect.Value) 
 // entrySubject names the entry of a list with an index. People count from 1.
 func entrySubject(index int, list string) string { return fmt.Sprintf("Entry %d of %s", index+1, list) }
 
-// inEntry adds to a problem which entry of a list has caused it.
-func inEntry(index int, list string, p *problem) *problem {
-	return badRequest("%s is invalid. %s", entrySubject(index, list), p.Detail)
+// InEntry adds to a problem which entry of a list has caused it.
+func InEntry(index int, list string, p *Problem) *Problem {
+	return BadRequest("%s is invalid. %s", entrySubject(index, list), p.Detail)
 }
 
 // parseEntry is parseValue for a struct, which is parsed as strictly as a whole body.
-func parseEntry(subject string, value json.RawMessage, target reflect.Value) *problem {
+func parseEntry(subject string, value json.RawMessage, target reflect.Value) *Problem {
 	if value[0] != '{' {
 		return wrongValue(subject, expectedValues(target.Type()), value)
 	}
 	fields := newBodyFields(target.Addr().Interface())
 	if p := fields.fill(value, fields.set); p != nil {
-		return badRequest("%s is invalid. %s", subject, p.Detail)
+		return BadRequest("%s is invalid. %s", subject, p.Detail)
 	}
 	return nil
 }
 
 // parseMap is parseValue for a map. Its problems quote no value: configs may contain secrets, and scripts write problems
 // into their logs.
-func parseMap(subject, name string, value json.RawMessage, target reflect.Value) *problem {
+func parseMap(subject, name string, value json.RawMessage, target reflect.Value) *Problem {
 	if value[0] != '{' {
-		return badRequest("%s must be %s.", subject, expectedValues(target.Type()))
+		return BadRequest("%s must be %s.", subject, expectedValues(target.Type()))
 	}
 
 	target.Set(reflect.MakeMap(target.Type()))
-	return eachMember(value, func(key string, value json.RawMessage) *problem {
+	return eachMember(value, func(key string, value json.RawMessage) *Problem {
 		if target.MapIndex(reflect.ValueOf(key)).IsValid() {
-			return badRequest("The name %s occurs twice in %s; give each name once.", quoted(key), name)
+			return BadRequest("The name %s occurs twice in %s; give each name once.", Quoted(key), name)
 		}
 		member := reflect.New(target.Type().Elem()).Elem()
 		if parseValue(subject, name, value, member) != nil {
-			return badRequest("The value of %s in %s must be %s.", quoted(key), name, expectedValues(member.Type()))
+			return BadRequest("The value of %s in %s must be %s.", Quoted(key), name, expectedValues(member.Type()))
 		}
 		target.SetMapIndex(reflect.ValueOf(key), member)
 		return nil
@@ -108,8 +108,8 @@ func parseMap(subject, name string, value json.RawMessage, target reflect.Value)
 }
 
 // wrongValue returns the response to a value that does not fit its type.
-func wrongValue(subject, expected string, value json.RawMessage) *problem {
-	return badRequest("%s must be %s, not %s.", subject, expected, excerpt(value))
+func wrongValue(subject, expected string, value json.RawMessage) *Problem {
+	return BadRequest("%s must be %s, not %s.", subject, expected, Excerpt(value))
 }
 
 // canBeNil reports whether a value of this type may be null.
@@ -152,5 +152,5 @@ func expectedValues(t reflect.Type) string {
 	case reflect.Struct:
 		return "an object with " + strings.Join(newBodyFields(reflect.New(t).Interface()).names, ", ")
 	}
-	panic(fmt.Sprintf("httpapi: no description of %v", t))
+	panic(fmt.Sprintf("rest: no description of %v", t))
 }

@@ -1,4 +1,4 @@
-package httpapi
+package rest
 
 // This file parses the body of a request into a struct. It is stricter than encoding/json, which ignores unknown
 // fields, hides repeated ones, and leaves a zero for a missing one. Each refusal names the field and what it must be.
@@ -11,10 +11,10 @@ import (
 	"unicode/utf8"
 )
 
-// parseBody reads a JSON object into the struct that into points to, by the struct's json tags. It refuses unknown and
+// ParseBody reads a JSON object into the struct that into points to, by the struct's json tags. It refuses unknown and
 // repeated fields, because the sender expects an effect from them. A field is optional if it can be nil,
 // or has the option omitempty. If the struct has no fields, the body may be empty.
-func parseBody(body []byte, into any) *problem {
+func ParseBody(body []byte, into any) *Problem {
 	fields := newBodyFields(into)
 	hasFields := len(fields.names) > 0
 
@@ -23,16 +23,16 @@ func parseBody(body []byte, into any) *problem {
 		if !hasFields {
 			return nil
 		}
-		return badRequest("The body is missing; send a JSON object with %s.", strings.Join(fields.names, ", "))
+		return BadRequest("The body is missing; send a JSON object with %s.", strings.Join(fields.names, ", "))
 	}
 	if !utf8.Valid(body) {
-		return badRequest("The body is not valid text; encode it as UTF-8.")
+		return BadRequest("The body is not valid text; encode it as UTF-8.")
 	}
 
 	// If the body is in another format, such as a form, the names of the fields help more than a syntax error.
 	inOtherFormat := trimmed[0] != '{' && !json.Valid(body)
 	if hasFields && inOtherFormat {
-		return badRequest("The body is not valid JSON; send a JSON object with %s.", strings.Join(fields.names, ", "))
+		return BadRequest("The body is not valid JSON; send a JSON object with %s.", strings.Join(fields.names, ", "))
 	}
 
 	return fields.fill(body, fields.set)
@@ -65,7 +65,7 @@ func newBodyFields(into any) *bodyFields {
 }
 
 // fill passes each member of a JSON object to set, and then checks that no required field is missing.
-func (f *bodyFields) fill(object []byte, set func(name string, value json.RawMessage) *problem) *problem {
+func (f *bodyFields) fill(object []byte, set func(name string, value json.RawMessage) *Problem) *Problem {
 	if p := eachMember(object, set); p != nil {
 		return p
 	}
@@ -73,13 +73,13 @@ func (f *bodyFields) fill(object []byte, set func(name string, value json.RawMes
 }
 
 // set stores one member of the object in its field.
-func (f *bodyFields) set(name string, value json.RawMessage) *problem {
+func (f *bodyFields) set(name string, value json.RawMessage) *Problem {
 	field, known := f.byName[name]
 	if !known {
-		return badRequest("Unknown field %s; %s.", quoted(name), acceptedNames("field", f.names))
+		return BadRequest("Unknown field %s; %s.", Quoted(name), AcceptedNames("field", f.names))
 	}
 	if f.filled[name] {
-		return badRequest("The field %s occurs twice; give it once.", name)
+		return BadRequest("The field %s occurs twice; give it once.", name)
 	}
 
 	if string(value) == "null" && f.optional[name] {
@@ -90,21 +90,21 @@ func (f *bodyFields) set(name string, value json.RawMessage) *problem {
 }
 
 // checkComplete returns a problem if a required field has got no value.
-func (f *bodyFields) checkComplete() *problem {
+func (f *bodyFields) checkComplete() *Problem {
 	for _, name := range f.names {
 		if !f.filled[name] && !f.optional[name] {
-			return badRequest("The field %s is missing; it must be %s.", name, expectedValues(f.byName[name].Type()))
+			return BadRequest("The field %s is missing; it must be %s.", name, expectedValues(f.byName[name].Type()))
 		}
 	}
 	return nil
 }
 
 // notJSON returns the response to a body with a syntax error.
-func notJSON(err error) *problem { return badRequest("The body is not valid JSON: %v.", err) }
+func notJSON(err error) *Problem { return BadRequest("The body is not valid JSON: %v.", err) }
 
 // eachMember calls visit for each member of a JSON object, in order, until it returns a problem. Unlike a map that
 // encoding/json fills, that shows repeated names.
-func eachMember(text []byte, visit func(name string, value json.RawMessage) *problem) *problem {
+func eachMember(text []byte, visit func(name string, value json.RawMessage) *Problem) *Problem {
 	if !json.Valid(text) {
 		syntaxErr := json.Unmarshal(text, new(any)) // json.Valid does not say what is wrong.
 		return notJSON(syntaxErr)
@@ -113,7 +113,7 @@ func eachMember(text []byte, visit func(name string, value json.RawMessage) *pro
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	first, err := decoder.Token()
 	if err != nil || first != json.Delim('{') {
-		return badRequest("The body must be a JSON object, in braces.")
+		return BadRequest("The body must be a JSON object, in braces.")
 	}
 
 	for decoder.More() {
@@ -136,14 +136,3 @@ func eachMember(text []byte, visit func(name string, value json.RawMessage) *pro
 func isOptional(field reflect.StructField) bool {
 	return canBeNil(field.Type) || strings.HasSuffix(field.Tag.Get("json"), ",omitempty")
 }
-
-// valueOr returns the value of an optional field, or the fallback if the field is nil.
-func valueOr[T any](optional *T, fallback T) T {
-	if optional == nil {
-		return fallback
-	}
-	return *optional
-}
-
-// isTrue reports whether an optional flag is given and true.
-func isTrue(flag *bool) bool { return flag != nil && *flag }
