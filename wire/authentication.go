@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/records/sleep"
 	"yakt/wire/internal/frame"
 	"yakt/wire/sasl"
 )
@@ -235,9 +236,7 @@ func (s *session) refuse(ctx context.Context, resp *kmsg.SASLAuthenticateRespons
 	}
 
 	s.server.Failed(s.network)
-	select {
-	case <-time.After(refusalDelay):
-	case <-ctx.Done():
+	if !sleep.For(ctx, refusalDelay) {
 		return nil, ctx.Err()
 	}
 

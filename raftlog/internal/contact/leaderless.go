@@ -15,6 +15,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"yakt/records/sleep"
 )
 
 // leaderlessInterval is the least time between two searches for a leader. A random time of up to as much is added,
@@ -27,9 +29,7 @@ func (m *Monitor) WatchLeaderless(ctx context.Context, leaderTimeout time.Durati
 	interval := leaderlessInterval
 	for {
 		termBefore := m.node.State().Term
-		select {
-		case <-time.After(interval + rand.N(interval)):
-		case <-ctx.Done():
+		if !sleep.For(ctx, interval+rand.N(interval)) {
 			return
 		}
 

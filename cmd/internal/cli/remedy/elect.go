@@ -14,10 +14,11 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/image"
 	"yakt/httpapi/api"
+	"yakt/records/sleep"
 	"yakt/records/text/escape"
+	"yakt/records/text/printed"
 	"yakt/records/text/shell"
 )
 
@@ -106,7 +107,7 @@ func (c *Elect) electWithRetries(ctx context.Context, screen io.Writer) (*electi
 			// The error may say that nothing was changed, which is only true of this attempt.
 			if earlier.Elected > 0 && !earlier.DryRun {
 				return nil, fmt.Errorf("earlier attempts have elected the leaders of %s, but the attempt for the others failed: %w",
-					cli.Amount(earlier.Elected, "partition"), err)
+					printed.Amount(earlier.Elected, "partition"), err)
 			}
 			return nil, err
 		}
@@ -118,7 +119,7 @@ func (c *Elect) electWithRetries(ctx context.Context, screen io.Writer) (*electi
 			return result, nil
 		}
 		if result.Slow > 0 && earlier.Slow == 0 {
-			fmt.Fprintf(screen, "Waiting for slow brokers to report the log end offsets of %s.\n", cli.Amount(result.Slow, "partition"))
+			fmt.Fprintf(screen, "Waiting for slow brokers to report the log end offsets of %s.\n", printed.Amount(result.Slow, "partition"))
 		}
 		earlier = result
 
@@ -126,9 +127,9 @@ func (c *Elect) electWithRetries(ctx context.Context, screen io.Writer) (*electi
 		delay := time.Duration(result.WaitMillis) * time.Millisecond
 		if delay > time.Second {
 			fmt.Fprintf(screen, "Cannot query the brokers' log end offsets; waiting %v, so that lagging replicas leave the ISR of %s.\n",
-				delay.Round(time.Second), cli.Amount(result.Waiting, "partition"))
+				delay.Round(time.Second), printed.Amount(result.Waiting, "partition"))
 		}
-		peers.Pause(ctx, delay)
+		sleep.For(ctx, delay)
 	}
 }
 
@@ -206,7 +207,7 @@ func (e *elections) printPartitions(w io.Writer) {
 
 	unlisted := e.Elected + e.Failed - len(e.Partitions)
 	if unlisted > 0 {
-		fmt.Fprintf(w, "Not listed: %s.\n", cli.Amount(unlisted, "partition"))
+		fmt.Fprintf(w, "Not listed: %s.\n", printed.Amount(unlisted, "partition"))
 	}
 }
 
@@ -220,13 +221,13 @@ func (e *elections) printTotals(w io.Writer) {
 	}
 
 	if e.Elected > 0 {
-		fmt.Fprintf(w, "%s %s.\n", cli.Amount(e.Elected, "partition"), success)
+		fmt.Fprintf(w, "%s %s.\n", printed.Amount(e.Elected, "partition"), success)
 	}
 	if e.Elected > 0 && (e.unclean || e.restored) && !e.DryRun {
 		fmt.Fprintln(w, "Before you start a broker that is down, copy its log directories: it deletes the records that the new leaders lack.")
 	}
 	if e.Failed > 0 {
-		fmt.Fprintf(w, "%s %s; `%s` has the details.\n", cli.Amount(e.Failed, "partition"), failure, e.whyCommand())
+		fmt.Fprintf(w, "%s %s; `%s` has the details.\n", printed.Amount(e.Failed, "partition"), failure, e.whyCommand())
 	}
 	if e.Elected > 0 || e.Failed > 0 {
 		return

@@ -8,6 +8,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/httpapi/api"
+	"yakt/records/text/printed"
 )
 
 // Unregister is `yakt unregister`, which removes the registration of a broker that will not return. The command only
@@ -43,6 +44,6 @@ func (u unregistered) Text(w io.Writer) {
 	if u.NumReplicas > 0 {
 		fmt.Fprintf(w, "It is still a replica of %s. To fix the under-replication, move the replicas with `yakt drain %d --yes`, "+
 			"or start a new broker with this id.\n"+
-			"Before you reuse or wipe its disks, check that `yakt status` does not call them the last copy of any records.\n", cli.Amount(u.NumReplicas, "partition"), u.BrokerID)
+			"Before you reuse or wipe its disks, check that `yakt status` does not call them the last copy of any records.\n", printed.Amount(u.NumReplicas, "partition"), u.BrokerID)
 	}
 }

@@ -18,9 +18,9 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/report"
 	"yakt/httpapi/health"
+	"yakt/records/sleep"
 	"yakt/records/text/escape"
 	"yakt/records/text/printed"
 )
@@ -126,7 +126,7 @@ func (c *Status) wait(ctx context.Context, cluster *client.Client, latest outcom
 			fmt.Fprintf(screen, "waiting for up to %v: %s\n", c.Timeout, escape.Text(reason))
 			printedReason = reason
 		}
-		if !peers.Pause(ctx, pollInterval) {
+		if !sleep.For(ctx, pollInterval) {
 			break
 		}
 
@@ -183,7 +183,7 @@ func (c *Status) watch(ctx context.Context, cluster *client.Client, w io.Writer)
 			printErr = c.printChange(w, latest)
 			lastFingerprint = fingerprint
 		}
-		peers.Pause(ctx, pollInterval)
+		sleep.For(ctx, pollInterval)
 	}
 	return noAnswer(printErr)
 }
@@ -342,7 +342,7 @@ func printDisks(w io.Writer, disks []report.Disk) {
 
 	more := len(disks) - len(shown)
 	if more > 0 {
-		cli.Line(w, "%-12s and %d more with lower usage; --json lists all", title, more)
+		cli.Line(w, "%-12s %s with lower usage; --json lists all", title, printed.AndMore(more))
 	}
 }
 
@@ -367,7 +367,7 @@ func printChecks(w io.Writer, checks []health.Check) {
 		case more > 0 && allListedAreShown:
 			cli.Line(w, "    %d in topics that you are not authorized to describe", more)
 		case more > 0:
-			cli.Line(w, "    and %d more", more)
+			cli.Line(w, "    %s", printed.AndMore(more))
 		}
 
 		if check.Remedy != "" {

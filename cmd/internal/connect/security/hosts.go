@@ -27,6 +27,7 @@ import (
 	"yakt/controller/image"
 	"yakt/raftlog"
 	"yakt/raftlog/link"
+	"yakt/records/sleep"
 	"yakt/wire"
 	"yakt/wire/ssl"
 )
@@ -208,7 +209,7 @@ func sendAndWait[Req any](ctx context.Context, n *Node, addr string, kind byte, 
 // AnswerCallBack is the handler of peers.KindCallBack. Anybody may ask, so it calls only addresses that this node knows.
 func (n *Node) AnswerCallBack(ctx context.Context, conn net.Conn, _ raftlog.Sender) {
 	var request callBackRequest
-	if binary.Read(conn, binary.BigEndian, &request) != nil || !peers.Pause(ctx, probeDelay) {
+	if binary.Read(conn, binary.BigEndian, &request) != nil || !sleep.For(ctx, probeDelay) {
 		return
 	}
 
