@@ -256,7 +256,7 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 
 			if err := rest.KafkaError(partition.ErrorCode, partition.ErrorMessage); err != nil {
 				outcome.Detail = err.Error()
-				e.noteWaiting(partition.ErrorCode, finding)
+				e.recordWaiting(partition.ErrorCode, finding)
 			} else {
 				// A dry run leaves the image as it is. Its winners are in the planned records, one for each success
 				// and in the order of the response.
@@ -278,9 +278,9 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 	}
 }
 
-// noteWaiting counts a failed election as waiting if a later attempt may succeed: the brokers have not shown yet that
+// recordWaiting counts a failed election as waiting if a later attempt may succeed: the brokers have not shown yet that
 // the new leader has all records. The finding has the controller's advice on when to try again, if there is any.
-func (e *electionRun) noteWaiting(code int16, finding report.Finding) {
+func (e *electionRun) recordWaiting(code int16, finding report.Finding) {
 	// HoldElections uses two of Kafka's codes for this. REPLICA_NOT_AVAILABLE means that the brokers' reports were too
 	// old by the time of the write. POLICY_VIOLATION with a wait means that the new leader may still lack records.
 	evidenceOutdated := code == kerr.ReplicaNotAvailable.Code

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// fingerprintMark begins a fingerprint. Without one, that field has the address which raft has put there.
-	fingerprintMark = "entry "
+	// fingerprintPrefix begins a fingerprint. Without one, that field has the address which raft has put there.
+	fingerprintPrefix = "entry "
 	// maxEmptyEntries limits the search for an entry with data. Each election leaves two entries without any.
 	maxEmptyEntries = 100
 )
@@ -44,7 +44,7 @@ func (n localNode) WithFingerprint(req *raft.AppendEntriesRequest) *raft.AppendE
 func (l *Log) checkFingerprint(req *raft.AppendEntriesRequest) {
 	//lint:ignore SA1019 the field is free because it is deprecated
 	theirs := req.Leader
-	if !bytes.HasPrefix(theirs, []byte(fingerprintMark)) {
+	if !bytes.HasPrefix(theirs, []byte(fingerprintPrefix)) {
 		return
 	}
 
@@ -72,7 +72,7 @@ func (l *Log) fingerprintOf(last entryID) (fingerprint []byte, known bool) {
 	}
 
 	checksum := crc32.ChecksumIEEE(entry.Data)
-	return fmt.Appendf(nil, "%s%d %d %d %08x", fingerprintMark, entry.Index, entry.Term, entry.Type, checksum), true
+	return fmt.Appendf(nil, "%s%d %d %d %08x", fingerprintPrefix, entry.Index, entry.Term, entry.Type, checksum), true
 }
 
 // hasEntry reports whether the log has an entry with this index and term.

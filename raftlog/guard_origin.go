@@ -143,7 +143,7 @@ func (l *Log) checkOrigin(ctx context.Context, server records.ReplicaKey, addres
 func askOrigin(conn net.Conn) (records.Origin, error) {
 	var origin records.Origin
 	deadlineErr := conn.SetDeadline(time.Now().Add(originTimeout))
-	writeErr := BeginQuestion(conn, rpckind.Origin)
+	writeErr := BeginRPC(conn, rpckind.Origin)
 	if err := errors.Join(deadlineErr, writeErr); err != nil {
 		return origin, err
 	}

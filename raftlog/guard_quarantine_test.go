@@ -345,7 +345,7 @@ func TestUnreadableStateIsNotTakenForNone(t *testing.T) {
 	if err := l.loadQuarantine(); err == nil {
 		t.Error("the node counts as not quarantined")
 	}
-	if admitted, err := (localNode{l}).Marked(quorum.Admitted); admitted || err == nil {
+	if admitted, err := (localNode{l}).HasFlag(quorum.Admitted); admitted || err == nil {
 		t.Errorf("the node counts as admitted: %v, with %v", admitted, err)
 	}
 }

@@ -90,7 +90,7 @@ func (n contactNode) Open(ctx context.Context, address string) (net.Conn, link.H
 		return conn, peer, err
 	}
 
-	err = BeginQuestion(conn, rpckind.Contact)
+	err = BeginRPC(conn, rpckind.Contact)
 	if err != nil {
 		conn.Close()
 	}

@@ -110,7 +110,7 @@ func (n localNode) DiskHangs() bool {
 	return hangs
 }
 
-// Moved implements link.Node. It notes that a member has a new address, which the active controller then writes to the
+// Moved implements link.Node. It records that a member has a new address, which the active controller then writes to the
 // log.
 func (n localNode) Moved(server raft.ServerID, address string) {
 	n.log.logger.Info("raftlog: a controller has moved to a new address", "node", string(server), "address", address)
@@ -197,7 +197,7 @@ func (n localNode) currentAddress(key records.ReplicaKey, server raft.Server) st
 // longer have the version for which the change was decided.
 func (n localNode) Change(change quorum.Change, version uint64) (uint64, error) {
 	l := n.log
-	// A hand-back to Apache's controllers relies on the members that it has checked.
+	// A rollback to Apache's controllers relies on the members that it has checked.
 	if l.isHandingBack() {
 		return 0, errHandingBack
 	}
@@ -237,9 +237,9 @@ func (n localNode) Progress(member records.ReplicaKey) (quorum.Progress, bool) {
 	return quorum.Progress{Match: progress.Match, Answered: progress.Answered, Followed: progress.Followed}, ok
 }
 
-// Marked implements quorum.Log. It reports whether SetMark has stored a mark, also before a restart.
-func (n localNode) Marked(mark quorum.Mark) (bool, error) {
-	_, err := n.log.store.Value(markKey(mark))
+// HasFlag implements quorum.Log. It reports whether SetFlag has stored a flag, also before a restart.
+func (n localNode) HasFlag(flag quorum.Flag) (bool, error) {
+	_, err := n.log.store.Value(flagKey(flag))
 	if errors.Is(err, store.ErrNotFound) {
 		return false, nil
 	}
@@ -249,15 +249,15 @@ func (n localNode) Marked(mark quorum.Mark) (bool, error) {
 	return true, nil
 }
 
-// SetMark implements quorum.Log. It stores that this node was admitted to its quorum, or has finished starting one.
+// SetFlag implements quorum.Log. It stores that this node was admitted to its quorum, or has finished starting one.
 // Only the presence of the value counts.
-func (n localNode) SetMark(mark quorum.Mark) error {
-	return n.log.store.SetValue(markKey(mark), []byte{1})
+func (n localNode) SetFlag(flag quorum.Flag) error {
+	return n.log.store.SetValue(flagKey(flag), []byte{1})
 }
 
-// markKey returns the name under which the store keeps a mark.
-func markKey(mark quorum.Mark) []byte {
-	if mark == quorum.Admitted {
+// flagKey returns the name under which the store keeps a flag.
+func flagKey(flag quorum.Flag) []byte {
+	if flag == quorum.Admitted {
 		return store.KeyAdmitted
 	}
 	return store.KeyBootstrapped

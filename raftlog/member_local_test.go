@@ -32,11 +32,11 @@ func TestUnreadableLastEntryWinsNoVoteForAnOlderLog(t *testing.T) {
 // TestAdmissionAndBootstrapAreStoredApart prevents that a node skips the wait for one because it has finished the other.
 func TestAdmissionAndBootstrapAreStoredApart(t *testing.T) {
 	l := logWithEntries(t)
-	must(localNode{l}.SetMark(quorum.Admitted))
+	must(localNode{l}.SetFlag(quorum.Admitted))
 	if _, err := l.store.Value(store.KeyAdmitted); err != nil {
 		t.Errorf("the admission is not where each release looks for it: %v", err)
 	}
-	if marked, err := (localNode{l}).Marked(quorum.Bootstrapped); marked || err != nil {
+	if marked, err := (localNode{l}).HasFlag(quorum.Bootstrapped); marked || err != nil {
 		t.Errorf("the bootstrap counts as finished: %v, with %v", marked, err)
 	}
 }

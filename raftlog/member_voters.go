@@ -52,7 +52,7 @@ func retiresAddress(record, previous *records.KRaftVoters) bool {
 }
 
 // learnVoters gives the transport the addresses in which a record differs from the previous one, or all of them if that
-// is nil. It also notes the address that the record has for this node.
+// is nil. It also records the address that the record has for this node.
 func (l *Log) learnVoters(record, previous *records.KRaftVoters) {
 	l.recordedVoters.Store(record)
 	leader := l.currentLeaderServer()

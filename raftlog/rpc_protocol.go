@@ -14,8 +14,8 @@ package raftlog
 //
 // A tool that only wants to identify the node closes the connection after the handshake.
 //
-// Other parts of a node can send their peers RPCs of their own, called "questions", with the authentication of the
-// connections between controllers. After the handshake, a question begins like a request:
+// Other parts of a node can send their peers RPCs of their own, with the authentication of the
+// connections between controllers. After the handshake, such an RPC begins like a request:
 //
 //	version u8 = 1 │ kind u8, 128 or more │ anything
 //
@@ -34,14 +34,14 @@ import (
 )
 
 const (
-	// requestVersion is the first byte of each request, reply and question.
+	// requestVersion is the first byte of each request, reply and other RPC.
 	requestVersion = 1
 	// requestTimeout bounds the time between the handshake and the request.
 	requestTimeout = 5 * time.Second
 )
 
-// BeginQuestion writes the beginning of a question, after link.Greet.
-func BeginQuestion(c net.Conn, kind byte) error {
+// BeginRPC writes the beginning of another part's RPC, after link.Greet.
+func BeginRPC(c net.Conn, kind byte) error {
 	_, err := c.Write([]byte{requestVersion, kind})
 	return err
 }
@@ -54,7 +54,7 @@ func exchange(conn net.Conn, req quorum.Request) (quorum.Reply, error) {
 	return readReply(conn)
 }
 
-// beginRequest sets the deadlines of an accepted connection, and reads the kind of its request or question.
+// beginRequest sets the deadlines of an accepted connection, and reads the kind of its RPC.
 func beginRequest(conn net.Conn) (kind byte, err error) {
 	now := time.Now()
 	readErr := conn.SetReadDeadline(now.Add(requestTimeout))

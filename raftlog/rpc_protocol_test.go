@@ -116,7 +116,7 @@ func TestOnlyAKnownQuestionIsAnswered(t *testing.T) {
 			defer a.Close()
 			io.WriteString(a, message)
 		}()
-		ServeQuestions(map[byte]Answerer{kind: answer, 0: answer})(t.Context(), b, link.Hello{})
+		ServeRPCs(map[byte]Answerer{kind: answer, 0: answer})(t.Context(), b, link.Hello{})
 		if b.Close(); answered != want {
 			t.Errorf("%q is answered: %v", message, answered)
 		}

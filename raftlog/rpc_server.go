@@ -3,7 +3,7 @@ package raftlog
 // This file answers and sends the RPCs between controllers that are not raft's. Each has a connection of its own.
 // "Requests" are about the quorum: controllers send them to join it or to announce an address, and an operator's tools
 // to transfer leadership or to readmit a node. Package quorum decides about them, and this file who may send which.
-// "Questions" belong to other parts of a node, which bring their own handlers. rpc_protocol.go has the bytes of both.
+// The other RPCs belong to other parts of a node, which bring their own handlers. rpc_protocol.go has the bytes of both.
 
 import (
 	"context"
@@ -25,13 +25,13 @@ import (
 // toolNodeID is the node id of a caller that names no server, such as an operator's tool.
 const toolNodeID = -1
 
-// An Answerer reads the rest of a question and writes the answer. It must check what the sender may
+// An Answerer reads the rest of an RPC and writes the answer. It must check what the sender may
 // ask, and may change the deadlines of the connection.
 type Answerer func(ctx context.Context, c net.Conn, from Sender)
 
-// ServeQuestions returns the function for link.Listen of a node without a log. It closes the
+// ServeRPCs returns the function for link.Listen of a node without a log. It closes the
 // connection of any request about the quorum.
-func ServeQuestions(all map[byte]Answerer) func(context.Context, net.Conn, link.Hello) {
+func ServeRPCs(all map[byte]Answerer) func(context.Context, net.Conn, link.Hello) {
 	return func(ctx context.Context, conn net.Conn, from link.Hello) {
 		kind, err := beginRequest(conn)
 		if err != nil {
@@ -45,7 +45,7 @@ func ServeQuestions(all map[byte]Answerer) func(context.Context, net.Conn, link.
 	}
 }
 
-// serveRequest answers the request or question of another controller or a tool, after the handshake.
+// serveRequest answers the RPC of another controller or a tool, after the handshake.
 func (l *Log) serveRequest(ctx context.Context, conn net.Conn, from link.Hello) {
 	kind, err := beginRequest(conn)
 	if err != nil {

@@ -102,8 +102,8 @@ type Observer struct {
 	Servers []string
 	// Dial opens a connection on which requests can be sent, after any TLS handshake and login.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Patience is a timeout: Follow fails once no leader has answered for this long.
-	Patience time.Duration
+	// LeaderTimeout is how long Follow goes on while no leader answers.
+	LeaderTimeout time.Duration
 	// ClusterID is the id that the controllers must have; an empty one accepts any. With nil, the observer asks for the id,
 	// which Apache's controllers tell only to a caller that may alter the cluster.
 	ClusterID *string
@@ -111,7 +111,7 @@ type Observer struct {
 
 // Follow passes the metadata log to log, until log is done, ctx ends, or an error occurs. It finds
 // the leader and follows it when it changes. If no controller answers at first, that is an error. Once
-// one has answered, Follow retries for Patience.
+// one has answered, Follow retries for LeaderTimeout.
 func (o *Observer) Follow(ctx context.Context, log MetadataLog) error {
 	state := &observation{
 		observer:     o,
@@ -140,8 +140,8 @@ func (o *Observer) Follow(ctx context.Context, log MetadataLog) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if time.Since(state.lastResponse) > o.Patience {
-			return fmt.Errorf("no leader has answered for %v: %w", o.Patience, err)
+		if time.Since(state.lastResponse) > o.LeaderTimeout {
+			return fmt.Errorf("no leader has answered for %v: %w", o.LeaderTimeout, err)
 		}
 
 		if !sleep.For(ctx, searchBackoff) {
@@ -233,7 +233,7 @@ func (o *observation) fetchOnce(ctx context.Context, conn net.Conn, current lead
 	if err != nil {
 		return false, err
 	}
-	o.lastResponse = time.Now() // The time for loading must not use up Observer.Patience.
+	o.lastResponse = time.Now() // The time for loading must not use up Observer.LeaderTimeout.
 
 	return o.log.Committed(partition.HighWatermark)
 }

@@ -35,7 +35,7 @@ func writeDemotion(t *testing.T, s sample) {
 	send := connectForHeartbeats(t, y)
 	noProgress := harness.Heartbeat(stalled.id, stalled.epoch)
 	noProgress.CurrentMetadataOffset = stalled.epoch
-	harness.Eventually(t, patience, "the demotion", func() error {
+	harness.Eventually(t, waitTimeout, "the demotion", func() error {
 		send(noProgress)
 		send(harness.Heartbeat(healthy.id, healthy.epoch))
 		return checkLeader(t, y, healthy)
@@ -88,7 +88,7 @@ func checkShutdownDelay(t *testing.T, s sample) {
 		must(t, checkLeader(t, y, leader))
 	}
 
-	harness.Eventually(t, patience, "the event of the wait for broker 102", func() error {
+	harness.Eventually(t, waitTimeout, "the event of the wait for broker 102", func() error {
 		if _, body := call(t, y, "GET", "/v1/events?type=broker.delayed&broker=101", ""); !strings.Contains(body, `"102"`) {
 			return fmt.Errorf("the events are %s", body)
 		}

@@ -69,7 +69,7 @@ func startBeside(t *testing.T, s sample, p program, log ...records.Batch) *harne
 // awaitCopy waits until a node has the note of the voters and exactly these batches.
 func awaitCopy(t *testing.T, s sample, want ...records.Batch) {
 	t.Helper()
-	harness.Eventually(t, patience, "the copy of the log", func() error {
+	harness.Eventually(t, waitTimeout, "the copy of the log", func() error {
 		var copied []byte
 		for _, segment := range sourceFiles(t, s.node(), ".yakt-copy", "__cluster_metadata-0", "*.log") {
 			batches, _ := os.ReadFile(segment) // The node may just have deleted it.

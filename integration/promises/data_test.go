@@ -40,7 +40,7 @@ func store(t *testing.T, p program, dir string, firstRelease bool) (metadata str
 	}
 	y := round(1, "metadata.log.max.record.bytes.between.snapshots=200")
 	filler := 0
-	harness.Eventually(t, patience, "a log whose start is only in snapshots", func() error {
+	harness.Eventually(t, waitTimeout, "a log whose start is only in snapshots", func() error {
 		if y.LogStart(t) > 0 {
 			return nil
 		}

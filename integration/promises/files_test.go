@@ -30,7 +30,7 @@ func writeFileRecord(t *testing.T, s sample) {
 	olderCopy := readFile(t, log)
 	changeTopics(t, y, 1)
 	must(t, os.Remove(log))
-	harness.Eventually(t, patience, "the node notices the loss", func() error {
+	harness.Eventually(t, waitTimeout, "the node notices the loss", func() error {
 		_, err := os.Stat(filepath.Join(y.Dir, "raft", "LAST-WRITE"))
 		return err
 	})

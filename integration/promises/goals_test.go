@@ -22,7 +22,7 @@ func movingGoals(t *testing.T, y *harness.Yakt) names {
 			Partition, From, To int32
 		}
 	}
-	harness.Eventually(t, patience, "two running moves", func() error {
+	harness.Eventually(t, waitTimeout, "two running moves", func() error {
 		_, body := call(t, y, "GET", "/v1/goals", "")
 		if json.Unmarshal([]byte(body), &stored) != nil || stored.State != "moving" || len(stored.Running) != 2 {
 			return fmt.Errorf("the goals are %s", body)
@@ -50,7 +50,7 @@ func writeGoals(t *testing.T, s sample) {
 	call(t, y, "POST", "/register_broker", fmt.Sprintf(broker, 501))
 	call(t, y, "POST", "/v1/topics", `{"name":"orders","numPartitions":3,"replicationFactor":1}`)
 	call(t, y, "POST", "/register_broker", fmt.Sprintf(broker, 502))
-	harness.Eventually(t, patience, "the controller has registered", func() error {
+	harness.Eventually(t, waitTimeout, "the controller has registered", func() error {
 		_, _, err := old.try(t, "drain", "501", "--rate", "3MiB", "--yes", "--server", y.Addr)
 		return err
 	})
@@ -70,7 +70,7 @@ func checkGoals(t *testing.T, s sample) {
 	s.loadNames(t, "fields").keptIn(t, todays, "today's program lacks")
 	current.run(t, "drain", "501", "--undo", "--server", y.Addr)
 	left := regexp.MustCompile(`throttled|yakt\.balance\.|"addingReplicas":\s*\[\s*\d`)
-	harness.Eventually(t, patience, "the moves and their throttles are gone", func() error {
+	harness.Eventually(t, waitTimeout, "the moves and their throttles are gone", func() error {
 		if _, body := call(t, y, "GET", "/get_metadata", ""); left.MatchString(body) {
 			return fmt.Errorf("%s is in %s", left.FindString(body), body)
 		}

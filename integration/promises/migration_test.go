@@ -143,7 +143,7 @@ func (m migration) resultOfMigrateIn(t *testing.T) {
 
 	fakeapache.Start(t, old, kmsg.Vote)
 	y := m.current.serve(t, dir, withSecurity...)
-	harness.Eventually(t, patience, "the node finds the old controller", func() error {
+	harness.Eventually(t, waitTimeout, "the node finds the old controller", func() error {
 		if page, err := y.Get("/metrics"); !strings.Contains(string(page), "\nyakt_old_controllers 1\n") {
 			return fmt.Errorf("yakt_old_controllers is not 1 (error: %v)", err)
 		}

@@ -93,7 +93,7 @@ func checkDeferred(t *testing.T, s sample) {
 	y := todaysProgram(t).serve(t, s.node(), forOutages...)
 	lastLeader := registeredBroker(t, y, 102)
 	lastLeader.unfence(t, y)
-	harness.Eventually(t, patience, "the election applies the assignment", func() error {
+	harness.Eventually(t, waitTimeout, "the election applies the assignment", func() error {
 		p := y.MustMetadata(t).Topics[0].Partitions[0]
 		if p.Leader != lastLeader.id || p.Directories[0] != newDisk.String() {
 			return fmt.Errorf("the partition is %+v, want leader %d and first the directory %v", p, lastLeader.id, newDisk)
@@ -135,7 +135,7 @@ func serveOfflineTopic(t *testing.T, s sample, minISR int) (y *harness.Yakt, fir
 // awaitStored waits until the metadata has a key with a prefix. HTTP hides these keys, so it looks into a backup.
 func awaitStored(t *testing.T, p program, y *harness.Yakt, prefix string) {
 	t.Helper()
-	harness.Eventually(t, patience, "a stored key "+prefix, func() error {
+	harness.Eventually(t, waitTimeout, "a stored key "+prefix, func() error {
 		backup := filepath.Join(t.TempDir(), "backup")
 		p.run(t, "backup", backup, "--server", y.Addr)
 		if !strings.Contains(readFile(t, backup), prefix) {
@@ -151,7 +151,7 @@ const waitWithDeadline = `until \d{4}-\d\d-\d\dT[\d:]+Z`
 // awaitExplanation returns once the explanation of the topic "orders" matches an expression.
 func awaitExplanation(t *testing.T, y *harness.Yakt, expression string) {
 	t.Helper()
-	harness.Eventually(t, patience, "an explanation with "+expression, func() error {
+	harness.Eventually(t, waitTimeout, "an explanation with "+expression, func() error {
 		_, body := call(t, y, "GET", "/v1/why/orders", "")
 		if !regexp.MustCompile(expression).MatchString(body) {
 			return fmt.Errorf("the explanation is %s", body)
@@ -212,7 +212,7 @@ func (b *steppedBroker) shutdownRequest() *kmsg.BrokerHeartbeatRequest {
 
 // shutDown goes through a controlled shutdown, after which the broker is fenced.
 func (b *steppedBroker) shutDown(t *testing.T, y *harness.Yakt) {
-	harness.Eventually(t, patience, "the end of a controlled shutdown", func() error {
+	harness.Eventually(t, waitTimeout, "the end of a controlled shutdown", func() error {
 		if !ask(t, y, b.shutdownRequest()).(*kmsg.BrokerHeartbeatResponse).ShouldShutdown {
 			return fmt.Errorf("broker %d may not stop yet", b.id)
 		}

@@ -24,7 +24,7 @@ func storedPolicies(t *testing.T, y *harness.Yakt) names {
 // setPolicies sets policies as soon as the controller accepts them.
 func (p program) setPolicies(t *testing.T, y *harness.Yakt, policies ...string) {
 	t.Helper()
-	harness.Eventually(t, patience, "the controller has registered", func() error {
+	harness.Eventually(t, waitTimeout, "the controller has registered", func() error {
 		_, _, err := p.try(t, append([]string{"policy", "set", "--server", y.Addr}, policies...)...)
 		return err
 	})

@@ -19,8 +19,8 @@ import (
 	"yakt/integration/harness"
 )
 
-// patience only guards against hangs.
-const patience = 2 * time.Minute
+// waitTimeout only guards against hangs.
+const waitTimeout = 2 * time.Minute
 
 // centuryMs keeps tokens and events from expiring in an archive.
 const centuryMs = "3153600000000"
@@ -41,7 +41,7 @@ var listSource sync.Once
 
 // try runs a command to its end and returns what it has printed.
 func (p program) try(t *testing.T, args ...string) (stdout, stderr string, err error) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	var out, errs bytes.Buffer
 	cmd := exec.Command(string(p), args...)
@@ -90,7 +90,7 @@ func (p program) serveHidden(t *testing.T, dir string, properties ...string) *ha
 		"controller.listener.names=CONTROLLER", "listeners=CONTROLLER://" + addr, "advertised.listeners=CONTROLLER://" + nowhere,
 	}))
 	y := harness.Attach(t, p.launch(t, "-d", dir, "--config", file), addr, dir)
-	harness.Eventually(t, patience, "the node has stored its address", func() error {
+	harness.Eventually(t, waitTimeout, "the node has stored its address", func() error {
 		if _, metadata := call(t, y, "GET", "/get_metadata", ""); strings.Contains(metadata, "127.0.0.1") {
 			return errors.New(metadata)
 		}

@@ -26,7 +26,7 @@ func TestReleasedPropertiesAreNotIgnored(t *testing.T) {
 			// The warning about this key shows that the test would see one about the others.
 			const unknown = "an.unknown.key"
 			server := p.launch(t, "--config", writeProperties(t, []string{fillIn(t, file), unknown + "=1"}))
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			err := server.Output().WaitFor(ctx, func(text string) bool {
 				return harness.BannerField(text, "cluster id") != ""
 			})

@@ -30,7 +30,7 @@ func writeSuspension(t *testing.T, s sample) {
 	healthy.moveTo(t, y, startDisks(t, false).addr)
 
 	send := connectForHeartbeats(t, y)
-	harness.Eventually(t, patience, "the suspension", func() error {
+	harness.Eventually(t, waitTimeout, "the suspension", func() error {
 		send(harness.Heartbeat(hung.id, hung.epoch))
 		send(harness.Heartbeat(healthy.id, healthy.epoch))
 		if !strings.Contains(y.Process().Output().String(), "suspending the queries") {
@@ -54,7 +54,7 @@ func checkSuspension(t *testing.T, s sample) {
 
 	send := connectForHeartbeats(t, y)
 	await := func(what string, isReached func() bool) {
-		harness.Eventually(t, patience, what, func() error {
+		harness.Eventually(t, waitTimeout, what, func() error {
 			send(harness.Heartbeat(suspended.id, suspended.epoch))
 			send(harness.Heartbeat(other.id, other.epoch))
 			if !isReached() {

@@ -56,7 +56,7 @@ var rollback = format{name: "rollback", since: withHistory, write: writeRollback
 func writeRollback(t *testing.T, s sample) {
 	addr := s.addr(t, "node")
 	y := harness.Attach(t, s.release.launch(t, "-a", addr, "-d", s.node()), addr, s.node())
-	harness.Eventually(t, patience, "the rollback", func() error {
+	harness.Eventually(t, waitTimeout, "the rollback", func() error {
 		_, _, err := s.release.try(t, "migrate", "out", "--server", y.Addr, "--yes")
 		return err
 	})
@@ -76,7 +76,7 @@ func checkRollback(t *testing.T, s sample) {
 // awaitLog waits until a node has logged a text.
 func awaitLog(t *testing.T, y *harness.Yakt, text string) {
 	t.Helper()
-	harness.Eventually(t, patience, "the node logs: "+text, func() error {
+	harness.Eventually(t, waitTimeout, "the node logs: "+text, func() error {
 		if output := y.Process().Output().String(); !strings.Contains(output, text) {
 			return fmt.Errorf("its log is:\n%s", output)
 		}

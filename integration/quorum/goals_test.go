@@ -176,7 +176,7 @@ func TestHandBackWaitsForTheBalancer(t *testing.T) {
 	// Without a minimum of its own, the topic would be held, which refuses a rollback too.
 	drainForEver(t, y, `"min.insync.replicas": "1", "follower.replication.throttled.replicas": "0:7, 1:7"`)
 	succeed(t, "goals", "--pause", "--server", y.Addr)
-	handBack(t, y, false, yes, "yakt goals --pause", "--undo", "NOT READY")
+	rollback(t, y, false, yes, "yakt goals --pause", "--undo", "NOT READY")
 
 	resp, err := y.Do("PUT", "/broker_registration_change", strings.NewReader(`{"brokerId": 501, "fenced": true}`))
 	if err != nil || resp.Body.Close() != nil || resp.StatusCode/100 != 2 {
@@ -199,8 +199,8 @@ func TestGoalsWaitAfterAHandBackAndATakeOver(t *testing.T) {
 	waitRegistered(t, q)
 	register(t, q, 0, 501)
 	succeed(t, "demote", "501", "--yes", "--wait", "--server", h.addrs[0])
-	handBack(t, h.nodes[0], true, nil, "READY. Nothing has", "ignores the stored goals (demote 501)")
-	handBack(t, h.nodes[0], true, yes, "handed back  "+h.dirs[2], "ignores the stored goals (demote 501)")
+	rollback(t, h.nodes[0], true, nil, "READY. Nothing has", "ignores the stored goals (demote 501)")
+	rollback(t, h.nodes[0], true, yes, "handed back  "+h.dirs[2], "ignores the stored goals (demote 501)")
 	for i, y := range h.nodes {
 		awaitLog(t, y, handedBack)
 		y.Stop(t)

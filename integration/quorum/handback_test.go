@@ -16,8 +16,8 @@ import (
 
 const firstSegment = "__cluster_metadata-0/00000000000000000000.log"
 
-// handBack runs `yakt migrate out --server`, whose output must have these texts.
-func handBack(t *testing.T, at *harness.Yakt, succeeds bool, args []string, texts ...string) {
+// rollback runs `yakt migrate out --server`, whose output must have these texts.
+func rollback(t *testing.T, at *harness.Yakt, succeeds bool, args []string, texts ...string) {
 	t.Helper()
 	out, err := harness.RunYakt(t, append([]string{"migrate", "out", "--server", at.Addr}, args...)...)
 	for _, text := range texts {
@@ -66,7 +66,7 @@ func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
 	}
 	q.StartAll(t)
 	register(t, q, q.Leader(t), 101)
-	handBack(t, q.Nodes[1], true, nil, "READY. Nothing has", "needs Kafka 4.3 or newer", dirs[1]+" does not exist")
+	rollback(t, q.Nodes[1], true, nil, "READY. Nothing has", "needs Kafka 4.3 or newer", dirs[1]+" does not exist")
 	harness.Eventually(t, stepTimeout, "the log shows the release of each node", func() error {
 		if m, err := q.Nodes[0].Metadata(); err != nil || len(m.Controllers) < 3 {
 			return fmt.Errorf("registered are %v: %v", m.Controllers, err)
@@ -96,7 +96,7 @@ func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
 	case <-first:
 	case <-time.After(stepTimeout):
 	}
-	handBack(t, q.Nodes[1], true, yes, "handed back  "+dirs[0], "handed back  "+dirs[1], "down")
+	rollback(t, q.Nodes[1], true, yes, "handed back  "+dirs[0], "handed back  "+dirs[1], "down")
 	load.Wait()
 	log := sameLog(t, dirs[:2]...)
 	if left, err := os.ReadDir(dirs[0]); len(left) != 3 { // meta.properties, the log and the folder yakt
@@ -112,7 +112,7 @@ func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
 	q.Nodes[0].Launch()
 	q.Nodes[2].Launch()
 	awaitLog(t, q.Nodes[2], handedBack)
-	handBack(t, q.Nodes[1], true, yes, "handed back  "+dirs[0], "handed back  "+dirs[2], "missed the end of the log")
+	rollback(t, q.Nodes[1], true, yes, "handed back  "+dirs[0], "handed back  "+dirs[2], "missed the end of the log")
 	for _, path := range []string{"/readyz", "/get_metadata"} {
 		if _, err := q.Nodes[0].Get(path); !strings.Contains(fmt.Sprint(err), `"this node has rolled back`) {
 			t.Errorf("%s: %v", path, err)
@@ -142,10 +142,10 @@ func TestNodeOfAnEarlierHandBackDoesNotSpeakForALaterQuorum(t *testing.T) {
 	t.Parallel()
 	q := harness.StartQuorum(t)
 	q.WaitVoters(t, 3)
-	handBack(t, q.Nodes[0], true, yes, "handed back")
+	rollback(t, q.Nodes[0], true, yes, "handed back")
 	q.Nodes[1].Stop(t)
 	harness.LaunchYakt(t, q.Nodes[1].Addr, harness.TempDir(t)).WaitReady(t)
-	handBack(t, q.Nodes[0], false, nil, "left over from an earlier rollback", "--server "+q.Nodes[1].Addr)
+	rollback(t, q.Nodes[0], false, nil, "left over from an earlier rollback", "--server "+q.Nodes[1].Addr)
 }
 
 // TestHandBackSurvivesTheDeathOfAllNodes kills the leader, and then the others, when it proposes the
@@ -201,10 +201,10 @@ func TestHandBackNeedsPermission(t *testing.T) {
 			s := harness.NewSecured(t, method)
 			q := s.StartQuorum(t)
 			as := func(user string) []string { return []string{"--yes", "--command-config", s.File(user)} }
-			handBack(t, q.Nodes[1], false, yes, "add --command-config")
-			handBack(t, q.Nodes[1], false, as("alice"), "ALTER permission")
+			rollback(t, q.Nodes[1], false, yes, "add --command-config")
+			rollback(t, q.Nodes[1], false, as("alice"), "ALTER permission")
 			q.WaitVoters(t, 3)
-			handBack(t, q.Nodes[1], true, as("admin"),
+			rollback(t, q.Nodes[1], true, as("admin"),
 				"handed back  "+q.Nodes[0].Dir, "handed back  "+q.Nodes[1].Dir, "handed back  "+q.Nodes[2].Dir)
 		})
 	}

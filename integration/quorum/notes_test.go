@@ -146,7 +146,7 @@ func TestUpgradeHandsBackAReleasedTakeOver(t *testing.T) {
 		}
 		return nil
 	})
-	handBack(t, h.nodes[2], true, yes, "handed back  "+h.dirs[0], "handed back  "+h.dirs[2])
+	rollback(t, h.nodes[2], true, yes, "handed back  "+h.dirs[0], "handed back  "+h.dirs[2])
 	before, after := sameLog(t, filepath.Join(recordedApache, "c1")), sameLog(t, h.dirs[0], h.dirs[2])
 	if len(after) <= len(before) || !bytes.HasPrefix(after, before) || h.sealed(0) || h.sealed(2) {
 		t.Error("Apache's controllers do not get their log back with YAKt's records, or cannot start")

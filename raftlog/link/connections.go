@@ -200,7 +200,7 @@ func (s *Connections) handleAccepted(c *conn) {
 	s.serveRequest(c, caller)
 }
 
-// handToRaft notes who has opened a raft connection, and waits until raft accepts it.
+// handToRaft records who has opened a raft connection, and waits until raft accepts it.
 func (s *Connections) handToRaft(c *conn, caller Hello) {
 	s.mu.Lock()
 	c.caller = caller.From

@@ -23,7 +23,7 @@ func (s *Connections) Ask(ctx context.Context, address string, self Hello) (net.
 	began := time.Now()
 	c, callee, err := s.dialAndHandshake(ctx, address, self, handshake)
 	if err == nil {
-		s.setUpTimes.note(address, time.Since(began))
+		s.setUpTimes.observe(address, time.Since(began))
 	}
 	return c, callee, err
 }

@@ -26,7 +26,7 @@ type setUpTimes struct {
 	byAddress map[string]time.Duration
 }
 
-func (s *setUpTimes) note(address string, took time.Duration) {
+func (s *setUpTimes) observe(address string, took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byAddress == nil || len(s.byAddress) >= maxMeasuredAddresses {

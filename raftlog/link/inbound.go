@@ -109,7 +109,7 @@ func (t *Transport) askRaft(request any) (_ raft.RPCResponse, open bool) {
 
 // relayResponse learns from a response who leads, and sends it.
 func (t *Transport) relayResponse(rpc raft.RPC, resp raft.RPCResponse) {
-	t.noteLeader(rpc.Command, resp.Response)
+	t.recordLeader(rpc.Command, resp.Response)
 	rpc.RespChan <- resp // The channel has room for one response, so this does not block.
 }
 
@@ -165,8 +165,8 @@ func (t *Transport) mayVoteDespiteLeader(req *raft.RequestVoteRequest) bool {
 	return req.LeadershipTransfer && t.leaderMakesRoomFor(raft.ServerID(req.ID))
 }
 
-// noteLeader tells the node who leads, if raft has accepted the term of an AppendEntries or an InstallSnapshot.
-func (t *Transport) noteLeader(request, response any) {
+// recordLeader tells the node who leads, if raft has accepted the term of an AppendEntries or an InstallSnapshot.
+func (t *Transport) recordLeader(request, response any) {
 	leader, term, ok := leaderOf(request, response)
 	if !ok {
 		return
@@ -174,7 +174,7 @@ func (t *Transport) noteLeader(request, response any) {
 
 	t.silence.reset()
 	if req, ok := request.(*raft.AppendEntriesRequest); ok {
-		t.noteAnnouncement(req)
+		t.recordAnnouncement(req)
 		t.node.Committed(req.LeaderCommitIndex)
 	}
 

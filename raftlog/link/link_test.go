@@ -75,12 +75,12 @@ func TestSuccessorGetsTheVotesOfAMajority(t *testing.T) {
 	servers = append(servers, raft.Server{ID: "8:h", Suffrage: raft.Nonvoter})
 	a := newAnnouncement("2:b", 4, "1:a", servers)
 	for _, id := range []raft.ServerID{"1:a", "2:b", "8:h", "5:e", "5:e"} {
-		if a.noteAnswer(id); enough(a) {
+		if a.recordAnswer(id); enough(a) {
 			t.Errorf("after the answer of %s, three of seven voters are a majority", id)
 		}
 	}
-	a.noteAnswer("3:c")
-	a.noteAnswer("4:d")
+	a.recordAnswer("3:c")
+	a.recordAnswer("4:d")
 	if !enough(a) {
 		t.Error("four of seven voters are no majority")
 	}
@@ -260,11 +260,11 @@ func TestOnlyAnotherAddressIsAMove(t *testing.T) {
 func TestFailedResponseShowsNoEntries(t *testing.T) {
 	p := progressTracker{lastIndex: func() uint64 { return 9 }, known: map[raft.ServerID]Progress{}}
 	request := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 9}
-	p.noteResponse("2:b", time.Now(), request, &raft.AppendEntriesResponse{})
+	p.recordResponse("2:b", time.Now(), request, &raft.AppendEntriesResponse{})
 	if got := p.known["2:b"]; got.Match != 0 || got.Answered.IsZero() || !got.CaughtUp.IsZero() {
 		t.Errorf("after a failure: %+v", got)
 	}
-	p.noteResponse("2:b", time.Now(), request, &raft.AppendEntriesResponse{Success: true})
+	p.recordResponse("2:b", time.Now(), request, &raft.AppendEntriesResponse{Success: true})
 	if got := p.known["2:b"]; got.Match != 9 || got.CaughtUp.IsZero() {
 		t.Errorf("after a success: %+v", got)
 	}

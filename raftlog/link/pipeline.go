@@ -69,7 +69,7 @@ func (p *pipeline) relayResponses() {
 			return
 		}
 		if future.Error() == nil {
-			p.transport.progress.noteResponse(p.follower.ID, future.Start(), future.Request(), future.Response())
+			p.transport.progress.recordResponse(p.follower.ID, future.Start(), future.Request(), future.Response())
 			p.transport.conns.traffic.responses.Add(1)
 		}
 

@@ -46,8 +46,8 @@ type progressTracker struct {
 	snapshots map[raft.ServerID]*outgoingSnapshot
 }
 
-// noteResponse takes a follower's response to a request that was sent at a time.
-func (p *progressTracker) noteResponse(id raft.ServerID, sentAt time.Time, req *raft.AppendEntriesRequest,
+// recordResponse takes a follower's response to a request that was sent at a time.
+func (p *progressTracker) recordResponse(id raft.ServerID, sentAt time.Time, req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) {
 	now := time.Now()
 	p.mu.Lock()
@@ -84,8 +84,8 @@ func (p *progressTracker) noteResponse(id raft.ServerID, sentAt time.Time, req *
 	p.known[id] = progress
 }
 
-// noteRefusal records that the port of a follower has refused a connection.
-func (p *progressTracker) noteRefusal(id raft.ServerID) {
+// recordRefusal records that the port of a follower has refused a connection.
+func (p *progressTracker) recordRefusal(id raft.ServerID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if progress, hasAnswered := p.known[id]; hasAnswered {

@@ -32,9 +32,9 @@ type unreachableFollowers struct {
 	recovered map[raft.ServerID]chan struct{}
 }
 
-// noteOutcome takes the outcome of a request. A failed heartbeat makes a follower unreachable, and any response
+// recordOutcome takes the outcome of a request. A failed heartbeat makes a follower unreachable, and any response
 // ends that.
-func (u *unreachableFollowers) noteOutcome(id raft.ServerID, req *raft.AppendEntriesRequest, err error) {
+func (u *unreachableFollowers) recordOutcome(id raft.ServerID, req *raft.AppendEntriesRequest, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 

@@ -28,7 +28,7 @@ func (t *Transport) skipSnapshot(rpc raft.RPC, req *raft.InstallSnapshotRequest)
 		// A snapshot that ends before the log has nothing to compare, and its leader may have another history.
 		resp.Success = heartbeat.Success && req.LastLogIndex >= t.node.CompactedIndex()
 	}
-	t.noteLeader(req, resp)
+	t.recordLeader(req, resp)
 	t.logger.Info("raftlog: skipping a snapshot whose entries this node already has", "leader", string(req.ID), "index", req.LastLogIndex)
 
 	// The leader reads the response only after its last byte. Other requests need not wait for that.

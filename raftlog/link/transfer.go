@@ -75,8 +75,8 @@ func newAnnouncement(successor raft.ServerID, term uint64, self raft.ServerID, s
 	return a
 }
 
-// noteAnswer records that a server has accepted a heartbeat with the announcement.
-func (a *announcement) noteAnswer(id raft.ServerID) {
+// recordAnswer records that a server has accepted a heartbeat with the announcement.
+func (a *announcement) recordAnswer(id raft.ServerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.unaware[id] {
@@ -128,9 +128,9 @@ func (t *Transport) withAnnouncement(heartbeat *raft.AppendEntriesRequest) (*raf
 	return &marked, a
 }
 
-// noteAnnouncement stores the announcement in a request of the leader, if it has one. It is called after raft has
+// recordAnnouncement stores the announcement in a request of the leader, if it has one. It is called after raft has
 // accepted the request. Before that, raft may not know the term yet.
-func (t *Transport) noteAnnouncement(req *raft.AppendEntriesRequest) {
+func (t *Transport) recordAnnouncement(req *raft.AppendEntriesRequest) {
 	//lint:ignore SA1019 the field is free because it is deprecated, see transferPrefix
 	successor, marked := strings.CutPrefix(string(req.Leader), transferPrefix)
 	if marked {

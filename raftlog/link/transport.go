@@ -43,12 +43,12 @@ type Node interface {
 	Removed() bool
 	// DiskHangs reports whether a write has blocked for so long that another node should lead.
 	DiskHangs() bool
-	// Moved notes that a server runs at another address than before.
+	// Moved records that a server runs at another address than before.
 	Moved(server raft.ServerID, address string)
-	// Heard notes that a server at an address leads a term. One goroutine calls it, for each
+	// Heard records that a server at an address leads a term. One goroutine calls it, for each
 	// accepted request.
 	Heard(leader raft.ServerID, address string, term uint64)
-	// Committed notes the commit index in a request of the leader. Heartbeats have 0.
+	// Committed records the commit index in a request of the leader. Heartbeats have 0.
 	Committed(index uint64)
 
 	// The next three methods keep a leader from replacing the node's committed entries.
@@ -363,26 +363,26 @@ func (t *Transport) sendHeartbeat(id raft.ServerID, address raft.ServerAddress, 
 	progress, _ := t.Progress(id)
 	canVoteForSuccessor := resp.Term == req.Term && progress.SnapshotSize == 0
 	if canVoteForSuccessor {
-		announced.noteAnswer(id)
+		announced.recordAnswer(id)
 	}
 	return nil
 }
 
-// sendAppendEntries sends onWire, which is raft's request req or a copy with an addition. It notes what the outcome
+// sendAppendEntries sends onWire, which is raft's request req or a copy with an addition. It records what the outcome
 // shows about the follower.
 func (t *Transport) sendAppendEntries(id raft.ServerID, address raft.ServerAddress,
 	req, onWire *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	sentAt := time.Now()
 	err := t.sendWithRetries(id, func() error { return t.inner.AppendEntries(id, address, onWire, resp) })
-	t.unreachable.noteOutcome(id, req, err)
+	t.unreachable.recordOutcome(id, req, err)
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		t.progress.noteRefusal(id)
+		t.progress.recordRefusal(id)
 	}
 	if err != nil {
 		return err
 	}
 
-	t.progress.noteResponse(id, sentAt, req, resp)
+	t.progress.recordResponse(id, sentAt, req, resp)
 	t.conns.traffic.responses.Add(1)
 	return nil
 }

@@ -184,8 +184,8 @@ func TestProgressRestsOnlyOnResponsesOfThePresentTerm(t *testing.T) {
 		expect("after a heartbeat", 10, caughtUp, lastBeat)
 
 		old, success := entriesUpTo(11), &raft.AppendEntriesResponse{Term: testTerm, Success: true}
-		leader.progress.noteResponse("2", time.Now(), &old, success)
-		leader.progress.noteResponse("2", caughtUp, &raft.AppendEntriesRequest{Term: testTerm}, success)
+		leader.progress.recordResponse("2", time.Now(), &old, success)
+		leader.progress.recordResponse("2", caughtUp, &raft.AppendEntriesRequest{Term: testTerm}, success)
 		expect("after late responses", 10, caughtUp, lastBeat)
 		follower.change(func(s *state) { s.answer = func(any) any { return &raft.AppendEntriesResponse{Term: testTerm + 1} } })
 		leader.send(follower, entriesUpTo(11))
@@ -552,13 +552,13 @@ func TestUnmeasuredAddressCountsAsTheFarthest(t *testing.T) {
 	if got := times.get("a"); got != assumedSetUpTime {
 		t.Errorf("without any measurement the time is %v", got)
 	}
-	times.note("near", time.Millisecond)
-	times.note("paused", time.Hour)
+	times.observe("near", time.Millisecond)
+	times.observe("paused", time.Hour)
 	if times.get("near") != time.Millisecond || times.get("other") != maxSetUpTime {
 		t.Errorf("the times are %v and %v", times.get("near"), times.get("other"))
 	}
 	for i := range 3 * maxMeasuredAddresses {
-		if times.note(fmt.Sprint(i), 0); len(times.byAddress) > maxMeasuredAddresses {
+		if times.observe(fmt.Sprint(i), 0); len(times.byAddress) > maxMeasuredAddresses {
 			t.Fatalf("%d addresses are kept", len(times.byAddress))
 		}
 	}

@@ -77,7 +77,7 @@ func TestWatchedLeaderFallsSilentByItsVotersAlone(t *testing.T) {
 		inNetwork(t, 4, func(t *testing.T, n *network) {
 			leader, followers := n.members[1], n.members[2:]
 			leader.change(func(s *state) { s.servers[3].Suffrage = raft.Nonvoter })
-			leader.conns.setUpTimes.note("node2", test.setUpTime)
+			leader.conns.setUpTimes.observe("node2", test.setUpTime)
 			leader.send(followers[0], entriesUpTo(test.match))
 			for _, m := range followers {
 				leader.send(m, entriesUpTo(9))

@@ -99,7 +99,7 @@ func (q *Quorum) needsToAnnounce() bool {
 	if len(q.log.Latest()) > 0 || q.config.Wait {
 		return q.IsMember(q.ownKey())
 	}
-	admitted, err := q.log.Marked(Admitted)
+	admitted, err := q.log.HasFlag(Admitted)
 	return admitted && err == nil
 }
 

@@ -223,7 +223,7 @@ func (q *Quorum) AwaitVoters(ctx context.Context, listed []int32) error {
 	if len(listed) == 0 {
 		return nil
 	}
-	bootstrapped, err := q.log.Marked(Bootstrapped)
+	bootstrapped, err := q.log.HasFlag(Bootstrapped)
 	if err != nil || bootstrapped {
 		return err
 	}
@@ -238,7 +238,7 @@ func (q *Quorum) AwaitVoters(ctx context.Context, listed []int32) error {
 		majorityVotes := 2*len(missing) < len(listed)
 		if majorityVotes {
 			q.logger.Info("raftlog: a majority of the listed voters has joined", "missing", missing)
-			return q.log.SetMark(Bootstrapped)
+			return q.log.SetFlag(Bootstrapped)
 		}
 
 		q.reportWait(fmt.Sprintf("this node has started the quorum and waits for the voters %v to join", missing))

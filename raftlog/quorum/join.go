@@ -4,7 +4,7 @@ package quorum
 //
 //  1. It makes up a directory id. It asks its peers for their cluster id and whether they would
 //     admit it. It stores nothing before that, so a refusal leaves no trace. This is Enter.
-//  2. It stores its identity with a mark that it joined. Such a directory never starts a new
+//  2. It stores its identity with a flag that it joined. Such a directory never starts a new
 //     history.
 //  3. raft starts with an empty log and stands for no election. The node asks to be admitted and
 //     becomes a non-voter. This is Join.
@@ -66,14 +66,14 @@ func (q *Quorum) Enter(ctx context.Context, self Self,
 // Join asks the quorum to admit this node, unless it did so before. It reports whether the quorum
 // has admitted the node now.
 func (q *Quorum) Join(ctx context.Context) (admitted bool, err error) {
-	admittedBefore, err := q.log.Marked(Admitted)
+	admittedBefore, err := q.log.HasFlag(Admitted)
 	if err != nil || admittedBefore {
 		return false, err
 	}
 
 	// A node that waits for an operator never asks by itself, not even after a restart with other settings.
 	if q.config.Wait {
-		return false, q.log.SetMark(Admitted)
+		return false, q.log.SetFlag(Admitted)
 	}
 
 	if len(q.config.Peers) == 0 {
@@ -88,7 +88,7 @@ func (q *Quorum) Join(ctx context.Context) (admitted bool, err error) {
 		return false, err
 	}
 	q.logger.Info("raftlog: joined the quorum; will vote after catching up", "cluster", q.self.Load().Cluster)
-	return true, q.log.SetMark(Admitted)
+	return true, q.log.SetFlag(Admitted)
 }
 
 // A joinAttempt is the state of askUntilDecided from one round of requests to the next.

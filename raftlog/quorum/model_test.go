@@ -34,7 +34,7 @@ type node struct {
 	w       *world
 	self    Self
 	address string
-	flags   map[Mark]bool
+	flags   map[Flag]bool
 	index   uint64                        // of its last entry
 	slow    bool                          // gets no entries
 	where   map[records.ReplicaKey]string // the addresses that it has learned
@@ -63,7 +63,7 @@ func at(id int32) string { return fmt.Sprintf("node%d:9093", id) }
 func (w *world) node(id int32, change func(*Config)) *node {
 	ctx, stop := context.WithCancel(context.Background())
 	n := &node{w: w, self: Self{ReplicaKey: key(id, byte(id))}, address: at(id), stop: stop,
-		flags: map[Mark]bool{}, where: map[records.ReplicaKey]string{}}
+		flags: map[Flag]bool{}, where: map[records.ReplicaKey]string{}}
 	config := Config{NodeID: id, Dir: "d", Advertise: n.address, Logger: slog.New(slog.DiscardHandler)}
 	if change != nil {
 		change(&config)
@@ -279,13 +279,13 @@ func (n *node) Transfer(to records.ReplicaKey) error {
 	return nil
 }
 
-func (n *node) Marked(m Mark) (bool, error) {
+func (n *node) HasFlag(m Flag) (bool, error) {
 	n.w.mu.Lock()
 	defer n.w.mu.Unlock()
 	return n.flags[m], nil
 }
 
-func (n *node) SetMark(m Mark) error {
+func (n *node) SetFlag(m Flag) error {
 	n.w.mu.Lock()
 	defer n.w.mu.Unlock()
 	n.flags[m] = true

@@ -84,18 +84,18 @@ type Log interface {
 	LastIndex() uint64
 	// Transfer makes another voter stand for election and returns when this node leads no longer.
 	Transfer(to records.ReplicaKey) error
-	// Marked reports whether this node has ever set a mark.
-	Marked(Mark) (bool, error)
-	// SetMark stores a mark durably.
-	SetMark(Mark) error
+	// HasFlag reports whether this node has ever set a flag.
+	HasFlag(Flag) (bool, error)
+	// SetFlag stores a flag durably.
+	SetFlag(Flag) error
 }
 
-// A Mark is a stored flag for a step that a node takes only once with its directory.
-type Mark int
+// A Flag is a stored flag for a step that a node takes only once with its directory.
+type Flag int
 
 const (
 	// Admitted says that the node need not ask to be admitted any more.
-	Admitted Mark = iota
+	Admitted Flag = iota
 	// Bootstrapped says that a majority of the listed voters has joined the quorum that this node has started.
 	Bootstrapped
 )

@@ -128,7 +128,7 @@ func usesDelegationToken(message string) bool {
 	return false
 }
 
-// claimUser notes that the client claims to be a user, and returns the credential for its proof. An unknown user gets
+// claimUser records that the client claims to be a user, and returns the credential for its proof. An unknown user gets
 // a decoy.
 func (x *scramExchange) claimUser(ctx context.Context, name string) Credential {
 	credential, known, err := x.server.userCredential(ctx, x.mechanism, name)
@@ -145,7 +145,7 @@ func (x *scramExchange) claimUser(ctx context.Context, name string) Credential {
 	return credential
 }
 
-// claimToken notes that the client claims to hold a delegation token, and returns the credential for its proof. It
+// claimToken records that the client claims to hold a delegation token, and returns the credential for its proof. It
 // derives that from the token's secret. A token that cannot log in gets a decoy, which costs less time. That reveals
 // nothing, because the ids of tokens are random.
 func (x *scramExchange) claimToken(ctx context.Context, id string) Credential {

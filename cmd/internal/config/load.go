@@ -65,7 +65,7 @@ func LoadRunning(flags Flags) (Settings, error) {
 	return s, s.Mask(errors.Join(problems...))
 }
 
-// addLenient notes a mistake that stops only a node without data. It ignores nil.
+// addLenient records a mistake that stops only a node without data. It ignores nil.
 func (s *Settings) addLenient(problem error) {
 	if problem != nil {
 		s.inputs.lenientProblems = append(s.inputs.lenientProblems, problem)
@@ -168,7 +168,7 @@ func (s *Settings) useValues(flags Flags, file string) (problems []error) {
 	return problems
 }
 
-// useFlags applies the flags of the table, and notes which of them are given.
+// useFlags applies the flags of the table, and records which of them are given.
 func (s *Settings) useFlags(flags Flags) (problems []error) {
 	for row, text := range flags.given(s) {
 		name := row.flagName()

@@ -161,7 +161,7 @@ func (n *Node) loadUsers(stopped *rollback.Stopped) {
 // answerPeers answers the RPCs about the rollback, until the returned listener is closed.
 func (n *Node) answerPeers(stopped *rollback.Stopped, stored *migrate.Rollback) net.Listener {
 	self := peers.Hello(stored.Cluster, stored.Node, stored.Directory)
-	handlers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(rollback.Kind): stopped.Answerer()})
+	handlers := raftlog.ServeRPCs(map[byte]raftlog.Answerer{byte(rollback.Kind): stopped.Answerer()})
 	listener := link.Listen(n.mux.Raft(), nil, self, handlers, n.identifySender, slog.New(slog.DiscardHandler))
 
 	// The listener handles RPCs itself, and passes on only raft's connections. Peers that have missed the last

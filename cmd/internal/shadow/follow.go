@@ -44,7 +44,7 @@ func (s *shadow) follow(ctx context.Context) error {
 	pause := minBackoff
 	for {
 		attempt := time.Now()
-		observer := wire.Observer{Servers: s.servers(), Dial: s.dial, Patience: leaderSearchTimeout, ClusterID: &s.ClusterID}
+		observer := wire.Observer{Servers: s.servers(), Dial: s.dial, LeaderTimeout: leaderSearchTimeout, ClusterID: &s.ClusterID}
 		err := s.explain(observer.Follow(ctx, samelog.Verify(log)))
 		if ctx.Err() != nil {
 			return nil

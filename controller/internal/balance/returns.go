@@ -178,7 +178,7 @@ func (r *LeaderReturner) Round(c Cluster, collector *brokerinfo.Collector) func(
 	for _, id := range slices.Sorted(maps.Keys(r.brokers)) {
 		b := r.brokers[id]
 		if timerFires {
-			b.noteTimer(&c)
+			b.recordTimer(&c)
 		}
 		if b.away == 0 {
 			continue // It only waits for its offline partitions or replicas.
@@ -231,13 +231,13 @@ func (r *LeaderReturner) survey(c *Cluster, timerFires bool) {
 		if timerFires {
 			b.candidates = nil
 		}
-		b.noteAway(away[id], c.Now)
+		b.recordAway(away[id], c.Now)
 		collections.Put(&r.brokers, id, b)
 	}
 }
 
-// noteAway takes the partitions that the broker should lead, and does not.
-func (b *returningBroker) noteAway(away []image.PartitionKey, now time.Time) {
+// recordAway takes the partitions that the broker should lead, and does not.
+func (b *returningBroker) recordAway(away []image.PartitionKey, now time.Time) {
 	if len(away) < b.away || len(away) == 0 {
 		b.progressAt = now
 		b.obstacle = ""
@@ -253,8 +253,8 @@ func (b *returningBroker) noteAway(away []image.PartitionKey, now time.Time) {
 	}
 }
 
-// noteTimer begins the return that the timer asks for. The candidates must be all partitions that are away.
-func (b *returningBroker) noteTimer(c *Cluster) {
+// recordTimer begins the return that the timer asks for. The candidates must be all partitions that are away.
+func (b *returningBroker) recordTimer(c *Cluster) {
 	dueBefore := b.dueByTimer
 	b.dueByTimer = nil
 	someAreLeftOver := false

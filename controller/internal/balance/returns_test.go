@@ -279,7 +279,7 @@ func TestSetIntervalAloneStartsReturns(t *testing.T) {
 	}
 }
 
-var unsteadyAccounts = map[string]report.Account{
+var unsteadyStatuses = map[string]report.Account{
 	"stopping":          {Condition: report.Stopping},
 	"delayed shutdown":  {Condition: report.Serving, ShutdownDelaySeconds: 60},
 	"paused":            {Condition: report.Serving, Paused: report.LongPause},
@@ -289,7 +289,7 @@ var unsteadyAccounts = map[string]report.Account{
 }
 
 func TestUnsteadyBrokerGetsNoLeadersAndSettlesAgain(t *testing.T) {
-	for name, account := range unsteadyAccounts {
+	for name, account := range unsteadyStatuses {
 		t.Run(name, func(t *testing.T) {
 			w := afterRestart(t)
 			w.accounts[1] = account
@@ -302,7 +302,7 @@ func TestUnsteadyBrokerGetsNoLeadersAndSettlesAgain(t *testing.T) {
 }
 
 func TestAnotherUnsteadyBrokerHoldsOnlyEarlyReturns(t *testing.T) {
-	for name, account := range unsteadyAccounts {
+	for name, account := range unsteadyStatuses {
 		t.Run(name, func(t *testing.T) {
 			w := afterRestart(t)
 			w.wantAwayAfter(brokerSettleTime+time.Second, 80)
@@ -326,7 +326,7 @@ func TestFencedBrokerHoldsNoReturn(t *testing.T) {
 func TestLeaderThatWouldMissItsReplacementStays(t *testing.T) {
 	for _, name := range []string{"paused", "stopping and hung"} {
 		w := afterRestart(t)
-		w.accounts[2] = unsteadyAccounts[name]
+		w.accounts[2] = unsteadyStatuses[name]
 		w.wantAwayAfter(timerInterval+time.Minute, 100)
 		w.wantReason("Broker 2 leads")
 	}

@@ -56,8 +56,8 @@ func (c check) broken(format string, args ...any) error {
 const (
 	// timeToShow is how long a fault may go unnoticed. It also exceeds a broker's session.
 	timeToShow = 15 * time.Second
-	// patience is the further time in which a sound majority has to work.
-	patience = 30 * time.Second
+	// waitTimeout is the further time in which a sound majority has to work.
+	waitTimeout = 30 * time.Second
 	// recoveryLimit is the time after the end of a fault. It allows for TCP's backoff and a JVM's start.
 	recoveryLimit = 90 * time.Second
 	// longStall of this machine is a fault of its own, which may fence brokers and cause errors.

@@ -240,7 +240,7 @@ func (c *cluster) useCopy(ctx context.Context, m *machine, later change) {
 		if to.append(copyPage, lineOf(m, n%pageLength)) == nil {
 			n++
 			if n == 1 {
-				c.note("%v takes changes", m)
+				c.logEvent("%v takes changes", m)
 			}
 		}
 		if shown, err := to.pages(map[string]bool{later.page: true}); err == nil && shown.has(later) && !c.Apache {

@@ -260,7 +260,7 @@ func (c *cluster) firstCommands() []func() error {
 
 // start starts the process of a machine with its present settings, and does not wait.
 func (c *cluster) start(m *machine) {
-	c.note("%v starts at %v", m, m.address())
+	c.logEvent("%v starts at %v", m, m.address())
 	m.stopped = false
 	m.startedAt = c.now()
 	c.must(c.configure(m))
@@ -311,8 +311,8 @@ func (c *cluster) pass(d time.Duration) error {
 	return context.Cause(c.ctx)
 }
 
-// note adds a line to the diary.
-func (c *cluster) note(format string, args ...any) {
+// logEvent adds a line to the diary.
+func (c *cluster) logEvent(format string, args ...any) {
 	c.diary.add(entry{c.now(), fmt.Sprintf(format, args...)})
 }
 
@@ -333,7 +333,7 @@ func (c *cluster) inspect() {
 			asking.Go(func() {
 				if !c.Apache {
 					body, err := m.get(c.t.Context(), path)
-					c.note("%v answers %s with %s (%v)", m, path, oneLine(string(body)), err)
+					c.logEvent("%v answers %s with %s (%v)", m, path, oneLine(string(body)), err)
 				}
 			})
 		}

@@ -52,10 +52,10 @@ func (c *cluster) yaktRemotely(args ...string) error {
 	_, err := c.yakt(slices.Concat(args, c.connectionFlags(c.addressList(c.controllers)))...)
 	if err != nil {
 		err = fmt.Errorf("`yakt %s` fails: %w", strings.Join(args, " "), err)
-		c.note("%v", err)
+		c.logEvent("%v", err)
 		return err
 	}
-	c.note("the operator has run `yakt %s`", strings.Join(args, " "))
+	c.logEvent("the operator has run `yakt %s`", strings.Join(args, " "))
 	return nil
 }
 

@@ -15,7 +15,7 @@ import (
 func (c *cluster) rewind(m *machine) (end func()) {
 	m.kill()
 	if c.await(10*time.Second, c.changeSucceeds(c.now())) != nil {
-		c.note("%v may have been needed for changes that it now forgets", m)
+		c.logEvent("%v may have been needed for changes that it now forgets", m)
 		c.ledger.forgive(m.snapshotAt)
 	}
 	c.must(m.restore(m))

@@ -101,7 +101,7 @@ func (c *cluster) fencings() (map[*machine]int32, error) {
 	if len(c.brokers) == 0 {
 		return epochs, nil
 	}
-	return epochs, c.await(patience, demand{liveBrokersServe, func() error {
+	return epochs, c.await(waitTimeout, demand{liveBrokersServe, func() error {
 		for _, m := range c.brokers {
 			p, err := m.partitions(c.ctx, ownTopic(m))
 			if err != nil {
@@ -150,7 +150,7 @@ func (c *cluster) compareImages() error {
 	defer resume()
 
 	texts := map[*machine]string{}
-	err := c.await(patience, demand{votersAgree, func() error {
+	err := c.await(waitTimeout, demand{votersAgree, func() error {
 		var offsets []int64
 		for _, m := range c.controllers {
 			offset, _, text, err := (&harness.Yakt{Addr: m.address().String(), Login: m.login}).ImageText()
@@ -186,7 +186,7 @@ func (c *cluster) checkClaims(nodes []*machine) error {
 		return nil // without a question, which may take seconds
 	}
 	var standing []string // in each answer so far
-	return c.await(patience, demand{okMeansItWorks, func() error {
+	return c.await(waitTimeout, demand{okMeansItWorks, func() error {
 		claims := c.claims(nodes)
 		if standing != nil {
 			claims = slices.DeleteFunc(claims, func(claim string) bool { return !slices.Contains(standing, claim) })

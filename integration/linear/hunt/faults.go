@@ -116,7 +116,7 @@ func breakDisk(f harness.DiskFault) func(*cluster, *machine) func() {
 func fillDisk(free uint64) func(*cluster, *machine) func() {
 	return func(c *cluster, m *machine) func() {
 		// The volume refuses to shrink if a file has grown in between.
-		c.must(harness.Poll(patience, func() error { return m.leaveFree(free) }))
+		c.must(harness.Poll(waitTimeout, func() error { return m.leaveFree(free) }))
 		return func() { c.must(m.leaveFree(volumeSize)) }
 	}
 }

@@ -148,7 +148,7 @@ func (h *hunt) useCluster(t *testing.T, logs string) result {
 	}
 	last.events = c.diary.turn()
 	if last.found != nil {
-		c.note("%v", last.found)
+		c.logEvent("%v", last.found)
 		c.inspect()
 	} else if h.Round > 0 {
 		fmt.Fprint(t.Output(), last.events)

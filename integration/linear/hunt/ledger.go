@@ -206,5 +206,5 @@ func (l *ledger) outage(servers []*machine, from, to time.Duration) outage {
 			longest, from = max(longest, c.acked-from), c.acked
 		}
 	}
-	return outage{length: max(longest, to-from), open: to-from > max(longest, patience)}
+	return outage{length: max(longest, to-from), open: to-from > max(longest, waitTimeout)}
 }

@@ -174,10 +174,10 @@ func (c *cluster) saveBackup() error {
 		err = fmt.Errorf("it is unconfirmed: %s", oneLine(string(out)))
 	}
 	if err != nil {
-		c.note("`yakt backup` fails: %v", err)
+		c.logEvent("`yakt backup` fails: %v", err)
 		return fmt.Errorf("`yakt backup` fails: %w", err)
 	}
-	c.note("the operator has run `yakt backup`")
+	c.logEvent("the operator has run `yakt backup`")
 	return nil
 }
 
@@ -229,7 +229,7 @@ func (r *round) startFromBackup(restored []*machine) error {
 // outdateBackup creates a topic outside the ledger, so that brokers know metadata which will be lost.
 func (r *round) outdateBackup() error {
 	name := fmt.Sprint("after-backup-", r.now().Milliseconds())
-	return r.await(patience, demand{changesSucceed, func() error { return r.createTopic(name) }})
+	return r.await(waitTimeout, demand{changesSucceed, func() error { return r.createTopic(name) }})
 }
 
 // recoverQuorum loses the directories of two controllers, and continues from that of the third. The
@@ -251,7 +251,7 @@ func (r *round) recoverQuorum(survivor *machine) (finish func() error, err error
 // awaitLedgerAt waits until a controller has all acknowledged changes. The writers must pause.
 func (r *round) awaitLedgerAt(m *machine) error {
 	paused := r.now()
-	return r.await(patience, demand{soundNodesFollow, func() error { return r.follows(m, paused) }})
+	return r.await(waitTimeout, demand{soundNodesFollow, func() error { return r.follows(m, paused) }})
 }
 
 // recoverDirectory ends all controllers, and makes one of them the only voter.
@@ -303,7 +303,7 @@ func (r *round) upgradeNodes(count int) error {
 		if err := r.insist(func() error { return r.commandSaysYes(m) }); err != nil {
 			return err
 		}
-		r.note("the operator upgrades %v", m)
+		r.logEvent("the operator upgrades %v", m)
 		r.restart(m, func() { m.program = r.Programs.Yakt })
 		if err := r.insist(func() error { return r.commandSaysOK(m) }); err != nil {
 			return err

@@ -50,7 +50,7 @@ func (r *round) makeWhole() error {
 // recordRemedy records that the operator acts.
 func (r *round) recordRemedy(format string, args ...any) {
 	r.remedies++
-	r.note("the remedy is to "+format, args...)
+	r.logEvent("the remedy is to "+format, args...)
 }
 
 // followRemedies runs `yakt status` at a controller, and does the steps that it prints.
@@ -72,12 +72,12 @@ func (r *round) followRemedies() error {
 func (r *round) followRemediesAt(at *machine) error {
 	status, err := r.status(at)
 	if err != nil {
-		r.note("%v", err)
+		r.logEvent("%v", err)
 		return nil
 	}
 
 	if codes := status.codes(); codes != r.lastCodes {
-		r.note("`yakt status` at %v says %s: %s", at, status.Verdict, codes)
+		r.logEvent("`yakt status` at %v says %s: %s", at, status.Verdict, codes)
 		r.lastCodes = codes
 	}
 	for _, found := range status.Checks {

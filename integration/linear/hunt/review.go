@@ -30,7 +30,7 @@ func (r *round) checkFencings() error {
 	for _, m := range r.brokers {
 		wasHit := slices.ContainsFunc(r.faults, func(f *fault) bool { return slices.Contains(f.hit, m) })
 		if !wasHit && fencings[m] != r.unfenced[m] {
-			r.note("%v was fenced for a while", m)
+			r.logEvent("%v was fenced for a while", m)
 			wronged = append(wronged, m)
 		}
 	}

@@ -54,7 +54,7 @@ var errSpent = errors.New("a voter has forgotten changes that no majority may ha
 
 func (c *cluster) play(p plan) error {
 	r := &round{cluster: c, plan: p, rand: rand.New(rand.NewPCG(p.seed, 0)), began: c.moment()}
-	c.note("round %d: %v", p.number, p)
+	c.logEvent("round %d: %v", p.number, p)
 	c.diary.turn()
 	c.tally.beginRound()
 	defer c.tally.endRound()
@@ -89,7 +89,7 @@ func (r *round) prepare() error {
 	if err := r.pass(2 * time.Second); err != nil {
 		return err
 	}
-	if err := r.await(patience, r.works(r.controllers, r.brokers)...); err != nil {
+	if err := r.await(waitTimeout, r.works(r.controllers, r.brokers)...); err != nil {
 		return err
 	}
 
@@ -114,7 +114,7 @@ func (r *round) strike() error {
 		}
 
 		f := r.aim(b)
-		r.note("%v begins: %v", f.blow, f.hit)
+		r.logEvent("%v begins: %v", f.blow, f.hit)
 		r.faults = append(r.faults, f)
 		if !f.isOperation() {
 			f.end = f.begin(r.cluster, f.hit[0])
@@ -144,7 +144,7 @@ func (r *round) operate(f *fault) error {
 	if err := r.makeWhole(); err != nil {
 		return err
 	}
-	r.note("%v is complete", f.blow)
+	r.logEvent("%v is complete", f.blow)
 	f.completed = true
 	return nil
 }
@@ -195,15 +195,15 @@ func (r *round) demandService(limit time.Duration) error {
 
 // judge checks the cluster while the faults are in force.
 func (r *round) judge() error {
-	r.note("sound: %v", r.sound(r.servers()))
-	err := r.demandService(patience)
+	r.logEvent("sound: %v", r.sound(r.servers()))
+	err := r.demandService(waitTimeout)
 	if r.hasMajority() && !r.some(rebuilds) {
 		direct := r.ledger.outage(r.controllers, r.began.at, r.now())
 		var forwarded []outage
 		if len(r.brokers) > 0 {
 			forwarded = append(forwarded, r.ledger.outage(r.brokers, r.began.at, r.now()))
 		}
-		r.note("longest time without a change: %v, through a broker %v", direct, forwarded)
+		r.logEvent("longest time without a change: %v, through a broker %v", direct, forwarded)
 		r.outages.add(r.faults, direct, forwarded)
 	}
 	if err != nil {
@@ -240,7 +240,7 @@ func (r *round) followCanStop() error {
 		all = risky
 	}
 	p := pick(r.rand, all)
-	r.note("%v says that %v can stop", p.by, p.to)
+	r.logEvent("%v says that %v can stop", p.by, p.to)
 
 	if err := r.checkServers(); err != nil {
 		return err
@@ -251,7 +251,7 @@ func (r *round) followCanStop() error {
 	}
 
 	change := r.changeSucceeds(r.now())
-	return r.await(patience, demand{yesMeansNoHarm, func() error {
+	return r.await(waitTimeout, demand{yesMeansNoHarm, func() error {
 		if err := change.met(); err != nil {
 			return fmt.Errorf("%w; %v had said that %v can stop", err, p.by, p.to)
 		}
@@ -272,7 +272,7 @@ func (r *round) heal() error {
 			return err
 		}
 
-		r.note("%v ends", f.blow)
+		r.logEvent("%v ends", f.blow)
 		if err := r.end(f); err != nil {
 			return err
 		}

@@ -212,7 +212,7 @@ func freezeBrokerUntilFenced(c *cluster, _ *machine) (end func()) {
 	frozen, witness := c.brokers[0], c.brokers[1]
 	thaw := c.freeze(frozen)
 	defer thaw()
-	c.must(c.await(patience, demand{deadBrokersFenced, func() error { return c.isFenced(frozen, witness, true) }}))
+	c.must(c.await(waitTimeout, demand{deadBrokersFenced, func() error { return c.isFenced(frozen, witness, true) }}))
 	return func() {}
 }
 

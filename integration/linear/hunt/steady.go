@@ -63,7 +63,7 @@ func (c *cluster) steadily(d demand) demand {
 		before := s.relapses
 		s.observe(now, err == nil)
 		if s.relapses > before {
-			c.note("%s relapses: %v", d.check, err)
+			c.logEvent("%s relapses: %v", d.check, err)
 		}
 
 		if s.flaps() {
@@ -100,7 +100,7 @@ func (r *round) demandSteadyHealth() error {
 	}
 
 	m := pick(r.rand, r.controllers)
-	return r.await(patience,
+	return r.await(waitTimeout,
 		demand{statusStaysOK, func() error { return r.commandSaysOK(m) }},
 		demand{canStopStaysYes, func() error { return r.commandSaysYes(m) }})
 }

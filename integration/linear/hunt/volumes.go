@@ -39,7 +39,7 @@ func (r *round) replaceDisks(controllers ...*machine) error {
 		if err := r.makeWhole(); err != nil {
 			return err
 		}
-		r.note("%v gets an empty volume", m)
+		r.logEvent("%v gets an empty volume", m)
 		m.stop()
 		r.startEmpty(m)
 	}

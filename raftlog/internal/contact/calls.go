@@ -132,7 +132,7 @@ func (m *Monitor) callAndRecord(ctx context.Context, id raft.ServerID, kind call
 		before = *r
 		// Calls can overlap. A slow one must not replace the outcome of one that began later.
 		if !began.Before(r.lastCallBegan) {
-			r.noteCall(began, hello, resp, err)
+			r.recordCall(began, hello, resp, err)
 		}
 		// A callback does not ask whether the member can call this node, so it must not postpone the call that does.
 		if kind == callback && before.nextCall.Before(r.nextCall) {

@@ -111,7 +111,7 @@ func (m *Monitor) findDifference(req request, resp *response) *logDifference {
 	return nil
 }
 
-// compareLogs notes whether the member that has answered a request has another log. After a periodic call, it also
+// compareLogs records whether the member that has answered a request has another log. After a periodic call, it also
 // quarantines this node if its own log is shown to be the odd one.
 func (m *Monitor) compareLogs(ctx context.Context, id raft.ServerID, req request, resp *response, kind callKind) {
 	difference := m.findDifference(req, resp)

@@ -47,7 +47,7 @@ func (duplicateError) Error() string {
 }
 
 // admitProcess decides whether a caller that has the ids and the address of a member is also that member's process.
-// If so, it notes the process. It refuses the caller if another process has answered at the address since the caller
+// If so, it records the process. It refuses the caller if another process has answered at the address since the caller
 // first called.
 func (m *Monitor) admitProcess(ctx context.Context, caller link.Hello) error {
 	seenNow := m.callFindsAnotherProcess(ctx, caller)
@@ -67,7 +67,7 @@ func (m *Monitor) admitProcess(ctx context.Context, caller link.Hello) error {
 			// one process at a time: the one that was there first.
 			err = errors.New("another process with the same node id and directory id was running a moment ago")
 		default:
-			r.noteProcess(caller.Process)
+			r.recordProcess(caller.Process)
 		}
 	})
 
@@ -89,7 +89,7 @@ func (m *Monitor) callFindsAnotherProcess(ctx context.Context, caller link.Hello
 	return answered && record.process != caller.Process
 }
 
-// countDuplicateProof notes what a member's response shows about the process at this node's address. It quarantines this
+// countDuplicateProof records what a member's response shows about the process at this node's address. It quarantines this
 // node once a majority of the voters has found another process there often enough.
 func (m *Monitor) countDuplicateProof(ctx context.Context, witness raft.ServerID, resp *response) {
 	if resp.Refusal == "" {

@@ -89,9 +89,9 @@ func (m *Monitor) updateRecord(id raft.ServerID, change func(*memberRecord)) {
 	m.records[id] = record
 }
 
-// noteCall stores the outcome of a call to the member, and schedules the next one. hello is empty unless the member
+// recordCall stores the outcome of a call to the member, and schedules the next one. hello is empty unless the member
 // has completed the handshake, and resp is nil unless it has also answered the RPC.
-func (r *memberRecord) noteCall(began time.Time, hello link.Hello, resp *response, err error) {
+func (r *memberRecord) recordCall(began time.Time, hello link.Hello, resp *response, err error) {
 	r.lastCallBegan = began
 	r.outboundErr = err
 	r.inboundErr = ""
@@ -101,7 +101,7 @@ func (r *memberRecord) noteCall(began time.Time, hello link.Hello, resp *respons
 		r.state = &resp.NodeState
 	}
 	if hello.From != "" {
-		r.noteProcess(hello.Process)
+		r.recordProcess(hello.Process)
 	}
 
 	if r.lastCallFailed() {
@@ -121,8 +121,8 @@ func retryBackoff(earlierFailures int) time.Duration {
 	return min(firstRetryBackoff<<doublings, callInterval)
 }
 
-// noteProcess stores which process is the member, and that it has just given a sign of life.
-func (r *memberRecord) noteProcess(process string) {
+// recordProcess stores which process is the member, and that it has just given a sign of life.
+func (r *memberRecord) recordProcess(process string) {
 	r.process = process
 	r.lastSeen = time.Now()
 }

@@ -212,7 +212,7 @@ func (c *Client) Follow(ctx context.Context, log wire.MetadataLog) error {
 		anyConnected = anyConnected || err == nil
 		return conn, err
 	}
-	observer := &wire.Observer{Servers: c.Servers, Dial: dial, Patience: c.Timeout}
+	observer := &wire.Observer{Servers: c.Servers, Dial: dial, LeaderTimeout: c.Timeout}
 	err := observer.Follow(ctx, log)
 	if !anyConnected {
 		err = WithServerAdvice(err)

@@ -25,7 +25,7 @@ const testRPC = RPC[bool, string](200)
 func serveInBubble(t *testing.T, respond func(context.Context) string) (context.Context, Caller) {
 	handler := testRPC.Handler(func(ctx context.Context, _ bool, _ raftlog.Sender) *string { return new(respond(ctx)) })
 	port := harness.NewPipeListener()
-	serve := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(testRPC): handler})
+	serve := raftlog.ServeRPCs(map[byte]raftlog.Answerer{byte(testRPC): handler})
 	conns := link.Listen(port, nil, Hello("", 1, records.ZeroUUID.String()), serve, link.Anyone, slog.New(slog.DiscardHandler))
 	t.Cleanup(func() { conns.Close() })
 

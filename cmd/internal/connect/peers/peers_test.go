@@ -24,7 +24,7 @@ func serve(t *testing.T, all map[byte]raftlog.Answerer) string {
 	}
 	anybody := func(net.Conn) raftlog.Sender { return raftlog.Sender{} }
 	self := Hello("", 1, records.ZeroUUID.String())
-	conns := link.Listen(port, nil, self, raftlog.ServeQuestions(all), anybody, slog.New(slog.DiscardHandler))
+	conns := link.Listen(port, nil, self, raftlog.ServeRPCs(all), anybody, slog.New(slog.DiscardHandler))
 	t.Cleanup(func() { conns.Close() })
 	return port.Addr().String()
 }

@@ -70,7 +70,7 @@ func exchangeRelay(conn net.Conn, addr string) (relayStatus, error) {
 	if _, err := link.Greet(conn, link.Hello{}); err != nil {
 		return 0, err
 	}
-	if err := raftlog.BeginQuestion(conn, KindRelay); err != nil {
+	if err := raftlog.BeginRPC(conn, KindRelay); err != nil {
 		return 0, err
 	}
 	if _, err := conn.Write(link.AppendStrings(nil, addr)); err != nil {

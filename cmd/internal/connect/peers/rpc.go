@@ -1,6 +1,6 @@
 package peers
 
-// This file has both ends of YAKt's own RPCs, which raftlog and docs/design/formats.md call questions. Each call uses a new
+// This file has both ends of the RPCs that a node adds to those of raftlog. Each call uses a new
 // connection of the protocol between controllers:
 //
 //  1. Both sides introduce themselves with a link.Hello.
@@ -150,7 +150,7 @@ func ResponseWriter(conn net.Conn) io.Writer { return minrate.NewWriter(conn, Ti
 
 // writeRequest writes the number of an RPC and its request.
 func writeRequest[Req any](conn net.Conn, number byte, req Req) error {
-	if err := raftlog.BeginQuestion(conn, number); err != nil {
+	if err := raftlog.BeginRPC(conn, number); err != nil {
 		return err
 	}
 	if hasFixedSize(req) {

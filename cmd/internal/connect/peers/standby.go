@@ -94,7 +94,7 @@ func (c *StandbyClient) connect(ctx context.Context, hello link.Hello, addr stri
 	defer stopWatching()
 
 	if _, err = link.Greet(conn, hello); err == nil {
-		err = raftlog.BeginQuestion(conn, KindStandby)
+		err = raftlog.BeginRPC(conn, KindStandby)
 	}
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())

@@ -26,7 +26,7 @@ func TestLargeCopyMustKeepTheMinimumRate(t *testing.T) {
 
 	throttle.Run(t, func(t *testing.T, rate int) bool {
 		port := harness.NewPipeListener()
-		serve := raftlog.ServeQuestions(map[byte]raftlog.Answerer{
+		serve := raftlog.ServeRPCs(map[byte]raftlog.Answerer{
 			peers.KindRescue: Answerer(func() (Metadata, error) { return own, nil }),
 		})
 		conns := link.Listen(port, nil, peers.Hello("", 1, records.ZeroUUID.String()), serve, link.Anyone, slog.New(slog.DiscardHandler))

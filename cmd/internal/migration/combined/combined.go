@@ -110,7 +110,7 @@ func (n *Node) Run(ctx context.Context, port net.Listener) (takeover.Result, err
 	}
 
 	identify := func(c net.Conn) raftlog.Sender { return n.security.QuorumSender(c, n.localLog.image.Load()) }
-	answers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{
+	answers := raftlog.ServeRPCs(map[byte]raftlog.Answerer{
 		byte(takeover.StatusRPC): takeover.Answer(n.Status, func() {}),
 		byte(Kind):               Kind.Handler(n.answer),
 	})

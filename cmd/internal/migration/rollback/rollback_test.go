@@ -277,7 +277,7 @@ func TestCommandDoesNotBlameANodeWhoseLeaderIsGone(t *testing.T) {
 	gone := harness.FreeAddr(t)
 	ctx, giveUp := context.WithCancel(t.Context())
 	var asked atomic.Int32
-	follower := raftlog.ServeQuestions(map[byte]raftlog.Answerer{
+	follower := raftlog.ServeRPCs(map[byte]raftlog.Answerer{
 		byte(Kind): Kind.Handler(func(context.Context, Operation, raftlog.Sender) *Answer {
 			if asked.Add(1) == 2 {
 				giveUp()

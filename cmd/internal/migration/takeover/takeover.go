@@ -140,7 +140,7 @@ func (t *Takeover) markFinished() {
 // answerPeers serves the Status of this node to other controllers and to commands, until the result is closed.
 func (t *Takeover) answerPeers(port net.Listener) io.Closer {
 	identify := func(c net.Conn) raftlog.Sender { return t.security.QuorumSender(c, new(image.Image)) }
-	handlers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(StatusRPC): Answer(t.Status, t.pollNow)})
+	handlers := raftlog.ServeRPCs(map[byte]raftlog.Answerer{byte(StatusRPC): Answer(t.Status, t.pollNow)})
 	return link.Listen(port, nil, t.security.Newcomer().Hello, handlers, identify, t.logger)
 }
 

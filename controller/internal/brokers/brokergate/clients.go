@@ -62,7 +62,7 @@ func (c client) DescribeDisks(ctx context.Context, b *image.Broker) (*kmsg.Descr
 
 func (c client) ListOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 	resp, err := sendCopy(ctx, c, b, req, transport.Brokers.AskOffsets)
-	c.gate.noteOutcome(b, err)
+	c.gate.recordOutcome(b, err)
 	return resp, err
 }
 

@@ -187,8 +187,8 @@ func (g *Gate) Reachability(b *image.Broker) brokerinfo.Reachability {
 	return brokerinfo.Reachability{}
 }
 
-// noteOutcome records the end of a request for log offsets.
-func (g *Gate) noteOutcome(b *image.Broker, err error) {
+// recordOutcome records the end of a request for log offsets.
+func (g *Gate) recordOutcome(b *image.Broker, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if p := g.processOf(b); p != nil {

@@ -83,8 +83,8 @@ func isSameValue(name, stored string, applied *string) bool {
 	return stored == *applied || reflect.DeepEqual(want, got)
 }
 
-// noteDifferences compares the latest answer with the metadata, and remembers since when each difference exists.
-func (e *configsEntry) noteDifferences(img *image.Image, broker int32, now time.Time) {
+// recordDifferences compares the latest answer with the metadata, and remembers since when each difference exists.
+func (e *configsEntry) recordDifferences(img *image.Image, broker int32, now time.Time) {
 	if e.configs == nil {
 		return
 	}

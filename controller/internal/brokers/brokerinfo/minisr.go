@@ -39,7 +39,7 @@ type storedMinISR struct {
 	since time.Time
 }
 
-// Observe notes when the stored min.insync.replicas changes, and forgets the processes that are no longer registered.
+// Observe records when the stored min.insync.replicas changes, and forgets the processes that are no longer registered.
 // Standbys call it too, so that a failover does not give the brokers another settleTime.
 func (c *ConfigCache) Observe(img *image.Image, now time.Time) {
 	c.mu.Lock()
@@ -73,7 +73,7 @@ func (c *ConfigCache) Refresh(img *image.Image, now time.Time) {
 		}
 
 		e := c.entryOf(b)
-		e.noteDifferences(img, b.ID, now)
+		e.recordDifferences(img, b.ID, now)
 		switch latest := e.configs; {
 		case len(e.differingSince) > 0 || (latest != nil && latest.appliesLessThan(stored)):
 			c.askIfOlder(b, now, recheckInterval)
