@@ -13,8 +13,14 @@ import (
 	"yakt/records/text/shell"
 )
 
-// replicationFactorName is the name of the first value of a TopicDeleted. The other values are the topic's configs.
+// replicationFactorName is the name of the first value of a TopicCreated or a TopicDeleted. The other values are the topic's
+// configs. A creation that an earlier release has recorded lacks it.
 const replicationFactorName = "replicationFactor"
+
+// NewReplicationFactor returns the first value of the event that creates a topic.
+func NewReplicationFactor(replicas int) Value {
+	return Value{Name: replicationFactorName, After: new(strconv.Itoa(replicas))}
+}
 
 // Definition returns the values of the event that deletes a topic. The image must still have the topic.
 func Definition(img *image.Image, t *image.Topic) []Value {

@@ -27,8 +27,7 @@ const (
 func (e *Event) Sentence() string {
 	switch e.Type {
 	case TopicCreated:
-		return fmt.Sprintf("Topic %s was created with %s%s.",
-			quoteIfUnusual(e.Topic), printed.LargeAmount(e.Count, "partition"), e.describeValues())
+		return e.topicCreatedSentence()
 	case TopicDeleted:
 		return fmt.Sprintf("Topic %s was deleted with its %s.", quoteIfUnusual(e.Topic), printed.LargeAmount(e.Count, "partition"))
 	case TopicConfigured:
@@ -376,6 +375,17 @@ func (e *Event) describeLeaders(separator string) string {
 		parts = append(parts, printed.GroupDigits(e.Offline)+" went offline")
 	}
 	return listAfter(separator, parts)
+}
+
+// topicCreatedSentence names the partitions, their replication factor and the configs of a new topic.
+func (e *Event) topicCreatedSentence() string {
+	size := printed.LargeAmount(e.Count, "partition")
+	configs := Event{Values: e.Values}
+	if factor := e.valueAfter(replicationFactorName); factor != "" {
+		size += " and replication factor " + factor
+		configs.Values = e.Values[1:]
+	}
+	return fmt.Sprintf("Topic %s was created with %s%s.", quoteIfUnusual(e.Topic), size, configs.describeValues())
 }
 
 // describeValues lists the first values of the event, after a colon.

@@ -183,6 +183,8 @@ type operation struct {
 	// brokersAtChanges has the brokers as they were at the last change of a partition.
 	brokersAtChanges *image.Image
 
+	// factors caches the first value of new topics, by their replication factor.
+	factors map[int][]events.Value
 	// restarts caches the results of restarted, by broker.
 	restarts map[int32]bool
 }

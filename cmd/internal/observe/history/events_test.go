@@ -43,7 +43,7 @@ func TestLifeOfATopic(t *testing.T) {
 
 	all := n.all(events.Query{Topic: "orders"})
 	wantTexts(t, all,
-		"Topic orders was created with 1 partition: retention.ms = 1000.",
+		"Topic orders was created with 1 partition and replication factor 2: retention.ms = 1000.",
 		"The configs of topic orders changed: retention.ms 1000 → 2000.",
 		"A reassignment of partition orders-0 started: replicas 101,102 → 101,103,102, removing 102.",
 		"The reassignment of partition orders-0 was cancelled: replicas 101,103,102 → 101,102.",

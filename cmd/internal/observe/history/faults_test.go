@@ -76,7 +76,7 @@ func TestSizeIsBoundedAndALateConsumerLearnsIt(t *testing.T) {
 	t.Parallel()
 	n := single(t, "yakt.history.retention.bytes=65536", 1)
 	first := n.all(events.Query{})[0]
-	n.create(numbered("topic-", 0, 5000)...)
+	n.create(numbered("topic-", 0, 2500)...)
 	page, _, _ := n.page("after=" + first.ID)
 	if page.Whole || !isGap(page.Events[0]) || page.Events[1].Type != events.TopicCreated {
 		t.Errorf("the page begins with %+v", page.Events[:2])

@@ -46,9 +46,20 @@ func (op *operation) partition(r *records.Partition) {
 	// The topic has one event for all its new partitions.
 	e := &op.rows[i]
 	e.Count++
-	if e.Type == events.PartitionsAdded {
+	switch {
+	case e.Type == events.PartitionsAdded:
 		e.Values[0].After = new(decimal(r.PartitionID + 1))
+	case e.Count == 1:
+		e.Values = op.withReplicationFactor(len(r.Replicas), e.Values)
 	}
+}
+
+// withReplicationFactor returns the values of a new topic. Those without configs share theirs, since a request may create thousands.
+func (op *operation) withReplicationFactor(replicas int, configs []events.Value) []events.Value {
+	if op.factors[replicas] == nil {
+		collections.Put(&op.factors, replicas, []events.Value{events.NewReplicationFactor(replicas)})
+	}
+	return append(op.factors[replicas], configs...) // The list has no room, so this never writes to it.
 }
 
 // asChange returns the change that has the same effect as a record that replaces a partition.
