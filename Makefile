@@ -24,7 +24,7 @@ test-unit: ## Run the quick tests of the libraries; PACKAGES=./cmd/... chooses o
 test: ## Run the README's tests, including a quorum of three nodes
 	go test ./...
 
-lint: ## Run gofmt, go vet, staticcheck and actionlint
+lint: ## Run gofmt, go vet, staticcheck, deadcode and actionlint
 	.ci/run lint
 
 ci: ## Run the gate: everything that a change must pass

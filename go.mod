@@ -12,7 +12,6 @@ ignore (
 )
 
 require (
-	al.essio.dev/pkg/shellescape v1.6.1
 	github.com/VictoriaMetrics/metricsql v0.87.6
 	github.com/alecthomas/kong v1.17.0
 	github.com/anishathalye/porcupine v1.3.1
@@ -99,6 +98,7 @@ require (
 )
 
 tool (
+	golang.org/x/tools/cmd/deadcode
 	golang.org/x/vuln/cmd/govulncheck
 	honnef.co/go/tools/cmd/staticcheck
 )
