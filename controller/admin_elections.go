@@ -54,7 +54,7 @@ func (c *Controller) runElections(
 		if dryRun {
 			return plan.ManualResponse{}, plan.Result{}
 		}
-		return plan.ManualResponse{}, plan.Result{Records: planned.Records, Compared: planned.Compared, Marks: planned.Marks}
+		return plan.ManualResponse{}, plan.Result{Records: planned.Records, Compared: planned.Compared}
 	})
 	if err != nil {
 		return Elections{}, err

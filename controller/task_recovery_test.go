@@ -16,6 +16,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/transport"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -293,7 +294,7 @@ func TestBrokerThatListensLateIsAskedAgain(t *testing.T) {
 func TestOneRefusalDoesNotEndTheWait(t *testing.T) {
 	inBlackout(t, nil, func(o *blackout) {
 		o.wait(3)
-		o.fail(brokerinfo.ErrNotAsked, 11)
+		o.fail(transport.ErrNotAsked, 11)
 		o.beginWait()
 		o.boot(13, 100)
 		o.wantLeaderAfter(3, records.NoLeader)

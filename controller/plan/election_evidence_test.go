@@ -558,8 +558,8 @@ func TestOperatorsElectionIsMarkedAsItsChoiceSays(t *testing.T) {
 		choice.AllCompared = allCompared
 		choices := map[image.PartitionKey]goals.Choice{{Topic: ordersID}: choice}
 		r := withOrders(t, offline()).do(func(v *View) Result { return ElectChosen(v, electOrders(electionTypeUnclean), choices) })
-		if string(r.Marks) != want {
-			t.Errorf("the marks are %q, expected %q", r.Marks, want)
+		if string(r.Compared.Marks) != want {
+			t.Errorf("the marks are %q, expected %q", r.Compared.Marks, want)
 		}
 	}
 }

@@ -68,7 +68,7 @@ func ElectChosen(v *View, req *kmsg.ElectLeadersRequest, choices map[image.Parti
 		return refuseElections(req, refuse(kerr.PolicyViolation,
 			"The request needs more than %d elections; name fewer partitions at a time.", maxRecords))
 	}
-	return Result{Response: resp, Records: e.recs, Compared: e.compared, Marks: e.marks}
+	return Result{Response: resp, Records: e.recs, Compared: e.compared}
 }
 
 // electAll plans one step of a request that covers all partitions. From a place on, it tries up to 10,000 of those
@@ -108,12 +108,12 @@ func electAll(
 
 	if next != nil {
 		rest := func(v *View) Result { return electAll(v, req, *next, answers, failed) }
-		return Result{Records: e.recs, Compared: e.compared, Marks: e.marks, Rest: rest}
+		return Result{Records: e.recs, Compared: e.compared, Rest: rest}
 	}
 
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	resp.Topics = v.withOtherTopics(answers)
-	return Result{Response: resp, Records: e.recs, Compared: e.compared, Marks: e.marks}
+	return Result{Response: resp, Records: e.recs, Compared: e.compared}
 }
 
 // cloneElectionAnswers returns a copy to which appendElectionAnswer can add without changing the original.
@@ -183,8 +183,6 @@ type elector struct {
 	recs []records.Record
 	// compared describes the logs behind some of those records.
 	compared bestlog.Comparisons
-	// marks says for the unclean elections among them whether all logs were compared.
-	marks bestlog.Marks
 }
 
 // setTopic sets the topic of the next partitions.
@@ -279,9 +277,8 @@ func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 	}
 	if c.logElection != nil {
 		e.compared.Add(len(e.recs), c.logElection, r.Leader)
-		e.marks.Add(len(e.recs), c.logElection.ProvesBest(r.Leader))
 	} else if e.unclean {
-		e.marks.Add(len(e.recs), choice.AllCompared)
+		e.compared.Marks.Add(len(e.recs), choice.AllCompared)
 	}
 	e.recs = append(e.recs, r)
 	return nil

@@ -206,7 +206,6 @@ func ElectByLogs(v *View, partitions []image.Place) Result {
 		r := c.buildRecord()
 		if r != nil && r.Leader >= 0 && c.logElection != nil {
 			result.Compared.Add(len(result.Records), c.logElection, r.Leader)
-			result.Marks.Add(len(result.Records), c.logElection.ProvesBest(r.Leader))
 			result.Records = append(result.Records, r)
 		}
 		return true

@@ -161,8 +161,8 @@ func TestElectionByLogsRecordsWhatWasCompared(t *testing.T) {
 	for name, plan := range map[string]func(*View) Result{"on its own": electOrdersByLogs, "on request": requested} {
 		s := withOrders(t, records.Partition{Replicas: idList(1, 2), LastKnownELR: idList(1), Leader: records.NoLeader})
 		r := s.doAll(s.logsOf(map[int32]int64{1: 5, 2: 9}), plan)
-		if s.orders(0).Leader != 2 || r.Compared[0] == "" || string(r.Marks) != "y" {
-			t.Errorf("%s: the partition is %s, with %v and the marks %q", name, partitionText(s.orders(0)), r.Compared, r.Marks)
+		if s.orders(0).Leader != 2 || r.Compared.Logs[0] == "" || string(r.Compared.Marks) != "y" {
+			t.Errorf("%s: the partition is %s, with %v and the marks %q", name, partitionText(s.orders(0)), r.Compared.Logs, r.Compared.Marks)
 		}
 	}
 }

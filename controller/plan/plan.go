@@ -310,8 +310,6 @@ type Result struct {
 	Refusal *Refusal
 	// Compared describes the logs on which elections among the records rest, for the history.
 	Compared bestlog.Comparisons
-	// Marks says for those elections whether all logs were compared, also for the history.
-	Marks bestlog.Marks
 
 	// Rest plans the next step of work that takes several operations. Nil means that the work is
 	// done.

@@ -180,7 +180,6 @@ func ElectRestored(v *View, req *kmsg.ElectLeadersRequest, includeEmpty bool) (R
 				const unclean = true
 				leader := e.ForcedLeader()
 				result.Compared.Add(len(result.Records), e, leader)
-				result.Marks.Add(len(result.Records), e.ProvesBest(leader))
 				result.Records = append(result.Records, c.restoredRecord(leader, unclean))
 			}
 		}

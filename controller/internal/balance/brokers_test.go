@@ -17,6 +17,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
+	"yakt/controller/transport"
 	"yakt/records/collections"
 )
 
@@ -50,13 +51,13 @@ func (c *client) DescribeDisks(ctx context.Context, b *image.Broker) (*kmsg.Desc
 
 func (c *client) ListOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 	if c.AskOffsets == nil {
-		return nil, brokerinfo.ErrNotAsked
+		return nil, transport.ErrNotAsked
 	}
 	return c.AskOffsets(ctx, b, req)
 }
 
 func (c *client) FetchEpochs(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
-	return nil, brokerinfo.ErrNotAsked
+	return nil, transport.ErrNotAsked
 }
 
 // runner is a brokerinfo.Runner.

@@ -17,6 +17,7 @@ import (
 	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/controller/transport"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -376,7 +377,7 @@ func TestBlockedHandoverNamesTheSuccessorThatHasNotAnswered(t *testing.T) {
 func TestWithheldRequestHoldsAHandoverAlthoughTheISRIsSteady(t *testing.T) {
 	withheld := &brokerinfo.PendingError{Reason: "its queries are suspended", Withheld: true}
 	for _, failures := range []map[int32]error{
-		{1: withheld}, {2: withheld}, {1: withheld, 2: brokerinfo.ErrNotAsked}, {1: brokerinfo.ErrNotAsked, 2: withheld},
+		{1: withheld}, {2: withheld}, {1: withheld, 2: transport.ErrNotAsked}, {1: transport.ErrNotAsked, 2: withheld},
 	} {
 		w := newWorld(t, brokers(2)...)
 		w.topic("orders", mib, []int32{1, 2})

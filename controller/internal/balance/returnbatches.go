@@ -129,6 +129,6 @@ func electPreferred(handovers []*handover.Handover) func(*plan.View) plan.Result
 	}
 	return func(v *plan.View) plan.Result {
 		elected := plan.ElectChosen(v, req, choices)
-		return plan.Result{Records: elected.Records, Compared: elected.Compared, Marks: elected.Marks}
+		return plan.Result{Records: elected.Records, Compared: elected.Compared}
 	}
 }

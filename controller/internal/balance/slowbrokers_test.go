@@ -18,6 +18,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/controller/transport"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -446,7 +447,7 @@ func TestLagBeforeAFailureRestartsTheWaitForASteadyISR(t *testing.T) {
 	withSlowLeader(t, habits{delay: 10 * time.Second}, func(w *slowWorld) {
 		w.set(2, habits{lag: 5 * time.Second})
 		w.balanceFor(12 * time.Second)
-		w.set(2, habits{err: brokerinfo.ErrNotAsked})
+		w.set(2, habits{err: transport.ErrNotAsked})
 		w.wantLeaderAfter(40*time.Second, 1, 0)
 		w.wantLeaderAfter(time.Minute, 2, 2)
 	})
@@ -459,7 +460,7 @@ func TestLagThatAnOperatorsElectionHasSeenHoldsTheBalancerToo(t *testing.T) {
 		w.set(1, habits{lag: 20 * time.Second})
 		w.elect(false, nil)
 
-		w.set(1, habits{err: brokerinfo.ErrNotAsked})
+		w.set(1, habits{err: transport.ErrNotAsked})
 		w.store(add(demote(2)))
 		w.wantLeaderAfter(40*time.Second, 2, 0)
 		w.wantLeaderAfter(10*time.Second, 1, 1)

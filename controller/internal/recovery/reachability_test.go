@@ -12,13 +12,14 @@ import (
 	"yakt/controller/internal/brokers/brokergate"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/report"
+	"yakt/controller/transport"
 	"yakt/integration/harness/brokerstub"
 	"yakt/records"
 )
 
 var (
 	errTimeout = errors.New("no answer")
-	errRefused = brokerinfo.ErrNotAsked
+	errRefused = transport.ErrNotAsked
 	errPending = &brokerinfo.PendingError{Reason: "it has not answered in time"}
 )
 

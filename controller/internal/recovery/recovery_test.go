@@ -17,6 +17,7 @@ import (
 	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/controller/transport"
 	"yakt/records"
 )
 
@@ -25,7 +26,7 @@ var withoutRequests = Config{
 	Timeout:   time.Minute,
 	Collector: new(brokerinfo.Collector),
 	Account:   func(*image.Broker, time.Time) report.Account { return report.Account{Condition: report.Serving} },
-	CanAsk:    func(*image.Broker) error { return brokerinfo.ErrNotAsked },
+	CanAsk:    func(*image.Broker) error { return transport.ErrNotAsked },
 }
 
 func TestPlanElectsOnlyWithAnswersThatStillHold(t *testing.T) {

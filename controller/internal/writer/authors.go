@@ -36,7 +36,7 @@ type author struct {
 	Unclean bool `json:"unclean,omitempty"`
 	// Logs describes the logs on which elections rest, by the index of their records among those of this author.
 	Logs map[int]string `json:"logs,omitempty"`
-	// Compared has a character for each record, which says whether its election has compared all logs (bestlog.Comparisons).
+	// Compared has a character for each record, which says whether its election has compared all logs (bestlog.Marks).
 	Compared string `json:"compared,omitempty"`
 }
 
@@ -63,8 +63,8 @@ func (op *Operation) author(numRecords int) author {
 // partitions that this one changes, for the author of the last. before is the image without the step.
 func (op *Operation) recordStep(step plan.Result, before *image.Image) author {
 	a := op.author(len(step.Records))
-	a.Logs = step.Compared
-	a.Compared = string(step.Marks)
+	a.Logs = step.Compared.Logs
+	a.Compared = string(step.Compared.Marks)
 	if step.Rest != nil {
 		a.More = true
 		op.earlierChanges.add(step.Records, before)

@@ -533,8 +533,9 @@ func TestOnlyTheLastStepOfAnOperationCountsTheEarlierOnes(t *testing.T) {
 	f := start(t, nil)
 	f.write(ordersOn(1, 1, 2)...)
 	op, img := new(Operation), f.writer.Image()
-	step := plan.Result{Records: []records.Record{records.NewPartitionChange(records.UUID{1}, 0)}, Marks: []byte("y")}
-	step.Compared, step.Rest = map[int]string{0: "logs"}, inSteps(nil)
+	step := plan.Result{Records: []records.Record{records.NewPartitionChange(records.UUID{1}, 0)}}
+	step.Compared.Marks = []byte("y")
+	step.Compared.Logs, step.Rest = map[int]string{0: "logs"}, inSteps(nil)
 	op.recordStep(step, img)
 	second := op.recordStep(step, img)
 	step.Rest = nil

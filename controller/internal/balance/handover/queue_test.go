@@ -13,6 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/transport"
 	"yakt/records"
 )
 
@@ -101,7 +102,7 @@ func TestStateFollowsTheEvidence(t *testing.T) {
 	s.lag = 10
 	wantStates(t, s.checkAfter(0, 0), Blocked)
 
-	s.err = brokerinfo.ErrNotAsked
+	s.err = transport.ErrNotAsked
 	wantStates(t, s.checkAfter(maxLogEndAge, 0), Unreachable)
 	wantStates(t, s.checkAfter(s.queue.history.SettleTime(), 0), Presumed)
 

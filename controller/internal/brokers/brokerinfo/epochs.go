@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/transport"
 	"yakt/records"
 )
 
@@ -51,7 +52,7 @@ func (q *inquiry) searchEpochs() {
 		}
 
 		responses, err := q.fetchEpochs(searching)
-		if errors.Is(err, ErrNotAsked) {
+		if errors.Is(err, transport.ErrNotAsked) {
 			return
 		}
 		for _, l := range searching {

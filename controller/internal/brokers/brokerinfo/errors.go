@@ -2,14 +2,7 @@ package brokerinfo
 
 // This file has the errors by which a Client says what to expect of a broker that has not answered.
 
-import (
-	"errors"
-
-	"yakt/controller/transport"
-)
-
-// ErrNotAsked is the error of a request that this controller has no means to send.
-var ErrNotAsked = transport.ErrNotAsked
+import "errors"
 
 // PendingError says that a broker can be queried, but that its answer is not known yet. A decision must wait for that answer.
 // If it fell back on weaker evidence, it would do so for the very broker that is most likely to lack records.

@@ -249,7 +249,7 @@ func TestLogThatGrowsBetweenTwoRequestsIsUnknown(t *testing.T) {
 	b := logBroker{logs: []storedLog{{epochs: []int32{2, 5}, latestEpoch: 7}}}
 	b.spoil = func(*kmsg.FetchResponseTopicPartition) error {
 		b.logs[0] = storedLog{epochs: []int32{2, 5, 7}, newest: 2, latestEpoch: 7}
-		return ErrNotAsked
+		return transport.ErrNotAsked
 	}
 	if answer := b.describe(t)[0]; answer.Err == nil || answer.Unfinished {
 		t.Errorf("the answer is %#v", answer)
@@ -271,7 +271,7 @@ func TestWideRangeIsFinalOnlyIfAnotherAttemptCannotHelp(t *testing.T) {
 		code  int16
 		final bool
 	}{
-		"no Fetch":             {err: fmt.Errorf("wrapped: %w", ErrNotAsked), final: true},
+		"no Fetch":             {err: fmt.Errorf("wrapped: %w", transport.ErrNotAsked), final: true},
 		"no permission":        {code: kerr.TopicAuthorizationFailed.Code, final: true},
 		"no list of epochs":    {code: kerr.OffsetOutOfRange.Code, final: true},
 		"a failed login":       {err: errFailedLogin},

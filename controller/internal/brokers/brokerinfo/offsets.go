@@ -18,6 +18,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/scheduler"
 	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/transport"
 )
 
 // What ListOffsets can ask for, in place of a timestamp.
@@ -241,7 +242,7 @@ func sendListOffsets(
 ) (*kmsg.ListOffsetsResponse, error) {
 	b, registered := img.Broker(broker)
 	if !registered {
-		return nil, ErrNotAsked
+		return nil, transport.ErrNotAsked
 	}
 	return client.ListOffsets(ctx, b, req)
 }

@@ -15,6 +15,7 @@ import (
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/controller/transport"
 	"yakt/records"
 )
 
@@ -271,15 +272,15 @@ func (w *world) ListOffsets(_ context.Context, b *image.Broker, req *kmsg.ListOf
 }
 
 func (*world) FetchEpochs(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
-	return nil, brokerinfo.ErrNotAsked
+	return nil, transport.ErrNotAsked
 }
 
 func (*world) DescribeReplicas(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
-	return nil, brokerinfo.ErrNotAsked
+	return nil, transport.ErrNotAsked
 }
 
 func (*world) DescribeDisks(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
-	return nil, brokerinfo.ErrNotAsked
+	return nil, transport.ErrNotAsked
 }
 
 func (*world) CanDescribeReplicas() bool { return false }

@@ -140,8 +140,12 @@ func (all *Marks) Add(record int, complete bool) {
 	}
 }
 
-// Comparisons describes the logs on which the elections of one operation rest, by the index of their records.
-type Comparisons map[int]string
+// Comparisons says for the history on which logs the elections of one operation rest.
+type Comparisons struct {
+	// Logs describes them for some elections, by the index of their records.
+	Logs  map[int]string
+	Marks Marks
+}
 
 // The descriptions travel in the raft entry, and one operation may hold 10,000 elections. So it has room for some only, and
 // most of that is for the elections that the logs have turned.
@@ -150,19 +154,21 @@ const (
 	maxComparisons   = 1000
 )
 
-// Add describes the election behind a record that elects a leader, if any log is known and there is room.
+// Add marks the election behind a record that elects a leader. It also describes it, if any log is known and there is room.
 func (all *Comparisons) Add(record int, e *Election, leader int32) {
+	all.Marks.Add(record, e.ProvesBest(leader))
+
 	limit := maxComparisons
 	if leader == e.DefaultCandidate {
 		limit = maxConfirmations
 	}
 	someKnown := slices.ContainsFunc(e.Replicas, func(r Replica) bool { return r.Log != nil })
-	if len(*all) >= limit || !someKnown {
+	if len(all.Logs) >= limit || !someKnown {
 		return
 	}
 
-	if *all == nil {
-		*all = Comparisons{}
+	if all.Logs == nil {
+		all.Logs = map[int]string{}
 	}
-	(*all)[record] = e.DescribeLogs()
+	all.Logs[record] = e.DescribeLogs()
 }

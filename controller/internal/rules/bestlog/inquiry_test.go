@@ -37,7 +37,7 @@ func TestMarksHaveThePositionsOfTheirRecords(t *testing.T) {
 func TestComparisonsKeepRoomForElectionsThatTheLogsHaveTurned(t *testing.T) {
 	var all Comparisons
 	all.Add(0, &Election{Replicas: []Replica{{Broker: 1}}, DefaultCandidate: 1}, 1)
-	if len(all) != 0 {
+	if len(all.Logs) != 0 {
 		t.Errorf("an election without any known log is described: %v", all)
 	}
 
@@ -45,10 +45,10 @@ func TestComparisonsKeepRoomForElectionsThatTheLogsHaveTurned(t *testing.T) {
 	for i, want := range []int{maxConfirmations, maxComparisons} {
 		leader := election.Replicas[i].Broker
 		for range 2 * maxComparisons {
-			all.Add(len(all), election, leader)
+			all.Add(len(all.Logs), election, leader)
 		}
-		if len(all) != want {
-			t.Errorf("%d elections are described after those of broker %d, expected %d", len(all), leader, want)
+		if len(all.Logs) != want {
+			t.Errorf("%d elections are described after those of broker %d, expected %d", len(all.Logs), leader, want)
 		}
 	}
 }
