@@ -195,6 +195,8 @@ type Node struct {
 	BrokerOverrides map[int32]Override `json:"brokerOverrides"`
 	// BrokerMinISRs compares the min.insync.replicas of the brokers with the stored one. An earlier release has none.
 	BrokerMinISRs map[int32]report.BrokerMinISR `json:"brokerMinIsrs"`
+	// ConfigsNotApplied has the names of the stored configs that some brokers do not apply. Those are nil if the caller may not see them.
+	ConfigsNotApplied map[int32][]string `json:"configsNotApplied,omitempty"`
 	// BrokerCertificates says when the certificates of the running brokers expire, by broker id and listener name.
 	BrokerCertificates map[int32]map[string]time.Time `json:"brokerCertificates,omitempty"`
 	// Learners has the members that do not vote yet.

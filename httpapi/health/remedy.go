@@ -89,6 +89,7 @@ const (
 	AddReplicas      Action = "add-replicas"
 	SetMinISR        Action = "set-min-isr"
 	ApplyMinISR      Action = "apply-min-isr"
+	ApplyConfigs     Action = "apply-configs"
 	RaiseRate        Action = "raise-rate"
 	Unblock          Action = "unblock-goals"
 	PauseGoals       Action = "pause-goals"
@@ -282,6 +283,8 @@ var sentences = []struct {
 		"`yakt brokers alter --all --set min.insync.replicas=N --yes`."},
 	{ApplyMinISR, "In the properties file of NODES, set min.insync.replicas to the dynamic cluster default, " +
 		"and restart one broker at a time."},
+	{ApplyConfigs, "Look in the log of NODES for a config that is rejected, and correct it, or remove it with " +
+		"`yakt brokers alter ID --delete KEY`. If there is none, restart one broker at a time."},
 	{ReplicateTopics, "Give each topic at least three replicas, and add brokers first if there are too few. If somebody has set " +
 		"min.insync.replicas above its replication factor, first lower it to that factor, or writes with acks=all would stop during the move."},
 	{RaiseMinISR, "Raise min.insync.replicas to 2, but only for topics whose partitions all have three replicas in sync. " +

@@ -162,6 +162,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkAuthorizerMissing(&checks)
 	c.checkBrokerAuthorizerMissing(&checks)
 	c.checkMinISRNotApplied(&checks)
+	c.checkConfigsNotApplied(&checks)
 	c.checkConfigsUnchecked(&checks)
 	c.checkSettingsDiffer(&checks)
 	c.checkSettingsOverridden(&checks)

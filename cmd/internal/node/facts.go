@@ -208,6 +208,7 @@ func (n *Node) addActiveControllerFacts(facts *health.Node) {
 	facts.BrokersWithOwnDefaultFactor = n.controller.BrokersWithOwnDefaultFactor()
 	facts.BrokerMinISRs = n.controller.BrokerMinISRs()
 	facts.BrokerOverrides = brokerOverrides(n.controller.Image(), facts.BrokerMinISRs)
+	facts.ConfigsNotApplied = n.controller.ConfigsNotApplied()
 	facts.BrokerCertificates = n.brokerCertificates.Expiries()
 	facts.Goals = n.controller.GoalProgress()
 	facts.LeaderReturns = n.controller.LeaderReturns()

@@ -88,6 +88,9 @@ func (n *Node) visibleFacts(from access.Caller) health.Node {
 		if len(facts.BrokersWithoutAuthorizer) > 0 {
 			facts.BrokersWithoutAuthorizer = []int32{report.UnnamedBroker}
 		}
+		for id := range facts.ConfigsNotApplied {
+			facts.ConfigsNotApplied[id] = nil
+		}
 		for id, minISR := range facts.BrokerMinISRs {
 			facts.BrokerMinISRs[id] = report.BrokerMinISR{TooLow: minISR.TooLow, Unreadable: minISR.Unreadable}
 		}

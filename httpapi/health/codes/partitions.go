@@ -110,7 +110,8 @@ var balancerCodes = []codeEntry{
 	{
 		code: "LEADERS_AWAY", severity: health.Note,
 		meaning: `A running broker does not lead all partitions whose preferred leader it is, usually after a restart. The check shows
-			how many are left, and [what they wait for](reference/balancer.md#the-return-of-leaders).`,
+			how many are left, and [what they wait for](reference/balancer.md#the-return-of-leaders). It leaves out the partitions
+			whose preferred replica is on a failed disk; see {BROKER_DISK_FAILED}.`,
 		action: `Wait, or run {yakt elect}.`,
 	},
 	{

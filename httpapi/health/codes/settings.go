@@ -26,6 +26,16 @@ var settingCodes = []codeEntry{
 			that restart.`,
 	},
 	{
+		code: "BROKER_CONFIGS_NOT_APPLIED", severity: health.Warning,
+		meaning: `A broker reports another value for a dynamic config than the cluster stores for it, or for all brokers. A limit or a
+			retention that you have set is then not in effect there. {yakt brokers describe ID} shows the values that it applies.
+
+			Brokers get ten seconds to apply a change. The check needs DescribeConfigs at the brokers, and skips passwords, the configs of
+			plug-ins, and values with variables.`,
+		action: `Look in the broker's log for a config that is rejected. Correct it, or remove it with {yakt brokers alter ID --delete KEY}.
+			For a default of all brokers, use {--all} instead of the id. If the log has none, restart the broker.`,
+	},
+	{
 		code: "BROKER_CONFIGS_UNCHECKED", severity: health.Note,
 		meaning: `The cluster stores a {min.insync.replicas} above 1, but the active controller cannot read a broker's configs to
 			verify it. This does not affect {can-stop}.`,
