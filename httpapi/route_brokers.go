@@ -139,7 +139,15 @@ func markGoals(img *image.Image, byID map[int32]*api.BrokerSummary) {
 	}
 }
 
-// countReplicas adds the replicas and the leaders of all visible topics to the summaries of their brokers.
+// isOnFailedDisk reports whether the metadata has the replica of a broker in a directory that the broker lacks.
+func isOnFailedDisk(img *image.Image, p *image.Partition, broker int32) bool {
+	b, registered := img.Broker(broker)
+	dir, _ := p.Directory(broker)
+	return registered && !b.HasOnlineDir(dir)
+}
+
+// countReplicas adds the replicas and the leaders of all visible topics to the summaries of their brokers, and notes the
+// failed disks that they show.
 func (v viewer) countReplicas(byID map[int32]*api.BrokerSummary) {
 	// The partitions come topic by topic, so the permission is checked only once for each topic.
 	var checkedTopic *image.Topic
@@ -154,12 +162,16 @@ func (v viewer) countReplicas(byID map[int32]*api.BrokerSummary) {
 			return true
 		}
 
+		mayBeOffline := len(p.ISR) < len(p.Replicas) || !p.HasLeader()
 		for _, id := range p.Replicas {
 			summary := byID[id]
 			if summary == nil {
 				continue
 			}
 			summary.NumReplicas++
+			if mayBeOffline && isOnFailedDisk(v.image, p, id) {
+				summary.DiskFailed = true
+			}
 			if id == p.Leader {
 				summary.NumLeaders++
 			}
@@ -204,6 +216,7 @@ func (s *Server) listBrokers(w http.ResponseWriter, r *http.Request) error {
 	cursorOf := func(b api.BrokerSummary) string { return idText(b.BrokerID) }
 	page.Brokers, page.Next = cutPage(page.Brokers, asked, cursorOf)
 
+	s.markFailedDisks(r, page.Brokers)
 	var shown []int32
 	for i, b := range page.Brokers {
 		page.Brokers[i].DiskBytes = sizes.ofBroker(b.BrokerID)
@@ -262,8 +275,10 @@ func (s *Server) readBroker(w http.ResponseWriter, r *http.Request) error {
 		return failure
 	}
 
+	summaries := v.brokerSummaries(broker)
+	s.markFailedDisks(r, summaries)
 	detail := api.BrokerDetail{
-		BrokerSummary:   v.brokerSummaries(broker)[0],
+		BrokerSummary:   summaries[0],
 		Offset:          v.image.EndOffset(),
 		BrokerEpoch:     broker.Epoch,
 		IncarnationID:   broker.IncarnationID,

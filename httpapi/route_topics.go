@@ -62,7 +62,7 @@ func (s *Server) topicRoutes() []route {
 		pattern:     "/v1/topics/{name}",
 		summary:     "Read a topic with its partitions and configs",
 		description: "It needs the permission Describe on the topic.",
-		parameters:  slices.Concat(nameInPath, []param{includeParameter(includeSizes, includeConfigs)}),
+		parameters:  slices.Concat(nameInPath, []param{includeParameter(includeSizes, includeDisks, includeConfigs)}),
 		read:        s.readTopic,
 		responses:   jsonOf[api.TopicDetail](),
 	}, {
@@ -117,7 +117,7 @@ func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
 	if p := s.checkPermission(r, access.Describe, access.Topic(name)); p != nil {
 		return p
 	}
-	included, p := parseInclude(r, includeSizes, includeConfigs)
+	included, p := parseInclude(r, includeSizes, includeDisks, includeConfigs)
 	if p != nil {
 		return p
 	}
@@ -155,16 +155,21 @@ func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
 			SizesOrigin:    sizes.originForTopics(v.image, topic),
 			AppliedConfigs: applied,
 		})
-		writeList(o, "partitions", partitionsWithStates(topic, stateOf, sizes))
+		writeList(o, "partitions", partitionsWithStates(v.image, topic, stateOf, sizes, included))
 	})
 	return nil
 }
 
 // partitionsWithStates returns the partitions of a topic, each with its state.
-func partitionsWithStates(t *image.Topic, stateOf partitionStateFunc, sizes *shownSizes) iter.Seq[api.JudgedPartition] {
+func partitionsWithStates(
+	img *image.Image, t *image.Topic, stateOf partitionStateFunc, sizes *shownSizes, included inclusion,
+) iter.Seq[api.JudgedPartition] {
 	return func(yield func(api.JudgedPartition) bool) {
 		for id, p := range t.Partitions() {
 			judged := api.JudgedPartition{Partition: toPartition(id, &p), State: stateOf(t, id, &p), Size: sizes.ofPartition(t, id)}
+			if included.disks {
+				judged.Disks = sizes.replicaDisks(img, image.PartitionKey{Topic: t.ID, ID: id}, &p)
+			}
 			if !yield(judged) {
 				return
 			}

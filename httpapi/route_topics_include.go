@@ -20,12 +20,16 @@ import (
 // The values of the parameter include.
 const (
 	includeSizes   = "sizes"
+	includeDisks   = "disks"
 	includeConfigs = "effectiveConfigs"
 )
 
 // includeParameter describes the parameter for a route that accepts some of its values.
 func includeParameter(accepted ...string) param {
 	description := "What to ask the brokers for, with commas. `sizes` needs the permission Describe on the cluster."
+	if slices.Contains(accepted, includeDisks) {
+		description += " `disks` has the sizes too, and needs the same."
+	}
 	if slices.Contains(accepted, includeConfigs) {
 		description += " `effectiveConfigs` needs DescribeConfigs."
 	}
@@ -33,7 +37,7 @@ func includeParameter(accepted ...string) param {
 }
 
 // inclusion says what a caller has asked for.
-type inclusion struct{ sizes, configs bool }
+type inclusion struct{ sizes, disks, configs bool }
 
 // parseInclude reads the parameter that includeParameter describes.
 func parseInclude(r *http.Request, accepted ...string) (inclusion, *rest.Problem) {
@@ -48,11 +52,15 @@ func parseInclude(r *http.Request, accepted ...string) (inclusion, *rest.Problem
 			return inclusion{}, rest.BadRequest("This route cannot include %s; use %s.", rest.Quoted(value), strings.Join(accepted, " or "))
 		}
 	}
-	return inclusion{sizes: slices.Contains(values, includeSizes), configs: slices.Contains(values, includeConfigs)}, nil
+	disks := slices.Contains(values, includeDisks)
+	return inclusion{sizes: disks || slices.Contains(values, includeSizes), disks: disks, configs: slices.Contains(values, includeConfigs)}, nil
 }
 
 // asksBrokers reports whether a read needs answers of the brokers.
 func asksBrokers(r *http.Request) bool {
+	if strings.TrimSuffix(r.URL.Path, "/") == disksPath {
+		return true
+	}
 	if r.URL.RawQuery == "" {
 		return false
 	}

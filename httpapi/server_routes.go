@@ -22,6 +22,7 @@ func (s *Server) routeTable() []route {
 	return slices.Concat(
 		s.topicRoutes(),
 		s.brokerRoutes(),
+		s.diskRoutes(),
 		s.configRoutes(),
 		s.aclRoutes(),
 		s.quotaRoutes(),

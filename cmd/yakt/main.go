@@ -57,11 +57,12 @@ type commandLine struct {
 	Probe  probe.Command    `cmd:"" group:"run" help:"Check that the controller on this machine is ready."`
 	Idle   idle             `cmd:"" group:"run" help:"Keep a container running without a controller, to repair its volume."`
 
-	Topics  resources.Topics  `cmd:"" group:"resources" help:"List, describe, create, alter or delete topics."`
-	Brokers resources.Brokers `cmd:"" group:"resources" help:"List the registered brokers, or show or change their configs."`
-	ACLs    resources.ACLs    `cmd:"" name:"acls" group:"resources" help:"List, create or delete ACLs."`
-	Quotas  resources.Quotas  `cmd:"" group:"resources" help:"List, set or delete client quotas."`
-	Users   resources.Users   `cmd:"" group:"resources" help:"List, create or delete SCRAM users, or change their passwords."`
+	Topics  resources.Topics    `cmd:"" group:"resources" help:"List, describe, create, alter or delete topics."`
+	Brokers resources.Brokers   `cmd:"" group:"resources" help:"List the registered brokers, or show or change their configs."`
+	Disks   resources.ListDisks `cmd:"" group:"resources" help:"List the log directories of the brokers, with their state, space and replicas."`
+	ACLs    resources.ACLs      `cmd:"" name:"acls" group:"resources" help:"List, create or delete ACLs."`
+	Quotas  resources.Quotas    `cmd:"" group:"resources" help:"List, set or delete client quotas."`
+	Users   resources.Users     `cmd:"" group:"resources" help:"List, create or delete SCRAM users, or change their passwords."`
 
 	Features resources.Features `cmd:"" group:"resources" help:"List or change the feature levels, such as metadata.version."`
 	Reassign resources.Reassign `cmd:"" group:"resources" help:"List, start or cancel the reassignments of single partitions."`

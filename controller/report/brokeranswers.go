@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/image"
 	"yakt/records"
 )
 
@@ -39,6 +40,37 @@ type Sizes struct {
 	Brokers map[int32]int64
 	// Failures says why a broker that was asked is missing from Brokers.
 	Failures map[int32]string
+
+	// LogDirs has the log directories of each broker that has answered, sorted by path.
+	LogDirs map[int32][]LogDir
+	// Paths has the path of each log directory whose id is known, even if only from an earlier answer of its broker.
+	Paths map[records.UUID]string
+	// Replica returns what a broker has reported about its replica of a partition. It is nil if no broker was asked.
+	Replica func(at image.PartitionKey, broker int32) (_ Replica, reported bool)
+}
+
+// LogDir is a log directory as its broker has reported it.
+type LogDir struct {
+	Path string
+	// ID is its id in the metadata, or zero if that is unknown.
+	ID records.UUID
+	// Failed says that the broker cannot use the directory. The fields below are then zero.
+	Failed   bool
+	Cordoned bool
+	// TotalBytes and FreeBytes describe its file system, and Percent says how full that is. TotalBytes is 0 if they are unknown.
+	TotalBytes, FreeBytes int64
+	Percent               int
+	// LogBytes is the bytes of all logs in the directory.
+	LogBytes int64
+	// NumReplicas counts its replicas, and NumFutureReplicas the unfinished copies from the broker's other directories.
+	NumReplicas, NumFutureReplicas int
+}
+
+// Replica is a replica as its broker has reported it.
+type Replica struct {
+	// Path is that of its log directory.
+	Path  string
+	Bytes int64
 }
 
 // ConfigAnswers has the responses of some brokers to DescribeConfigs for their own configs.

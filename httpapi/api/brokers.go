@@ -16,6 +16,7 @@ type BrokerSummary struct {
 	BrokerID    int32      `json:"brokerId"`
 	State       string     `json:"state" enum:"active,stopping,fenced" doc:"A stopping broker is in a controlled shutdown."`
 	Dummy       bool       `json:"dummy,omitempty" doc:"True for a dummy broker, which has no process and stores no messages."`
+	DiskFailed  bool       `json:"diskFailed,omitempty" doc:"True if one of its log directories has failed. GET /v1/disks says which."`
 	Rack        *string    `json:"rack" doc:"The broker's broker.rack, or null if it has none."`
 	Endpoints   []Listener `json:"endpoints" doc:"The listeners that the broker advertises."`
 	NumReplicas int        `json:"numReplicas" doc:"Its replicas, in topics that the caller may describe."`

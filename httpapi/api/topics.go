@@ -53,6 +53,7 @@ type JudgedPartition struct {
 	Partition
 	State health.State `json:"state" doc:"The partition's state, as in /v1/why."`
 	Size
+	Disks []ReplicaDisk `json:"disks,omitempty" doc:"With include=disks: where each replica is stored, in the order of replicas."`
 }
 
 // Partition is the state of one partition.

@@ -65,6 +65,7 @@ func TestPageShowsSizesAndEffectiveConfigsOfRealBrokers(t *testing.T) {
 
 	c.open(t, "http://"+y.Addr+"/?node=101")
 	c.waitText(t, "#broker", "300.1\u00a0KiB")
+	c.waitText(t, `#broker section[data-key="Disks"]`, "/data", "Online", "% full", "300.1\u00a0KiB")
 	c.waitText(t, `#broker [data-key="log.retention.ms"]`, "3600000", "Static config")
 	c.waitText(t, `#broker [data-key="ssl.key.password"]`, "hidden")
 	c.checkLayout(t, "broker", "#broker-detail")

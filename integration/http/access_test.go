@@ -116,6 +116,7 @@ var routes = map[string]struct {
 	"PATCH /v1/topics/{name}":  {url: "/v1/topics/t", body: `{"numPartitions":2}`},
 	"DELETE /v1/topics/{name}": {url: "/v1/topics/t"},
 	"GET /v1/brokers":          {url: "/v1/brokers"},
+	"GET /v1/disks":            {url: "/v1/disks"},
 	"GET /v1/brokers/{id}":     {url: "/v1/brokers/101"},
 
 	"DELETE /v1/brokers/{id}":              {url: "/v1/brokers/6"},

@@ -12,6 +12,7 @@
 //	sizes.js       the sizes of topics and brokers, and their age
 //	configs.js     effective configs and their sources
 //	brokerinfo.js  loads both for an open drawer
+//	disks.js       the log directories of the broker in an open drawer
 //	access.js      ACLs, quotas and users
 //	history.js     the live history
 //	api.js         requests, polling and the stream of events

@@ -34,7 +34,7 @@ func (c *DescribeBroker) Run(ctx context.Context, screen io.Writer) (cli.Result,
 	}
 
 	result := brokerDescription{allConfigs: c.AllConfigs}
-	result.omitted, err = readDescription(ctx, cluster, fmt.Sprint("/v1/brokers/", c.ID), "cluster", &result.object)
+	result.omitted, err = readDescription(ctx, cluster, fmt.Sprint("/v1/brokers/", c.ID), includeSizes, "cluster", &result.object)
 	if err != nil {
 		return nil, err
 	}

@@ -39,6 +39,7 @@ type ListBrokers struct {
 // Help implements kong.HelpProvider.
 func (*ListBrokers) Help() string {
 	return "STATE shows the registration, such as fenced, or that a fenced broker is starting. " +
+		"(disk-failed) marks a broker with a failed log directory, which `yakt disks` names. " +
 		"MAINTENANCE shows whether it is draining, drained or demoted, with the policy unless an operator has done that. " +
 		"`yakt status` shows whether the broker is healthy."
 }
@@ -102,10 +103,13 @@ func (l brokerList) Text(w io.Writer) {
 	l.printOrigin(w)
 }
 
-// stateCell returns a cell such as fenced or active(dummy).
+// stateCell returns a cell such as fenced, active(dummy) or active(disk-failed).
 func stateCell(b api.BrokerSummary) string {
-	if b.Dummy {
+	switch {
+	case b.Dummy:
 		return b.State + "(dummy)"
+	case b.DiskFailed:
+		return b.State + "(disk-failed)"
 	}
 	return b.State
 }

@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	// includeParameter is the parameter of the routes that asks for both, and the next two are its values.
+	// includeParameter is the parameter of the routes that asks for them, and the others are its values.
 	includeParameter = "include"
 	includeSizes     = "sizes"
+	includeDisks     = "disks"
 	includeConfigs   = "effectiveConfigs"
 )
 
@@ -29,8 +30,9 @@ const (
 type omissions struct{ sizes, configs string }
 
 // readDescription reads an object with its sizes and effective configs. If the controller refuses a part, it reads the
-// object without that part. configsOf names the resource on which the configs need their permission.
-func readDescription(ctx context.Context, cluster *client.Client, path, configsOf string, response any) (omissions, error) {
+// object without that part. configsOf names the resource on which the configs need their permission. sizes is
+// includeSizes, or includeDisks for more.
+func readDescription(ctx context.Context, cluster *client.Client, path, sizes, configsOf string, response any) (omissions, error) {
 	noSizes := "you need the Describe permission on the cluster"
 	noConfigs := "you need the DescribeConfigs permission on the " + configsOf
 	readWith := func(parts ...string) error {
@@ -38,14 +40,14 @@ func readDescription(ctx context.Context, cluster *client.Client, path, configsO
 	}
 	isDenied := func(err error) bool { return client.Status(err) == forbidden }
 
-	err := readWith(includeSizes, includeConfigs)
+	err := readWith(sizes, includeConfigs)
 	if !isDenied(err) {
 		return omissions{}, err
 	}
 	if err := readWith(includeConfigs); !isDenied(err) {
 		return omissions{sizes: noSizes}, err
 	}
-	if err := readWith(includeSizes); !isDenied(err) {
+	if err := readWith(sizes); !isDenied(err) {
 		return omissions{configs: noConfigs}, err
 	}
 	return omissions{sizes: noSizes, configs: noConfigs}, read(ctx, cluster, path, response)

@@ -42,7 +42,7 @@ func newCluster(t *testing.T, settings config.Settings) *cluster {
 func (c *cluster) run(args ...string) (string, error) {
 	groups := map[string]any{
 		"topics": new(Topics), "brokers": new(Brokers), "acls": new(ACLs), "quotas": new(Quotas), "users": new(Users),
-		"features": new(Features), "reassign": new(Reassign),
+		"features": new(Features), "reassign": new(Reassign), "disks": new(ListDisks),
 	}
 	// A parser for all groups takes longer to build than a command takes to run.
 	group := kong.DynamicCommand(args[0], "", "", groups[args[0]])

@@ -153,6 +153,7 @@ type DescribeTopic struct {
 	cli.Format
 	Topic      string `arg:"" name:"TOPIC" help:"The name of the topic."`
 	AllConfigs bool   `help:"Show all effective configs, not only the overridden and the most important ones."`
+	Disks      bool   `help:"Show the log directory and the size of each replica. It needs Describe on the cluster."`
 }
 
 // Help implements kong.HelpProvider.
@@ -172,8 +173,12 @@ func (c *DescribeTopic) Run(ctx context.Context, screen io.Writer) (cli.Result, 
 		return nil, err
 	}
 
-	result := topicDescription{allConfigs: c.AllConfigs}
-	result.omitted, err = readDescription(ctx, cluster, pathOfTopic(c.Topic), "topic", &result.object)
+	sizes := includeSizes
+	if c.Disks {
+		sizes = includeDisks
+	}
+	result := topicDescription{allConfigs: c.AllConfigs, disks: c.Disks}
+	result.omitted, err = readDescription(ctx, cluster, pathOfTopic(c.Topic), sizes, "topic", &result.object)
 	if err != nil {
 		return nil, err
 	}
@@ -188,6 +193,7 @@ type topicDescription struct {
 	object[api.TopicDetail]
 	omitted    omissions
 	allConfigs bool
+	disks      bool
 }
 
 func (d topicDescription) Text(w io.Writer) {
@@ -244,6 +250,9 @@ func (d topicDescription) Text(w io.Writer) {
 			cells = append(cells, bytesCell(p.SizeBytes), bytesCell(p.DiskBytes))
 		}
 		printRow(table, cells...)
+	}
+	if d.disks && hasSizes {
+		printReplicaDisks(table, t.Partitions)
 	}
 	table.Flush()
 }

@@ -58,8 +58,8 @@ func (s *Sizes) ReplicasIn(broker int32, path string) (replicas []image.Partitio
 	if len(s.allDirs[broker]) == 0 {
 		return nil
 	}
-	s.image.EachPartitionOfBroker(broker, func(t *image.Topic, id int32, _ *image.Partition) bool {
-		if at := (image.PartitionKey{Topic: t.ID, ID: id}); s.PathOf(at, broker) == path {
+	s.image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		if at := (image.PartitionKey{Topic: t.ID, ID: id}); p.HasReplica(broker) && s.PathOf(at, broker) == path {
 			replicas = append(replicas, at)
 		}
 		return true

@@ -2,6 +2,8 @@ package brokerinfo
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"testing"
@@ -11,18 +13,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
 var dirA, dirB, dirC, spreadTopic = records.UUID{'a'}, records.UUID{'b'}, records.UUID{'c'}, records.UUID{7}
 
 // spread gives broker 1 the directories a, b and c, and creates a topic whose partitions the metadata has in some directories.
+// The broker is outside their ISRs, which must not hide its replicas.
 func (c *sizedCluster) spread(dirs ...records.UUID) {
 	c.apply(&records.RegisterBroker{BrokerID: 1, IncarnationID: records.UUID{1}, LogDirs: []records.UUID{dirA, dirB, dirC}})
 	c.apply(&records.Topic{Name: "spread", TopicID: spreadTopic})
 	for i, dir := range dirs {
 		c.apply(&records.Partition{
-			TopicID: spreadTopic, PartitionID: int32(i), Leader: 1, Replicas: []int32{1}, ISR: []int32{1}, Directories: []records.UUID{dir},
+			TopicID: spreadTopic, PartitionID: int32(i), Leader: 2, Replicas: []int32{1, 2}, ISR: []int32{2}, Directories: []records.UUID{dir, {}},
 		})
 	}
 }
@@ -138,4 +142,68 @@ func TestDirectoryKeepsItsIDUntilTheBrokerRestarts(t *testing.T) {
 		c.apply(&records.RegisterBroker{BrokerID: 1, BrokerEpoch: 9, IncarnationID: records.UUID{2}, LogDirs: []records.UUID{dirA, dirC}})
 		c.wantIDs(c.collectWith(holding("/a"), failed("/b"), holding("/c")), records.UUID{}, records.UUID{}, records.UUID{})
 	})
+}
+
+func TestSummaryKeepsThePathsOfABrokerThatNoLongerAnswers(t *testing.T) {
+	withSizedCluster(t, func(c *sizedCluster) {
+		c.spread(dirA, dirB)
+		c.collectWith(holding("/a", 0), holding("/b", 1), holding("/c"))
+		second := image.PartitionKey{Topic: spreadTopic, ID: 1}
+		summary := c.summary(nil)
+		want := report.LogDir{Path: "/b", ID: dirB, TotalBytes: 1000, FreeBytes: 400, Percent: 60, LogBytes: 10, NumReplicas: 1}
+		if replica, _ := summary.Replica(second, 1); summary.LogDirs[1][1] != want || replica != (report.Replica{Path: "/b", Bytes: 10}) {
+			c.t.Errorf("the directories are %+v, and the replica is %+v", summary.LogDirs[1], replica)
+		}
+
+		c.spoil = func(context.Context, int32, *kmsg.DescribeLogDirsResponse) error { return errors.New("no answer") }
+		time.Sleep(summaryMaxAge) // in virtual time
+		summary = c.summary(nil)
+		if _, reported := summary.Replica(second, 1); reported || len(summary.LogDirs) > 0 || summary.Paths[dirB] != "/b" {
+			c.t.Errorf("the summary is %+v", summary)
+		}
+	})
+}
+
+// BenchmarkListDisks turns the answers of three brokers with two disks each into the figures of `yakt disks`. Each broker has
+// a replica of every partition.
+func BenchmarkListDisks(b *testing.B) {
+	const brokers, partitionsPerTopic = 3, 10
+	for _, partitions := range []int{10_000, 100_000} {
+		b.Run(fmt.Sprint(partitions), func(b *testing.B) {
+			dirOf := func(broker, disk int32) records.UUID { return records.UUID{1, byte(broker), byte(disk)} }
+			edit := new(image.Image).Edit()
+			for id := range int32(brokers) {
+				edit.Replay(&records.RegisterBroker{BrokerID: id, LogDirs: []records.UUID{dirOf(id, 0), dirOf(id, 1)}}, 0)
+			}
+			answer := &kmsg.DescribeLogDirsResponse{Dirs: []dirAnswer{{Dir: "/a", TotalBytes: 1 << 40}, {Dir: "/b", TotalBytes: 1 << 40}}}
+			for i := range partitions / partitionsPerTopic {
+				topic := &records.Topic{Name: fmt.Sprint("topic-", i), TopicID: records.UUID{2, byte(i >> 8), byte(i)}}
+				edit.Replay(topic, 0)
+				var logs [2][]logAnswer
+				for id := range int32(partitionsPerTopic) {
+					disk := id % 2
+					logs[disk] = append(logs[disk], logAnswer{Partition: id, Size: 10})
+					edit.Replay(&records.Partition{
+						TopicID: topic.TopicID, PartitionID: id, Replicas: []int32{0, 1, 2}, ISR: []int32{0, 1, 2},
+						Directories: []records.UUID{dirOf(0, disk), dirOf(1, disk), dirOf(2, disk)},
+					}, 0)
+				}
+				for disk := range answer.Dirs {
+					listed := kmsg.DescribeLogDirsResponseDirTopic{Topic: topic.Name, Partitions: logs[disk]}
+					answer.Dirs[disk].Topics = append(answer.Dirs[disk].Topics, listed)
+				}
+			}
+			img := edit.Image()
+
+			for b.Loop() {
+				collected := &collection{sizes: newSizes(img, time.Now(), []int32{0, 1, 2}), answered: map[int32]bool{}}
+				for id := range int32(brokers) {
+					collected.addOutcome(id, answer, nil)
+				}
+				if dir := collected.summary().LogDirs[2][1]; dir.NumReplicas != partitions/2 || dir.ID != dirOf(2, 1) {
+					b.Fatalf("the last directory is %+v", dir)
+				}
+			}
+		})
+	}
 }

@@ -121,9 +121,42 @@ func (c *collection) summary() *report.Sizes {
 		}
 	}
 	summary.Topics = s.summarizeTopics(c.recentImages)
+	summary.LogDirs, summary.Paths = s.summarizeLogDirs()
+	summary.Replica = c.replica
 
 	c.summarized = summary
 	return summary
+}
+
+// replica is report.Sizes.Replica. A table of all replicas would cost each summary more than its few readers of one topic need.
+func (c *collection) replica(at image.PartitionKey, broker int32) (_ report.Replica, reported bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	answer, reported := c.sizes.report(at, broker)
+	return report.Replica{Path: c.sizes.PathOf(at, broker), Bytes: answer.size}, reported
+}
+
+// summarizeLogDirs returns the fields LogDirs and Paths of report.Sizes.
+func (s *Sizes) summarizeLogDirs() (logDirs map[int32][]report.LogDir, paths map[records.UUID]string) {
+	logDirs, paths = map[int32][]report.LogDir{}, map[records.UUID]string{}
+	for b := range s.image.Brokers() {
+		for _, d := range s.Directories(b.ID) {
+			dir := report.LogDir{
+				Path: d.Path, ID: d.ID, Failed: d.Failed, Cordoned: d.Cordoned,
+				LogBytes: d.Held, NumReplicas: d.NumReplicas, NumFutureReplicas: len(d.Futures),
+			}
+			if d.hasSize() {
+				dir.TotalBytes, dir.FreeBytes, dir.Percent = d.Total, d.Free, max(d.Percent(), 0)
+			}
+			logDirs[b.ID] = append(logDirs[b.ID], dir)
+		}
+		for _, d := range s.LastKnownDirectories(b.ID) {
+			if d.ID != records.ZeroUUID {
+				paths[d.ID] = d.Path
+			}
+		}
+	}
+	return logDirs, paths
 }
 
 // bytesHeldBy returns the bytes of all replicas that a broker has listed.

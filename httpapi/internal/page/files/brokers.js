@@ -6,10 +6,11 @@ import { get, Poller, Problem } from './api.js';
 import { BrokerInfo } from './brokerinfo.js';
 import { arrangedChecks, checkRows, nodeBadge } from './cluster.js';
 import { configsSection } from './configs.js';
+import { Disks } from './disks.js';
 import { byId, h, show } from './dom.js';
 import { drawer } from './drawer.js';
 import {
-  badge, bytes, capitalized, empty, facts, notice, number, Pager, plain, section, sentence, table, visible,
+  badge, capitalized, empty, facts, notice, number, Pager, plain, section, sentence, table, visible,
 } from './parts.js';
 import { getList, isBySize, onSizesToggled, size, sizesNote } from './sizes.js';
 import { topicTable } from './topics.js';
@@ -158,6 +159,7 @@ const address = ({ host, port }) =>
 
 const topicPager = new Pager(byId('broker'), 15, () => broker.now());
 const info = new BrokerInfo(() => showBroker(broker));
+const logDirs = new Disks(() => showBroker(broker));
 
 export const broker = new Poller({
   every: 15000,
@@ -178,6 +180,7 @@ export const broker = new Poller({
 
 function showBroker({ value, problem }) {
   info.follow(value && `v1/brokers/${value.detail.brokerId}`, value?.detail);
+  logDirs.follow(value?.detail);
   show(byId('broker-detail'), notice(problem, value), value && describe(value));
 }
 
@@ -198,13 +201,10 @@ function describe({ detail: b, stop, topics }) {
       ['Rack', b.rack && plain(b.rack)],
       ['Listeners', lines(b.endpoints.map((e) => [plain(e.name), '://', address(e),
         h('span.faint', null, ` · ${e.securityProtocol}`)]))],
-      ['Log directories', lines(b.logDirs.map((id) => [h('span.code', null, id),
-        b.cordonedLogDirs?.includes(id) && h('span.faint', null, ' · cordoned')]))],
-      ['Disks', lines((disks.get(b.brokerId) ?? []).map((d) => [plain(d.path),
-        ` is ${d.percent}% full`, h('span.faint', null, ` · ${bytes(d.freeBytes)} of ${bytes(d.totalBytes)} free`)]))],
       ['Broker epoch', `${b.brokerEpoch}`],
     ]),
     checks.length > 0 && section('Checks', checkRows(checks)),
+    logDirs.section(),
     section('Can it stop?', notice(stop.problem), stop.answer && h('div.finding', null,
       badge({ yes: 'ok', no: 'failure' }[stop.answer] ?? 'unknown', capitalized(stop.answer)),
       h('div', null, [stop, ...stop.checks].map(({ summary }) => h('p', null, sentence(summary)))))),
