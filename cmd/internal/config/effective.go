@@ -95,6 +95,10 @@ func (s *Settings) settingOfRow(r row, flagTexts map[string]string, properties m
 		return Setting{Name: name, Value: strconv.Itoa(int(s.NodeID)), Source: "broker.id"}, true
 	}
 
+	if r.Key == configs.MinISR && !s.startsWithELR() {
+		return Setting{Name: name, Value: strconv.Itoa(int(s.MinISR)), Source: "default without ELR"}, true
+	}
+
 	derived := s.derivedValue(flag)
 	if derived != "" && derived != r.Default {
 		if s.overlapsSecret(derived) {

@@ -6,6 +6,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"yakt/records"
@@ -58,6 +59,15 @@ func (s *Settings) addFeature(entry string) error {
 	}
 	s.FirstFeatures[name] = level
 	return nil
+}
+
+// startsWithELR reports whether a new cluster with these settings has eligible leader replicas.
+func (s *Settings) startsWithELR() bool {
+	if level, isGiven := s.FirstFeatures[records.FeatureELRVersion]; isGiven {
+		return level > 0
+	}
+	isELR := func(f *records.FeatureLevel) bool { return f.Name == records.FeatureELRVersion && f.Level > 0 }
+	return slices.ContainsFunc(records.FeatureDefaults(s.MetadataVersion), isELR)
 }
 
 // parseFeatureLevel reads a level of a feature. It refuses an unknown feature, and a level that YAKt does not support.

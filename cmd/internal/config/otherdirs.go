@@ -9,9 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 
 	"yakt/cmd/internal/datadir"
 	"yakt/raftlog/migrate"
+	"yakt/records/text/shell"
 )
 
 // knownDirs returns the directories that the settings name, and the defaults that may have applied before an edit.
@@ -59,6 +61,9 @@ func (s *Settings) OtherLogs() (found []datadir.Directory) {
 // CheckOtherDirs refuses a start that would leave the node's log behind by mistake. If the node may start, it returns a
 // warning for each unused log that could pass for the current one.
 func (s *Settings) CheckOtherDirs() (warnings []string, err error) {
+	if err := s.checkNeighborDirs(); err != nil {
+		return nil, s.Mask(err)
+	}
 	for _, other := range s.OtherLogs() {
 		if !s.findsLog() && !s.mayLeaveBehind(other) {
 			return nil, s.Mask(s.leftBehindError(other))
@@ -75,6 +80,53 @@ func (s *Settings) CheckOtherDirs() (warnings []string, err error) {
 	return warnings, nil
 }
 
+// neighborDirs returns the directories that differ from the node's only in whether they end in a node id, or in which one.
+// A restore or an earlier start with other flags may have written one of them.
+func (s *Settings) neighborDirs() []string {
+	if filepath.Clean(s.DataDir) != s.defaultDataDir() {
+		return []string{filepath.Join(s.DataDir, strconv.Itoa(int(s.NodeID)))}
+	}
+
+	parent := filepath.Dir(s.defaultDataDir())
+	dirs := []string{parent}
+	entries, _ := os.ReadDir(parent) // It need not exist.
+	for _, entry := range entries {
+		if _, err := strconv.Atoi(entry.Name()); err == nil {
+			dirs = append(dirs, filepath.Join(parent, entry.Name()))
+		}
+	}
+	return dirs
+}
+
+// checkNeighborDirs refuses to begin an empty cluster beside the data of an old one. Its brokers would find no topics there.
+func (s *Settings) checkNeighborDirs() error {
+	if s.findsLog() || s.Wait {
+		return nil
+	}
+
+	for _, name := range s.neighborDirs() {
+		other := datadir.InspectLayout(name)
+		id, _, err := migrate.ReadIdentity(other.Data)
+		if err != nil || other.Kind != datadir.Whole || !other.HasLog {
+			continue
+		}
+		// The listed voters of one machine start side by side.
+		mayBePeer := id.Node != s.NodeID && len(s.ControllerAddrs()) > 0
+		if !mayBePeer && !s.onlyJoins() {
+			return fmt.Errorf("%s has the metadata log of node %d, and this node would start an empty cluster in %s; "+
+				"to continue that log, add -i %[2]d -d %[4]s. To join running controllers, add -e (--peers), "+
+				"or choose a directory elsewhere for a new cluster", other.Dir, id.Node, s.DataDir, shell.Word(other.Dir))
+		}
+	}
+	return nil
+}
+
+// onlyJoins reports whether a node without a log waits for a running cluster. Listed voters would begin an empty cluster
+// together, if one rollout has changed the settings of all.
+func (s *Settings) onlyJoins() bool {
+	return len(s.ControllerAddrs()) > 0 && (s.TakeOver || len(s.Voters) == 0 && !s.Standalone)
+}
+
 // findsLog reports whether the node has a log to run on, or to take over.
 func (s *Settings) findsLog() bool {
 	takesOver := s.TakeOver && s.ApacheDir != "" && datadir.InspectLayout(s.ApacheDir).HasLog
@@ -84,8 +136,7 @@ func (s *Settings) findsLog() bool {
 // mayLeaveBehind reports whether a node without a log may start, although another directory has one of it.
 func (s *Settings) mayLeaveBehind(other datadir.Directory) bool {
 	hasPeers := len(s.ControllerAddrs()) > 0
-	// Listed voters would begin an empty cluster together, if one rollout has changed the settings of all.
-	onlyJoins := hasPeers && (s.TakeOver || len(s.Voters) == 0 && !s.Standalone)
+	onlyJoins := s.onlyJoins()
 
 	switch {
 	case !s.usesListedDir():

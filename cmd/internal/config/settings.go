@@ -235,7 +235,7 @@ const imbalanceIntervalKey = "leader.imbalance.check.interval.seconds"
 // derive sets the fields that depend on several rows, and normalizes others. It runs after properties and flags.
 func (s *Settings) derive() {
 	if s.DataDir == "" {
-		s.DataDir = filepath.Join("yakt-data", strconv.Itoa(int(s.NodeID)))
+		s.DataDir = s.defaultDataDir()
 	}
 
 	// Kafka's clients accept the name of a listener only in upper case.
@@ -250,7 +250,15 @@ func (s *Settings) derive() {
 	}
 	s.EarlyLeaderReturn = s.Properties[imbalanceIntervalKey] == ""
 	s.MinISRUnset = s.Properties[configs.MinISR] == ""
+	if s.MinISRUnset {
+		s.MinISR = 1 // The default of the row is what a new cluster stores. Until then, Kafka's applies.
+	}
 	s.MutationWindow = time.Duration(s.inputs.quotaWindowCount) * s.inputs.quotaWindow
+}
+
+// defaultDataDir returns the data directory of a node whose settings name none.
+func (s *Settings) defaultDataDir() string {
+	return filepath.Join("yakt-data", strconv.Itoa(int(s.NodeID)))
 }
 
 // These names in a data directory show what has run there.

@@ -229,9 +229,9 @@ func newClusterSection(s *Settings) section {
 			Meaning: "Level of a feature for a new cluster, such as group.version=0, as for Kafka's format tool."},
 		{Flag: "--add-scram=ENTRY|@FILE", Value: repeated(&s.inputs.addScramFlags),
 			Meaning: "SCRAM user for a new cluster, as for Kafka's format tool, or a file with one user per line."},
-		{Key: "min.insync.replicas", Value: number(&s.MinISR, 1, maxInt), Default: "1",
+		{Key: "min.insync.replicas", Value: number(&s.MinISR, 1, maxInt), Default: "2",
 			Meaning: "A new cluster with ELR stores this value as the cluster-wide default, which overrides the brokers' static config. " +
-				"If it is not set, the cluster [stores 2](configuration.md#defaults-of-a-new-cluster)."},
+				"Without ELR it stores nothing; see [the defaults](configuration.md#defaults-of-a-new-cluster)."},
 	}}
 }
 

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -59,5 +60,42 @@ func TestEditedSettingsDoNotLeaveTheLogBehind(t *testing.T) {
 	}
 	if cmdtest.RunFixedNode(t, moved.DataDir).Log().DirectoryID() != directory {
 		t.Error("the node has not kept its directory")
+	}
+}
+
+func TestNoEmptyClusterStartsBesideOldData(t *testing.T) {
+	const voters = "listeners=CONTROLLER://127.0.0.1:2\ncontroller.quorum.voters=1@127.0.0.1:1,2@127.0.0.1:2\n"
+	t.Chdir(t.TempDir())
+	old := "old"
+	cmdtest.StopNode(t, cmdtest.RunFixedNode(t, old))
+
+	for _, test := range []struct {
+		// oldDir has the log of node 1.
+		oldDir, file, flags string
+		isRefused           bool
+	}{
+		{"yakt-data", "", "", true},
+		{"yakt-data", "", "-i 2", true},
+		{"yakt-data/1", "", "-i 2", true},
+		{"yakt-data/1", "", "-d yakt-data", true},
+		{"volume/1", "", "-d volume", true},
+		{"yakt-data", "", "-d yakt-data", false},
+		{"yakt-data", "", "-e 2/127.0.0.1:2", false},
+		{"yakt-data/1", "", "", false},
+		{"yakt-data/1", voters, "-i 2", false},
+		{"yakt-data/1", "", "-d yakt-data/trial", false},
+		{"yakt-data/trial", "", "", false},
+	} {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(test.oldDir), 0o700), os.Rename(old, test.oldDir)); err != nil {
+			t.Fatal(err)
+		}
+		s := cmdtest.Settings(t, test.file, strings.Fields(test.flags)...)
+		_, err := s.CheckOtherDirs()
+		if advice := "-i 1 -d " + test.oldDir; (err != nil) != test.isRefused || (err != nil && !strings.Contains(err.Error(), advice)) {
+			t.Errorf("%+v: got %v", test, err)
+		}
+		if err := errors.Join(os.Rename(test.oldDir, old), os.RemoveAll("yakt-data")); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

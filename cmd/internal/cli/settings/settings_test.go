@@ -10,6 +10,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/config"
 	"yakt/integration/harness"
 )
 
@@ -102,6 +103,17 @@ func TestCertificateForAnotherHostGetsANote(t *testing.T) {
 		}
 		if strings.Contains(strings.Join(got.Notes, " "), c.host) != c.wantsNote {
 			t.Errorf("%+v: the notes are %q", c, got.Notes)
+		}
+	}
+}
+
+func TestDefaultMinISRIsWhatANewClusterStores(t *testing.T) {
+	for version, want := range map[string]string{"4.3": "min.insync.replicas=2\n", "3.9": "min.insync.replicas=1\n"} {
+		settings := cmdtest.Settings(t, "node.id=1", "--metadata-version", version)
+		var out strings.Builder
+		report{Settings: settings.Effective(config.NewFlags())}.Text(&out)
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("with metadata.version %s, want %q in:\n%s", version, want, &out)
 		}
 	}
 }
