@@ -148,6 +148,7 @@ func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
 	tasks = append(tasks, c.cordonsTask())
 	tasks = append(tasks, c.minISRTasks()...)
 	tasks = append(tasks, c.restoreTasks()...)
+	tasks = append(tasks, c.rewriteCredentialsTask())
 	if c.dummyHost.catchUp != nil {
 		tasks = append(tasks, c.dummyHost.catchUpTask(c.Image))
 	}

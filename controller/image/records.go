@@ -57,7 +57,7 @@ func (i *Image) walk(reuse bool, yield func(records.Record) bool) {
 
 	cow.Scan(&i.acls.byID, func(_ string, acl *records.AccessControlEntry) bool { return put(acl) })
 	if level.HasScram() {
-		cow.Scan(&i.scram, func(_ string, c *ScramCredential) bool { return put(c.record()) })
+		cow.Scan(&i.scram, func(_ string, c *ScramCredential) bool { return put(c.Record()) })
 	}
 	if level.HasDelegationTokens() {
 		cow.Scan(&i.tokens, func(_ string, t *records.DelegationToken) bool { return put(t) })

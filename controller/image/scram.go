@@ -3,6 +3,7 @@ package image
 // This file stores the SCRAM credentials of users (KIP-554), and has the type that keeps secrets out of all output.
 
 import (
+	"bytes"
 	"fmt"
 	"iter"
 
@@ -49,6 +50,13 @@ func (i *Image) ScramCredential(user string, mechanism int8) (*ScramCredential, 
 	return cow.Get(&i.scram, scramKey(user, mechanism))
 }
 
+// HasCredential reports whether a record only repeats the stored credential.
+func (i *Image) HasCredential(r *records.UserScramCredential) bool {
+	stored, exists := i.ScramCredential(r.Name, r.Mechanism)
+	return exists && stored.Iterations == r.Iterations &&
+		bytes.Equal(stored.Salt, r.Salt) && bytes.Equal(stored.StoredKey, r.StoredKey) && bytes.Equal(stored.ServerKey, r.ServerKey)
+}
+
 // scramKey returns the key of a credential in Image.scram. The credentials of one user are adjacent.
 func scramKey(user string, mechanism int8) string {
 	var buf [keyBufferSize]byte
@@ -75,8 +83,8 @@ func (e *Edit) replayRemoveUserScramCredential(o *cow.Owner, r *records.RemoveUs
 	}
 }
 
-// record returns the record that creates the credential.
-func (c *ScramCredential) record() *records.UserScramCredential {
+// Record returns the record that creates the credential.
+func (c *ScramCredential) Record() *records.UserScramCredential {
 	return &records.UserScramCredential{
 		Name:       c.User,
 		Mechanism:  c.Mechanism,

@@ -216,6 +216,9 @@ func (s *Server) prepareResponse(
 	if checkpoint, needed := s.checkpointFor(asked); needed {
 		out.SnapshotID.EndOffset = checkpoint.EndOffset
 		out.SnapshotID.Epoch = checkpoint.Epoch
+		if asked.FetchOffset > 0 && s.mayBeBroker(replica, from) {
+			s.skippedTo.Store(checkpoint.EndOffset)
+		}
 		return partitions, true
 	}
 	if truncateTo, diverged := s.divergence(asked, out.HighWatermark); diverged {

@@ -25,6 +25,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"yakt/controller/access"
@@ -120,6 +121,8 @@ type Server struct {
 	sizes responseSizes
 	// leaderless knows for how long this node has refused brokers without knowing a leader.
 	leaderless leaderless
+	// skippedTo is the result of TakeSkippedTo.
+	skippedTo atomic.Int64
 
 	// mu protects observers.
 	mu sync.Mutex

@@ -73,6 +73,10 @@ func (s *Server) FetchSnapshot(
 	return resp, s.mustDisconnect(from, out.ErrorCode, leader)
 }
 
+// TakeSkippedTo returns the end offset of the latest checkpoint to which a broker with older metadata was sent since the last
+// call, or 0.
+func (s *Server) TakeSkippedTo() int64 { return s.skippedTo.Swap(0) }
+
 // checkSnapshotRequest returns an error code unless a request is for the metadata log, and this node leads the epoch
 // that it names. epoch and leader are what this node knows.
 func (s *Server) checkSnapshotRequest(

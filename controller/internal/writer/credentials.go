@@ -39,6 +39,10 @@ func needsOwnDelta(before *image.Image, recs []records.Record) bool {
 	if slices.ContainsFunc(recs, removesCredential) {
 		return true
 	}
+	// Nor must plan.RewriteCredentials share one with a removal: the broker that needs it has no credential left.
+	if first, _ := recs[0].(*records.UserScramCredential); before.HasCredential(first) {
+		return true
+	}
 	// EndTransaction ends no delta, so the first credential of a mechanism could share one with the removal of the last.
 	return addsToEmptyMechanism(before, recs)
 }

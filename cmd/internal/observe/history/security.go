@@ -25,7 +25,9 @@ func (op *operation) securityRecord(r records.Record) {
 		op.add(events.Event{Type: events.ACLDeleted, Values: aclValues(op.before().ACL(r.ID), false)})
 
 	case *records.UserScramCredential:
-		op.credential(r.Name, r.Mechanism, true)
+		if !op.before().HasCredential(r) { // The controller repeats credentials for brokers that have loaded a snapshot.
+			op.credential(r.Name, r.Mechanism, true)
+		}
 	case *records.RemoveUserScramCredential:
 		op.credential(r.Name, r.Mechanism, false)
 
