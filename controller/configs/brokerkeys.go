@@ -18,12 +18,14 @@ func CheckBrokerKey(name string, allBrokers bool) string {
 	switch {
 	case listenerPrefix != strings.ToLower(listenerPrefix):
 		return "Brokers look for the name of a listener in lower case; use " + Quote(strings.ToLower(listenerPrefix)+generalName) + "."
-	case isKnown && listenerPrefix == "" && !dynamic[name]:
-		return "This config cannot change at run time; set it in the properties file and restart the broker."
+	case (isKnown && listenerPrefix == "" && !dynamic[name]) || isYaktKey(name):
+		return "This config cannot change at run time; " + whereToSetStatic(name)
 	case allBrokers && isPerBroker(name):
 		return "This config cannot be a default for all brokers; set it for each broker by its id."
 	case isKnown:
 		return ""
+	case kafkaLogger.MatchString(name):
+		return "This is a logger, and not a config; " + howToSetLogger
 	}
 
 	if def, ok := Topic(name); ok {

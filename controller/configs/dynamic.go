@@ -148,8 +148,11 @@ func NeedsBroker(name string) bool {
 // it accepts unknown names, which can belong to a plug-in.
 func CheckDynamic(name, value string, allBrokers bool) string {
 	known := brokerTypes[name] != 0
-	if known && !dynamic[name] {
-		return fmt.Sprintf("%s cannot change at run time; set it in the properties file and restart the broker.", name)
+	switch {
+	case known && !dynamic[name]:
+		return fmt.Sprintf("%s cannot change at run time; %s", name, whereToSetStatic(name))
+	case kafkaLogger.MatchString(name) && logLevels[strings.ToUpper(Trim(value))]:
+		return fmt.Sprintf("%s is a logger, and not a config; %s", Quote(name), howToSetLogger)
 	}
 
 	if isPerBroker(name) {

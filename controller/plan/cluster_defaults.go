@@ -20,8 +20,8 @@ import (
 const (
 	// safeMinISR is the lowest min.insync.replicas with which a second replica has each acknowledged message.
 	safeMinISR = 2
-	// safeReplicationFactor is the lowest one with which a partition still has safeMinISR while a broker is down.
-	safeReplicationFactor = safeMinISR + 1
+	// SafeReplicationFactor is the lowest one with which a partition still has safeMinISR while a broker is down.
+	SafeReplicationFactor = safeMinISR + 1
 )
 
 // chooseDefaultFactor returns the factor of a topic whose request names none, and gives the view a pool that can place it.
@@ -31,7 +31,7 @@ func (v *View) chooseDefaultFactor() int {
 	}
 
 	// A topic that is created during a restart must not have too few replicas for good. Fenced brokers are in any pool.
-	if len(v.currentPool().brokers) < safeReplicationFactor {
+	if len(v.currentPool().brokers) < SafeReplicationFactor {
 		v.pool = newPlacementPool(v.Image, withStopping)
 	}
 	return v.currentPool().automaticFactor()
@@ -39,7 +39,7 @@ func (v *View) chooseDefaultFactor() int {
 
 // automaticFactor returns the default factor if the user has set none.
 func (pool *placementPool) automaticFactor() int {
-	return max(min(safeReplicationFactor, len(pool.brokers)), 1) // Without any broker, the placement refuses the topic.
+	return max(min(SafeReplicationFactor, len(pool.brokers)), 1) // Without any broker, the placement refuses the topic.
 }
 
 // FirstMinISR returns the min.insync.replicas that a new cluster with eligible leader replicas (ELR, KIP-966) stores for all brokers.

@@ -15,6 +15,12 @@ import (
 // defaultStreamsAssignors is the list of assignors for streams groups if the properties have none.
 const defaultStreamsAssignors = "sticky"
 
+const (
+	belowLimit = "%s (%d) must not be below %s (%d); raise the first or lower the second."
+	// ofControllers follows a message that names a property. A change on the brokers alone would not end the refusal.
+	ofControllers = " That limit is the controller's; change it in the properties of all controllers and brokers."
+)
+
 // checkGroupConfigs refuses invalid configs of a group. after has its configs with the requested changes, and before
 // has them without. The group need not exist.
 func (v *View) checkGroupConfigs(group string, after, before map[string]string) *Refusal {
@@ -54,10 +60,10 @@ func (v *View) checkGroupConfig(key, value string) *Refusal {
 
 		isUpperLimit := bound.Above
 		if isUpperLimit && number > limit {
-			return refuse(kerr.InvalidConfig, aboveLimit, key, number, bound.Property, limit)
+			return refuse(kerr.InvalidConfig, aboveLimit+ofControllers, key, number, bound.Property, limit)
 		}
 		if !isUpperLimit && number < limit {
-			return refuse(kerr.InvalidConfig, belowLimit, key, number, bound.Property, limit)
+			return refuse(kerr.InvalidConfig, belowLimit+ofControllers, key, number, bound.Property, limit)
 		}
 	}
 	return nil
@@ -71,8 +77,14 @@ func (v *View) checkGroupSessions(groupConfigs map[string]string) *Refusal {
 		timeout := v.groupConfigNumber(groupConfigs, timeoutKey)
 		interval := v.groupConfigNumber(groupConfigs, intervalKey)
 		if timeout <= interval {
-			return refuse(kerr.InvalidConfig, "%s (%d) must be above %s (%d); raise the first or lower the second.",
+			refusal := refuse(kerr.InvalidConfig, "%s (%d) must be above %s (%d); raise the first or lower the second.",
 				timeoutKey, timeout, intervalKey, interval)
+			for _, key := range []string{timeoutKey, intervalKey} {
+				if _, isOwn := groupConfigs[key]; !isOwn {
+					refusal.Message += " The group does not set " + key + ", so this check uses the controller's default, not the brokers'."
+				}
+			}
+			return refusal
 		}
 	}
 	return nil
@@ -102,7 +114,8 @@ func (v *View) checkStreamsAssignor(name string) *Refusal {
 	}
 
 	if !mayExist {
-		return refuse(kerr.InvalidConfig, "%s cannot be %s: add that name to %s first, or use an assignor that is listed there.",
+		return refuse(kerr.InvalidConfig, "%s cannot be %s: add that name to %s first, or use an assignor that is listed there."+
+			ofControllers,
 			configs.StreamsAssignor, configs.Quote(name), configs.PropertyStreamsAssignors)
 	}
 	return nil

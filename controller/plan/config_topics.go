@@ -7,6 +7,7 @@ package plan
 // keeps only the newer data on its own disks. So a topic has a limit for all its data, and one for its local data.
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -27,11 +28,8 @@ const removedConfig = "Unknown topic config name: %s; omit it. Kafka 4 has remov
 // brokersConfig is the message about a broker config on a topic. It begins like unknownConfig.
 const brokersConfig = "Unknown topic config name: %s; that is a config of brokers. On a topic, set %s instead."
 
-// Messages about a value beyond the limit that another config or property sets.
-const (
-	aboveLimit = "%s (%d) must not be above %s (%d); lower the first or raise the second."
-	belowLimit = "%s (%d) must not be below %s (%d); raise the first or lower the second."
-)
+// aboveLimit is the message about a value beyond the limit that another config or property sets.
+const aboveLimit = "%s (%d) must not be above %s (%d); lower the first or raise the second."
 
 const (
 	// unlimitedRetention as a limit of a topic's data says that there is none.
@@ -77,7 +75,8 @@ func (v *View) checkTopicConfigs(after, before map[string]string) *Refusal {
 	minLag := layers.number(configs.MinCompactionLag)
 	maxLag := layers.number(configs.MaxCompactionLag)
 	if minLag > maxLag {
-		return refuse(kerr.InvalidConfig, aboveLimit, configs.MinCompactionLag, minLag, configs.MaxCompactionLag, maxLag)
+		refusal := refuse(kerr.InvalidConfig, aboveLimit, configs.MinCompactionLag, minLag, configs.MaxCompactionLag, maxLag)
+		return layers.withOrigin(refusal, configs.MinCompactionLag, configs.MaxCompactionLag)
 	}
 
 	if layers.isTrue(configs.RemoteStorage) {
@@ -160,6 +159,18 @@ func (l topicLayers) value(name string) any {
 	return defaultValue
 }
 
+// withOrigin adds to a refusal which of the configs that it is about are inherited. The topic's description shows the brokers'
+// defaults for those, which may differ.
+func (l topicLayers) withOrigin(refusal *Refusal, names ...string) *Refusal {
+	for _, name := range names {
+		if _, isOwn := l.topic[name]; !isOwn {
+			refusal.Message += fmt.Sprintf(" The topic does not set %s, so this check uses the controller's default, not the brokers'; "+
+				"set it on the topic too.", name)
+		}
+	}
+	return refusal
+}
+
 func (l topicLayers) number(name string) int64  { return l.value(name).(int64) }
 func (l topicLayers) isTrue(name string) bool   { return l.value(name).(bool) }
 func (l topicLayers) list(name string) []string { return l.value(name).([]string) }
@@ -197,8 +208,9 @@ func (l topicLayers) checkRemoteStorageOn() *Refusal {
 
 	for _, policy := range l.list(configs.CleanupPolicy) {
 		if policy != "delete" {
-			return refuse(kerr.InvalidConfig, "%s does not support compaction; set %s to delete or leave it empty.",
+			refusal := refuse(kerr.InvalidConfig, "%s does not support compaction; set %s to delete or leave it empty.",
 				configs.RemoteStorage, configs.CleanupPolicy)
+			return l.withOrigin(refusal, configs.CleanupPolicy)
 		}
 	}
 
@@ -208,7 +220,7 @@ func (l topicLayers) checkRemoteStorageOn() *Refusal {
 	}
 	for _, names := range inBothUnits {
 		if refused := l.checkLocalRetention(names); refused != nil {
-			return refused
+			return l.withOrigin(refused, names.local, names.total)
 		}
 		if refused := l.checkCopyLag(names); refused != nil {
 			return refused
@@ -251,7 +263,8 @@ func (l topicLayers) checkCopyLag(names retentionConfigs) *Refusal {
 
 	lag := l.number(names.copyLag)
 	if isLimited && lag > limit {
-		return refuse(kerr.InvalidConfig, aboveLimit, names.copyLag, lag, limitName, limit)
+		refusal := refuse(kerr.InvalidConfig, aboveLimit, names.copyLag, lag, limitName, limit)
+		return l.withOrigin(refusal, names.copyLag, limitName)
 	}
 	return nil
 }

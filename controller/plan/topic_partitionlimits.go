@@ -176,7 +176,8 @@ func (l *partitionLimits) factorTooLow(topic string, existing, factor int) *Refu
 			topic, printed.Amount(factor, "replica"), remedy)
 	}
 	return limitViolation(goals.MinFactor, l.minFactor, "topic %s would have %s; ask for a higher replication factor, "+
-		"or raise default.replication.factor if the topic is created automatically.", topic, printed.Amount(factor, "replica"))
+		"or raise default.replication.factor on the controllers, and for an automatically created topic also on the brokers.",
+		topic, printed.Amount(factor, "replica"))
 }
 
 // checkClusterSize refuses some more partitions if the cluster would have too many with them.
