@@ -108,7 +108,7 @@ func TestPrintedCommandsHaveTheServerAndTheClientFile(t *testing.T) {
 	})
 }
 
-func TestJSONCompletesAdviceAndKeepsData(t *testing.T) {
+func TestAdviceInJSONIsCompletedButDataIsNot(t *testing.T) {
 	tier.Gate(t)
 	cluster := cmdtest.NewCluster(t, 3)
 	server := cluster.Nodes[0].Addr()
@@ -130,8 +130,10 @@ func TestJSONCompletesAdviceAndKeepsData(t *testing.T) {
 	if output, err := paste(t, "yakt quotas set --client-id '"+name+"' producer_byte_rate=1MiB --yes --server "+server); err != nil {
 		t.Fatal(output)
 	}
-	if output, err := paste(t, "yakt quotas list --json --server "+server); err != nil || !strings.Contains(output, name) {
-		t.Errorf("want the client id %s, got %s", name, output)
+	for _, line := range []string{"yakt quotas list", "yakt quotas list --json"} {
+		if output, err := paste(t, line+" --server "+server); err != nil || !strings.Contains(output, name) {
+			t.Errorf("%s: want the client id %s, got %s", line, name, output)
+		}
 	}
 }
 

@@ -140,7 +140,11 @@ func withQuery(path string, parameters url.Values) string {
 func printRow(table io.Writer, cells ...any) {
 	texts := make([]string, len(cells))
 	for i, cell := range cells {
-		texts[i] = orDash(escape.Text(fmt.Sprint(cell)))
+		text := fmt.Sprint(cell)
+		if strings.Contains(text, "`yakt ") {
+			text = strconv.Quote(text) // Otherwise a user's text would pass for advice, and get --server.
+		}
+		texts[i] = orDash(escape.Text(text))
 	}
 	fmt.Fprintln(table, strings.Join(texts, "\t"))
 }
