@@ -1,6 +1,6 @@
 package records
 
-// This file prints records as JSON; parse.go reads that JSON back. The text is the one that the JSON converters
+// This file prints records as JSON. The text is the one that the JSON converters
 // generated from Kafka's schemas print, such as TopicRecordJsonConverter, down to the spelling of escapes and
 // numbers. The codec prints a record by walking its list of fields in the mode printing.
 

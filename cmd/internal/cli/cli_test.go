@@ -7,6 +7,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	_ "yakt/integration/harness/testenv"
 )
 
 type greet struct {

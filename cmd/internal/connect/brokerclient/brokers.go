@@ -11,7 +11,6 @@
 //	identity.go      checks that the expected broker answers there
 //	ping.go          finds out whether a broker runs
 //	certificates.go  finds out when the brokers' certificates expire
-//	errors.go        the failures from which the controller draws conclusions
 package brokerclient
 
 import (
