@@ -60,7 +60,7 @@ func (s *Settings) commonRows() map[string]string {
 			continue
 		}
 
-		key := s.keyInEffect(s.givenKey(row))
+		key := s.keyInEffect(row.Key)
 		if s.SecretProperties[key] || slices.Contains(s.Ignored, key) {
 			continue
 		}

@@ -39,7 +39,7 @@ func (s *Settings) Effective(flags Flags) []Setting {
 		if setting, ok := s.settingOfRow(row, flagTexts, unlisted); ok {
 			all = append(all, setting)
 		}
-		delete(unlisted, s.givenKey(row))
+		delete(unlisted, row.Key)
 	}
 
 	// What is left has no row of its own, such as a key with the prefix of a listener.
@@ -87,7 +87,7 @@ func (s *Settings) settingOfRow(r row, flagTexts map[string]string, properties m
 		return Setting{Name: name, Value: text, Source: "--" + flag}, true
 	}
 
-	if property, ok := properties[s.givenKey(r)]; ok {
+	if property, ok := properties[r.Key]; ok {
 		return settingOfProperty(property), true
 	}
 
@@ -171,8 +171,7 @@ func IsSecret(key string) bool {
 			continue
 		}
 		// The key of the row may follow the prefix of a listener or a mechanism.
-		isOldKey := row.OldKey != "" && key == row.OldKey
-		if key == row.Key || isOldKey || strings.HasSuffix(key, "."+row.Key) {
+		if key == row.Key || strings.HasSuffix(key, "."+row.Key) {
 			return row.isSecret()
 		}
 	}

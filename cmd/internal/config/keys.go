@@ -30,12 +30,11 @@ const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthori
 // error begins with its key.
 func (s *Settings) useProperties() (problems []error) {
 	for _, row := range rows(s) {
-		key := s.givenKey(row)
+		key := row.Key
 		text, isSet := s.Properties[key]
 		if !isSet || key == "" {
 			continue
 		}
-		problems = append(problems, s.checkOldKey(row))
 		err := row.setFromProperty(text)
 		if err == nil {
 			continue
@@ -56,24 +55,6 @@ func (s *Settings) useProperties() (problems []error) {
 	problems = append(problems, checkOtherEncodings(s.DataDir))
 
 	return slices.DeleteFunc(problems, func(err error) bool { return err == nil })
-}
-
-// givenKey returns the name under which the properties set a row: its old key if only that has a value, or else its key.
-func (s *Settings) givenKey(r row) string {
-	if r.OldKey != "" && s.Properties[r.OldKey] != "" && s.Properties[r.Key] == "" {
-		return r.OldKey
-	}
-	return r.Key
-}
-
-// checkOldKey returns an error if both names of a setting are set to different values. Neither may win silently: a value
-// that is overlooked could send credentials to a listener for which they were not meant.
-func (s *Settings) checkOldKey(r row) error {
-	value, oldValue := s.Properties[r.Key], s.Properties[r.OldKey]
-	if r.OldKey == "" || value == "" || oldValue == "" || canonical(r.Key, value) == canonical(r.Key, oldValue) {
-		return nil
-	}
-	return fmt.Errorf("%s: this is the old name of %s, which is set to a different value; remove one of them", r.OldKey, r.Key)
 }
 
 // setFromProperty parses the value of a row's key into the row's field.

@@ -46,7 +46,7 @@ explains how they work together. This page is generated from ` + "`cmd/internal/
 		}
 		page.WriteString("| key or flag | value | default | meaning |\n| --- | --- | --- | --- |\n")
 		for _, row := range section.rows {
-			names := slices.DeleteFunc([]string{row.Key, row.OldKey, row.Flag}, func(name string) bool { return name == "" })
+			names := slices.DeleteFunc([]string{row.Key, row.Flag}, func(name string) bool { return name == "" })
 			harness.WriteRow(&page, "`"+strings.Join(names, "`, `")+"`", row.Value.kind, row.shownDefault(),
 				row.Meaning)
 		}

@@ -265,8 +265,6 @@ func (s *Settings) defaultDataDir() string {
 const (
 	// metaFile has the ids of the node and its cluster. Both YAKt and Apache's controller have it.
 	metaFile = "meta.properties"
-	// databaseDir is the folder of YAKt's database.
-	databaseDir = "raft"
 )
 
 // hasNewDataDir reports whether no node has run on the data directory.

@@ -24,8 +24,6 @@ import (
 type row struct {
 	// Key is the name of the setting in the properties file.
 	Key string
-	// OldKey is the name that the setting had in earlier releases, if any. It is still accepted.
-	OldKey string
 	// Flag is the flag as the help shows it, such as "-i, --node-id=ID".
 	Flag string
 	// Value parses a text for the setting, and stores the result.
@@ -280,15 +278,15 @@ func brokerSection(s *Settings) section {
 		{Key: "replica.lag.time.max.ms", Common: true, Value: duration(&s.ReplicaLagTime, time.Millisecond, 0, maxLong), Default: "30000",
 			Meaning: "Must match the brokers' value. If the balancer cannot query the brokers, it " +
 				"[waits](balancer.md#no-leader-loses-records) 1.5 times as long before it changes a leader."},
-		{Key: BrokerClientListenerKey, OldKey: "yakt.sizes.listener.name", Common: true, Revision: 1,
+		{Key: BrokerClientListenerKey, Common: true, Revision: 1,
 			Value: optional(text(&s.BrokerClientListener)), DefaultNote: "any with PLAINTEXT or SSL",
 			Meaning: "The broker listener that the controller connects to, to [query logs, disks and " +
 				"configs](../operate/security.md#connect-the-controllers-to-the-brokers)."},
-		{Key: BrokerClientConfigKey, OldKey: "yakt.sizes.client.config",
+		{Key: BrokerClientConfigKey,
 			Value: optional(parsed(&s.BrokerClientConfig, "file", verbatim)),
 			Meaning: "Client properties file with the controller's TLS and SASL credentials for that listener. " +
 				"Without it, the controller uses its own certificate and trust store, and sends no password."},
-		{Key: BrokerClientUnverifiedKey, OldKey: "yakt.sizes.allow.unverified", Common: true,
+		{Key: BrokerClientUnverifiedKey, Common: true,
 			Value: boolean(&s.BrokerClientUnverified), Default: "false",
 			Meaning: "Allow sending these credentials without TLS, a trust store or host name verification."},
 		{Key: "yakt.broker.monitoring.enable", Common: true, Value: boolean(&s.BrokerMonitoring), Default: "true",

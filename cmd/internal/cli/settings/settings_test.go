@@ -52,7 +52,7 @@ log.dirs=/data/\u001b[2J
 
 func TestAllErrorsComeAtOnce(t *testing.T) {
 	out, err := check(t, "num.partitions=x\nsuper.user=User:a\nlistener.security.protocol.map=CONTROLLER:SSL\n"+
-		"ssl.keystore.location=/nowhere/k.p12\nyakt.sizes.listener.name=A\nyakt.sizes.client.config=/nowhere/c", false)
+		"ssl.keystore.location=/nowhere/k.p12\nyakt.broker.client.listener.name=A\nyakt.broker.client.config=/nowhere/c", false)
 	cmdtest.CheckRefused(t, err, ":1: num.partitions", ":2: super.user", "/nowhere/k.p12", "/nowhere/c")
 	if strings.Contains(out, "accepts") {
 		t.Error(out)
