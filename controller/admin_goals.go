@@ -143,7 +143,11 @@ func (c *Controller) checkMayChangeGoals(from access.Caller, change report.GoalC
 
 	// A pause and an undo work whatever release the voters run.
 	resumes := change.Pause != nil && !*change.Pause
-	startsWork := len(change.Add) > 0 || resumes
+	startsWork := change.Adds() || resumes
+	drainsDir := slices.ContainsFunc(change.Add, func(g report.Goal) bool { return g.Kind == report.GoalDrainDir })
+	if change.Store && drainsDir {
+		return c.checkVotersKnow(cluster.Image, "the drain of a log directory", goals.DisksLevel)
+	}
 	if change.Store && startsWork {
 		return c.checkVotersKnow(cluster.Image, "goals", firstGoalsLevel)
 	}

@@ -32,6 +32,8 @@ type balancing struct {
 	balancer atomic.Pointer[balance.Balancer]
 	// collector asks the brokers for their sizes and offsets. It outlasts terms.
 	collector brokerinfo.Collector
+	// principalAt is Config.PrincipalAt.
+	principalAt func(broker int32) string
 	// rounds runs the rounds of the balancer, and those of unclean recovery.
 	rounds interface{ Go(func()) }
 	// previewSlot is full while an operator's preview is under way. The plan of a large cluster takes much memory, so
@@ -48,6 +50,8 @@ type balancing struct {
 func (b *balancing) configure(cfg *Config, gate *brokergate.Gate, configs *brokerinfo.ConfigCache) {
 	b.collector.Client = gate.Routine()
 	b.collector.RecoveryClient = gate.Recovery()
+	b.collector.Dirs = gate
+	b.principalAt = cfg.PrincipalAt
 	if cfg.Brokers != nil {
 		b.collector.Configs = configs
 	}
@@ -157,14 +161,16 @@ func (c *Controller) cluster() balance.Cluster {
 	accounts := c.BrokerAccounts()
 	img := c.Image()
 	return balance.Cluster{
-		Accounts:       accounts,
-		Image:          img,
-		Now:            c.clock(),
-		MinISR:         int(c.settings.MinISR),
-		Configs:        c.balancing.collector.Configs,
-		Outdated:       c.quorum.VotersBelow(img, goals.Feature, goals.PoliciesLevel),
-		AbsentVoters:   c.quorum.AbsentVoters(),
-		DummiesCatchUp: c.dummyHost.catchUp != nil,
+		Accounts:         accounts,
+		Image:            img,
+		Now:              c.clock(),
+		MinISR:           int(c.settings.MinISR),
+		Configs:          c.balancing.collector.Configs,
+		Outdated:         c.quorum.VotersBelow(img, goals.Feature, goals.PoliciesLevel),
+		WithoutDiskGoals: c.quorum.VotersBelow(img, goals.Feature, goals.DisksLevel),
+		AbsentVoters:     c.quorum.AbsentVoters(),
+		DummiesCatchUp:   c.dummyHost.catchUp != nil,
+		PrincipalAt:      c.balancing.principalAt,
 	}
 }
 

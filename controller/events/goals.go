@@ -54,6 +54,9 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 		return nil, isThrottle
 	}
 
+	if goal != nil && goal.Kind == report.GoalDrainDir && request == balancerRequest && r.Value != nil {
+		return diskEmptiedEvent(before, r, *goal), true
+	}
 	if goal != nil {
 		return goalEvent(typeOfGoalChange(goal, r, request), *goal), true
 	}
@@ -85,6 +88,17 @@ func typeOfGoalChange(goal *report.Goal, r *records.Config, request string) Type
 		return GoalReached
 	}
 	return GoalEnded
+}
+
+// diskEmptiedEvent returns the event that the drain of a disk is reached, if the balancer's update of that goal says so, or else nil.
+func diskEmptiedEvent(before *image.Image, r *records.Config, goal report.Goal) *Event {
+	var after goals.State
+	after.Decode(r.Name, *r.Value)
+	disk := goals.Disk{Broker: *goal.Broker, Path: goal.Dir}
+	if !after.DiskDrains[disk].Emptied || goals.Read(before).DiskDrains[disk].Emptied {
+		return nil
+	}
+	return goalEvent(GoalReached, goal)
 }
 
 // demotionEvent returns the event of a record with which the policy demote.after begins or ends a demotion, or nil.
@@ -171,13 +185,15 @@ func changedValue(before *image.Image, r *records.Config, name string, format fu
 	return value
 }
 
-// goalEvent returns an event about a goal. Its value is the policy that has set the goal, or else the replication
-// factor that the goal asks for, if there is either.
+// goalEvent returns an event about a goal. Its value is the policy that has set the goal, or else the directory or
+// the replication factor that the goal names, if there is any.
 func goalEvent(eventType Type, goal report.Goal) *Event {
 	e := &Event{Type: eventType, Name: string(goal.Kind), Broker: goal.Broker, Topic: goal.Topic}
 	switch {
 	case goal.Policy != "":
 		e.Values = []Value{{Name: "policy", After: &goal.Policy}}
+	case goal.Dir != "":
+		e.Values = []Value{{Name: "dir", After: &goal.Dir}}
 	case goal.Replicas > 0:
 		e.Values = []Value{{Name: "replicas", After: new(strconv.Itoa(goal.Replicas))}}
 	}
@@ -265,6 +281,10 @@ func hasReplicas(img *image.Image, broker int32) bool {
 // nameGoal names the goal of an event, as the subject of a sentence.
 func (e *Event) nameGoal() string {
 	switch {
+	case e.Name == string(report.GoalDrainDir):
+		return "The goal to drain the log directory " + quoteIfUnusual(e.valueAfter("dir")) + " of broker " + e.brokerText()
+	case e.Name == string(report.GoalLogDirs):
+		return "The goal to follow the log_dirs of reassignments"
 	case e.Broker != nil:
 		return "The goal to " + quoteIfUnusual(e.Name) + " broker " + e.brokerText()
 	case e.Topic != "":

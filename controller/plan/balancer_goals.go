@@ -35,9 +35,7 @@ func StoreGoals(v *View, before, after goals.State) Result {
 	}
 
 	// The balancer has gone on since the preview, so its moves and its throttle stay as they are now.
-	after.Moves = stored.Moves
-	after.Throttle = stored.Throttle
-	return Result{Records: after.Records(v.Image)}
+	return Result{Records: after.WithMovesOf(stored).Records(v.Image)}
 }
 
 // Balance writes one step of the balancer: its throttles, its stored state, and its changes of partitions. It writes
@@ -45,7 +43,7 @@ func StoreGoals(v *View, before, after goals.State) Result {
 func Balance(v *View, step goals.Step) Result {
 	stored := goals.Read(v.Image)
 	upToDate := stored.SameGoals(step.Before) && maps.EqualFunc(stored.Moves, step.Before.Moves, goals.Move.Equal)
-	if !upToDate {
+	if !upToDate || !maps.Equal(stored.LocalMoves, step.Before.LocalMoves) {
 		return Result{}
 	}
 
@@ -53,7 +51,10 @@ func Balance(v *View, step goals.Step) Result {
 	after.Moves = v.withoutOvertakenMoves(after.Moves, stored.Moves)
 
 	recs := v.throttleReplicas(stored.Moves, after.Moves)
-	after.Throttle, recs = v.throttleRate(stored.Throttle, after, recs)
+	after.Throttle, recs = v.throttleRate(recs, goals.RateConfig, stored.Throttle, after, len(after.Moves))
+	after.LocalThrottle, recs = v.throttleRate(recs, goals.LocalRateConfig, stored.LocalThrottle, after, len(after.LocalMoves))
+	after.Cordons = v.withoutOutdatedCordons(after.Cordons)
+	recs = v.appendCordons(recs, stored.Cordons, after.Cordons)
 	recs = append(recs, after.Records(v.Image)...)
 	recs = v.appendBalancerChanges(recs, step.Changes)
 	return Result{Records: v.appendHoldsOfMoves(recs, stored.Moves, after.Moves)}

@@ -110,11 +110,11 @@ func (l *throttledReplicas) add(entry string) bool {
 // afterwards. A rate that somebody else has set in between stays.
 //
 // throttle is what the balancer remembers: the rate that it has set, and the one before. The result is what it has to
-// remember after this step. state is the balancer's state after this step.
+// remember after this step. state is the balancer's state after this step, and moves counts those in it to which config applies.
 func (v *View) throttleRate(
-	throttle goals.Throttle, state goals.State, recs []records.Record,
+	recs []records.Record, config string, throttle goals.Throttle, state goals.State, moves int,
 ) (goals.Throttle, []records.Record) {
-	present, _ := v.Image.Config(image.ConfigBroker, "", goals.RateConfig)
+	present, _ := v.Image.Config(image.ConfigBroker, "", config)
 	if present != throttle.Ours {
 		throttle.Previous = present // This rate is somebody else's, so it is the one to restore.
 	}
@@ -125,7 +125,7 @@ func (v *View) throttleRate(
 
 	rate := present
 	switch {
-	case len(state.Moves) == 0:
+	case moves == 0:
 		rate = throttle.Previous
 		throttle = goals.Throttle{}
 	case firstMove || goalHasOtherRate:
@@ -136,7 +136,7 @@ func (v *View) throttleRate(
 	}
 
 	if rate != present {
-		recs = append(recs, setConfig(image.ConfigBroker, "", goals.RateConfig, rate))
+		recs = append(recs, setConfig(image.ConfigBroker, "", config, rate))
 	}
 	return throttle, recs
 }

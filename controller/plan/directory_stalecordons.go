@@ -14,7 +14,9 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // suspendedCordon is the key under which a suspended cordon is stored. It is among the broker's own configs, so that a starting
@@ -53,6 +55,9 @@ func (v *View) suspendCordon(old *image.Broker, logDirs []records.UUID) []record
 	if len(kept) >= len(paths) {
 		return nil
 	}
+
+	// The balancer's entries end with the process. If one came back, it would look like an operator's, and outlast its drain.
+	paths = collections.Without(paths, pathsOf(goals.Read(v.Image).Cordons, old.ID)...)
 	return []records.Record{setCordon(old.ID, cordonedLogDirs, nil), setCordon(old.ID, suspendedCordon, paths)}
 }
 

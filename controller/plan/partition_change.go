@@ -385,7 +385,7 @@ func (c *partitionChange) directory(broker int32) records.UUID {
 	if dir, ok := c.old.Directory(broker); ok {
 		return dir
 	}
-	return c.view.defaultDirectory(broker)
+	return c.view.newReplicaDirectory(image.PartitionKey{Topic: c.topic, ID: c.partition}, broker)
 }
 
 // defaultDirectory returns the directory of a replica that a broker has only just been given. It is the broker's only

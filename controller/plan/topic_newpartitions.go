@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 	"yakt/records/text/printed"
@@ -175,7 +176,7 @@ func (v *View) newPartition(topicID records.UUID, partitionID int32, replicas []
 	if v.level().HasDirectories() {
 		partition.Directories = make([]records.UUID, len(replicas))
 		for i, id := range replicas {
-			partition.Directories[i] = v.defaultDirectory(id)
+			partition.Directories[i] = v.newReplicaDirectory(image.PartitionKey{Topic: topicID, ID: partitionID}, id)
 		}
 	}
 	return partition

@@ -5,6 +5,8 @@ package report
 // another broker. HTTP serves the types as they are, and the tags "doc" describe their fields in its OpenAPI document.
 
 import (
+	"slices"
+
 	"time"
 
 	"yakt/controller/internal/stored/goals"
@@ -17,6 +19,10 @@ type GoalKind string
 const (
 	// GoalDrain asks that a broker has no replicas. It stays until the empty broker is unregistered.
 	GoalDrain GoalKind = "drain"
+	// GoalDrainDir asks that one log directory of a broker has no replicas. It stays until the broker runs without that disk.
+	GoalDrainDir GoalKind = "drain-dir"
+	// GoalLogDirs stands for the log_dirs of reassignments. It ends when their replicas are in those directories.
+	GoalLogDirs GoalKind = "log-dirs"
 	// GoalDemote asks that a broker leads as few partitions as possible. It stays until the broker is unregistered.
 	GoalDemote GoalKind = "demote"
 	// GoalRebalance asks for an even load on the brokers. It ends when it is reached.
@@ -29,19 +35,42 @@ const (
 
 // Goal is a state of the cluster that an operator has asked for.
 type Goal struct {
-	Kind     GoalKind `json:"kind" doc:"drain, demote, rebalance, replicas, or relieve (automatic disk balancing)."`
-	Broker   *int32   `json:"broker,omitempty" doc:"For drain, demote and relieve: the broker."`
-	Topic    string   `json:"topic,omitempty" doc:"For replicas: the topic."`
-	Replicas int      `json:"replicas,omitempty" doc:"For replicas: the new replication factor."`
-	Topics   string   `json:"topics,omitempty" doc:"For rebalance: the topics to move, as names or patterns with commas."`
-	Except   string   `json:"except,omitempty" doc:"For rebalance: the topics to leave alone, in the same form."`
-	Policy   string   `json:"policy,omitempty" doc:"The policy that has set the goal. Missing if an operator has set it."`
+	Kind       GoalKind `json:"kind" doc:"drain, drain-dir, demote, rebalance, replicas, log-dirs (of reassignments), or relieve (automatic disk balancing)."`
+	Broker     *int32   `json:"broker,omitempty" doc:"For drain, drain-dir, demote and relieve: the broker."`
+	Dir        string   `json:"dir,omitempty" doc:"For drain-dir: the path of the log directory, or its id."`
+	LocalMoves string   `json:"localMoves,omitempty" doc:"For drain-dir: accept or never. Missing if replicas move within their broker where that is safe."`
+	Topic      string   `json:"topic,omitempty" doc:"For replicas: the topic."`
+	Replicas   int      `json:"replicas,omitempty" doc:"For replicas: the new replication factor."`
+	Topics     string   `json:"topics,omitempty" doc:"For rebalance: the topics to move, as names or patterns with commas."`
+	Except     string   `json:"except,omitempty" doc:"For rebalance: the topics to leave alone, in the same form."`
+	Policy     string   `json:"policy,omitempty" doc:"The policy that has set the goal. Missing if an operator has set it."`
+}
+
+// These are the values of Goal.LocalMoves.
+const (
+	// LocalMovesAccepted also allows moves within a broker whose release has known bugs in them.
+	LocalMovesAccepted = string(goals.LocalAccepted)
+	// LocalMovesNever sends all replicas to other brokers.
+	LocalMovesNever = string(goals.LocalNever)
+)
+
+// AnyLogDir is the entry of log_dirs that leaves the choice to the broker.
+const AnyLogDir = "any"
+
+// Placement asks for a log directory for one replica.
+type Placement struct {
+	Topic     string
+	Partition int32
+	Broker    int32
+	Dir       string
 }
 
 // GoalChange is a change of the stored goals.
 type GoalChange struct {
 	// Add has the goals to set, and Undo those to remove.
 	Add, Undo []Goal
+	// Place has replicas to add to the goal GoalLogDirs. Those that are in their directories already are left out.
+	Place []Placement
 	// Rate is the bytes a second that each broker may receive. 0 keeps the rate.
 	Rate int64
 	// DiskLimit is the percentage of a log directory that moves may fill. 0 keeps the limit.
@@ -59,10 +88,14 @@ type GoalChange struct {
 	ListMoves bool
 }
 
+// Adds reports whether the change asks for new work.
+func (c GoalChange) Adds() bool { return len(c.Add)+len(c.Place) > 0 }
+
 // Preview is the work that all goals together mean after a change.
 type Preview struct {
 	Stored        bool             `json:"stored" doc:"Whether the change was stored. If false, this was only a dry run."`
 	Moves         int              `json:"moves" doc:"Replicas to copy."`
+	LocalMoves    int              `json:"localMoves,omitempty" doc:"Those of the moves that go to another disk of the same broker."`
 	Drops         int              `json:"drops" doc:"Replicas to remove without a replacement, as for a lower replication factor."`
 	LeaderChanges int              `json:"leaderChanges" doc:"The number of partitions that get another leader."`
 	Bytes         int64            `json:"bytes" doc:"The bytes to copy, or 0 if the sizes are unknown."`
@@ -78,6 +111,9 @@ type Preview struct {
 	Notes         []string         `json:"notes" doc:"Warnings, such as why the work will not start at once."`
 	Assignments   []PartitionOrder `json:"assignments,omitempty" doc:"The new replicas of each partition that changes."`
 	Offset        int64            `json:"offset" doc:"The metadata offset that includes the change, or on which a dry run was planned."`
+
+	// Placed has those of GoalChange.Place whose replicas are not in their directories yet. Dir is the present one, or empty.
+	Placed []Placement `json:"-"`
 
 	AutomaticDemotion *AutomaticDemotion `json:"automaticDemotion,omitempty" doc:"The broker that a policy keeps demoted, whatever the goals are."`
 }
@@ -112,9 +148,22 @@ type NamedPartition struct {
 
 // PartitionOrder is one row of a file for kafka-reassign-partitions.
 type PartitionOrder struct {
-	Topic     string  `json:"topic"`
-	Partition int32   `json:"partition"`
-	Replicas  []int32 `json:"replicas" doc:"The brokers that will hold the partition, the preferred leader first."`
+	Topic     string   `json:"topic"`
+	Partition int32    `json:"partition"`
+	Replicas  []int32  `json:"replicas" doc:"The brokers that will hold the partition, the preferred leader first."`
+	LogDirs   []string `json:"log_dirs,omitempty" doc:"The directory of each replica, or any. Missing if all are any."`
+}
+
+// SetLogDir names the directory of a broker's replica, if the row has one.
+func (o *PartitionOrder) SetLogDir(broker int32, dir string) {
+	i := slices.Index(o.Replicas, broker)
+	if i < 0 {
+		return
+	}
+	if o.LogDirs == nil {
+		o.LogDirs = slices.Repeat([]string{AnyLogDir}, len(o.Replicas))
+	}
+	o.LogDirs[i] = dir
 }
 
 // GoalState is what the balancer does.
@@ -158,11 +207,16 @@ type RunningMove struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	From      int32  `json:"from" doc:"The broker whose replica the move replaces, or -1 if it only adds one."`
-	To        int32  `json:"to" doc:"The broker that gets the replica."`
+	To        int32  `json:"to" doc:"The broker that gets the replica. It equals from if the replica moves to another disk."`
+	FromDir   string `json:"fromDir,omitempty" doc:"For a move within a broker: the log directory that the replica leaves."`
+	ToDir     string `json:"toDir,omitempty" doc:"For a move within a broker: the log directory that gets it."`
 	Bytes     int64  `json:"bytes" doc:"The bytes that the new replica has to copy in all, or 0 if that is unknown."`
 	Copied    int64  `json:"copied" doc:"The bytes that the new replica had copied at its last report."`
 	Problem   string `json:"problem,omitempty" doc:"Why the move is slow, or what it waits for."`
 }
+
+// IsLocal reports whether the replica only moves to another disk of its broker, which is no reassignment.
+func (m RunningMove) IsLocal() bool { return m.From == m.To }
 
 // Finding is what the brokers' logs have shown for an operator's election.
 type Finding struct {

@@ -39,7 +39,28 @@ func GoalsLeft(img *image.Image) (lines []string) {
 			"Once `kafka-reassign-partitions.sh --list` is empty, run:")
 		lines = append(lines, commands...)
 	}
+
+	if commands = uncordonCommands(img); len(commands) > 0 {
+		lines = append(lines, "Apache's controller does not lift the cordons of drained disks. Before you remove such a disk, run:")
+		lines = append(lines, commands...)
+	}
 	return lines
+}
+
+// uncordonCommands returns the commands that take the balancer's cordons back. They keep what others have set.
+func uncordonCommands(img *image.Image) (commands []string) {
+	cordons := goals.Read(img).Cordons
+	for b := range img.Brokers() {
+		paths, _ := goals.Cordoned(img, b.ID)
+		others := slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
+			_, isOwn := cordons[goals.Disk{Broker: b.ID, Path: path}]
+			return isOwn
+		})
+		if len(others) < len(paths) {
+			commands = append(commands, configCommand(fmt.Sprint("brokers --entity-name ", b.ID), goals.CordonConfig, strings.Join(others, ",")))
+		}
+	}
+	return commands
 }
 
 // unthrottleCommands returns the commands that take the balancer's throttles back. They keep what others have set.
@@ -63,11 +84,14 @@ func unthrottleCommands(img *image.Image) []string {
 		commands = append(commands, configCommand(entity, goals.ListConfig, strings.Join(others, ",")))
 	}
 
-	// The rate goes back to its earlier value, unless somebody else has changed it since the balancer has set it.
-	rate, isSet := img.Config(image.ConfigBroker, "", goals.RateConfig)
-	if isSet && rate == state.Throttle.Ours {
-		commands = append(commands, configCommand("brokers --entity-default", goals.RateConfig, state.Throttle.Previous))
+	// A rate goes back to its earlier value, unless somebody else has changed it since the balancer has set it.
+	restore := func(key string, throttle goals.Throttle) {
+		if rate, isSet := img.Config(image.ConfigBroker, "", key); isSet && rate == throttle.Ours {
+			commands = append(commands, configCommand("brokers --entity-default", key, throttle.Previous))
+		}
 	}
+	restore(goals.RateConfig, state.Throttle)
+	restore(goals.LocalRateConfig, state.LocalThrottle)
 	return commands
 }
 

@@ -21,6 +21,15 @@ func (g Goal) Words() (args, flags []string) {
 		args = []string{g.Topic, fmt.Sprint(g.Replicas)}
 	}
 
+	if g.Dir != "" {
+		flags = append(flags, "--dir="+g.Dir)
+	}
+	switch g.LocalMoves {
+	case LocalMovesAccepted:
+		flags = append(flags, "--accept-local-moves")
+	case LocalMovesNever:
+		flags = append(flags, "--other-brokers")
+	}
 	if g.Topics != "" {
 		flags = append(flags, "--topics="+g.Topics)
 	}
@@ -30,10 +39,38 @@ func (g Goal) Words() (args, flags []string) {
 	return args, flags
 }
 
+// Command returns the name of the command that sets a goal of this kind.
+func (k GoalKind) Command() string {
+	if k == GoalDrainDir {
+		return string(GoalDrain)
+	}
+	return string(k)
+}
+
+// UndoCommand returns the command that removes an operator's goal.
+func (g Goal) UndoCommand() string {
+	if g.Kind == GoalLogDirs {
+		return "yakt reassign cancel --log-dirs"
+	}
+
+	// Of the flags, only the directory says which goal is meant.
+	args, flags := Goal{Broker: g.Broker, Dir: g.Dir, Topic: g.Topic, Replicas: g.Replicas}.Words()
+	return shell.Command(g.Kind.Command(), args, append(flags, "--undo")...)
+}
+
+// HowToEndDiskDrain says what an operator can do once a goal of the kind GoalDrainDir is reached.
+func (g Goal) HowToEndDiskDrain() string {
+	return fmt.Sprintf("The log directory %s of broker %d has no replicas. The drain ends when the broker starts without that disk; "+
+		"to use the disk again, run `%s`.", g.Dir, *g.Broker, g.UndoCommand())
+}
+
 // String returns a goal as the command that sets it, without "yakt". A policy adds its name.
 func (g Goal) String() string {
+	if g.Kind == GoalLogDirs {
+		return "reassign start (log_dirs)"
+	}
 	args, flags := g.Words()
-	command := shell.Command(string(g.Kind), args, flags...)
+	command := shell.Command(g.Kind.Command(), args, flags...)
 
 	text := strings.TrimPrefix(command, "yakt ")
 	if g.Policy != "" {

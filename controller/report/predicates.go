@@ -4,9 +4,11 @@ package report
 // one costs each feature something else. predicates_test.go shows them side by side.
 
 import (
+	"slices"
 	"time"
 
 	"yakt/controller/image"
+	"yakt/records"
 )
 
 // The limits of a pause, in which a broker applies no metadata.
@@ -113,6 +115,10 @@ func (a Account) Live() bool {
 	return a.Condition.Serves() || a.Condition == Unheard || a.Condition == QueryPending
 }
 
+// MayHaveHungDisk reports whether the broker must not be asked to move replicas between its disks, and whether the drain of a disk
+// sends them to other brokers instead. A restart or a short lag does not count, since that would copy a whole disk over the network.
+func (a Account) MayHaveHungDisk() bool { return a.Stalled() || a.BlocksHandovers() }
+
 // Dead reports whether the broker's time counts towards repair.after. Fetches do not stop that, because they may come from a
 // process that never manages to register.
 func (a Account) Dead() bool { return a.Condition == Fenced }
@@ -152,4 +158,13 @@ func (a Account) MayNeedRestart() bool { return a.Fault != "" || a.Stalled() || 
 func (a Account) MayCatchUp() bool {
 	hasLastingFault := a.Stalled() || (a.Fault != "" && a.Fault != Lagging && a.Fault != QueriesSuspended)
 	return a.Present && !hasLastingFault
+}
+
+// HasLocalMoveFixes reports whether a broker runs Kafka 4.2 or later, which has the fixes for KAFKA-19458 and KAFKA-19571. Only such a
+// broker moves replicas between its disks without an operator's consent.
+func HasLocalMoveFixes(b *image.Broker) bool {
+	const level = 29 // 4.2-IV1
+	return slices.ContainsFunc(b.Features, func(f records.FeatureRange) bool {
+		return f.Name == records.FeatureMetadataVersion && f.Max >= level
+	})
 }

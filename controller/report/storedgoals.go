@@ -45,6 +45,10 @@ func GoalOf(before *image.Image, r *records.Config) (_ *Goal, own bool) {
 // decodeGoal returns the goal that one config of the balancer stores. It returns false if the config stores something else,
 // such as a move, or a goal for a topic that does not exist.
 func decodeGoal(img *image.Image, key, value string) (Goal, bool) {
+	if key == goals.PlacementsKey {
+		return Goal{Kind: GoalLogDirs}, true
+	}
+
 	// The state gets this one config only, so each loop below finds at most one entry.
 	var state goals.State
 	state.Decode(key, value)
@@ -64,6 +68,9 @@ func decodeGoal(img *image.Image, key, value string) (Goal, bool) {
 	}
 	for broker := range state.Drain {
 		return Goal{Kind: GoalDrain, Broker: &broker}, true
+	}
+	for disk, drain := range state.DiskDrains {
+		return Goal{Kind: GoalDrainDir, Broker: &disk.Broker, Dir: disk.Path, LocalMoves: string(drain.Rule)}, true
 	}
 	for broker := range state.Demote {
 		return Goal{Kind: GoalDemote, Broker: &broker}, true

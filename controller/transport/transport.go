@@ -33,6 +33,11 @@ type Brokers interface {
 	AskOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
 	// AskEpochs sends a Fetch that asks where leader epochs end, and gets no records. It may change the request.
 	AskEpochs(ctx context.Context, b *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
+
+	// MayAlterCluster reports whether the broker grants the controller Alter on the cluster. It must call controller.SendingToBroker too.
+	MayAlterCluster(ctx context.Context, b *image.Broker) (bool, error)
+	// AlterReplicaLogDirs sends the only request that changes a broker. It may change the request.
+	AlterReplicaLogDirs(ctx context.Context, b *image.Broker, req *kmsg.AlterReplicaLogDirsRequest) (*kmsg.AlterReplicaLogDirsResponse, error)
 }
 
 // ErrNotAsked is the refusal of a request that this controller has no means to send.

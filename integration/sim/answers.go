@@ -108,6 +108,9 @@ func (w *world) describeLogDirs(ctx context.Context, asked *image.Broker, needs 
 	if err := b.receive(ctx, needs, 0); err != nil {
 		return nil, err
 	}
+	if w.drains != nil {
+		return b.describeVolumes(), nil
+	}
 	var dir kmsg.DescribeLogDirsResponseDir
 	dir.TotalBytes, dir.UsableBytes = b.space()
 	for _, r := range b.storage.replicas {
@@ -123,7 +126,7 @@ func (w *world) describeLogDirs(ctx context.Context, asked *image.Broker, needs 
 	return &kmsg.DescribeLogDirsResponse{ThrottleMillis: b.throttleMillis(), Dirs: []kmsg.DescribeLogDirsResponseDir{dir}}, nil
 }
 
-// AskConfigs implements transport.Brokers. A broker's only config is min.insync.replicas.
+// AskConfigs implements transport.Brokers. A broker's only configs are min.insync.replicas and log.dirs.
 func (w brokerClient) AskConfigs(ctx context.Context, asked *image.Broker, _ []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	if err := w.broker(asked.ID).receive(ctx, fromMemory, 0); err != nil {
 		return nil, err
@@ -134,13 +137,17 @@ func (w brokerClient) AskConfigs(ctx context.Context, asked *image.Broker, _ []s
 
 	inFile := strconv.Itoa(cmp.Or(w.minISRInFiles, int(w.settings.MinISR), 1))
 	stored, _ := w.oracle.head.Config(image.ConfigBroker, "", configs.MinISR)
-	return []kmsg.DescribeConfigsResponseResourceConfig{{
+	entries := []kmsg.DescribeConfigsResponseResourceConfig{{
 		Name:  configs.MinISR,
 		Value: new(cmp.Or(stored, inFile)),
 		ConfigSynonyms: []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
 			{Name: configs.MinISR, Value: &inFile, Source: kmsg.ConfigSourceStaticBrokerConfig},
 		},
-	}}, nil
+	}}
+	if w.drains != nil {
+		entries = append(entries, w.broker(asked.ID).logDirsConfig())
+	}
+	return entries, nil
 }
 
 // AskOffsets implements transport.Brokers.

@@ -95,6 +95,7 @@ const (
 
 func newBroker(w *world, id int32) *broker {
 	b := &broker{w: w, id: id, dirs: newDirectories(w), previousEpoch: -1, follower: newFollower()}
+	b.mountVolumes()
 	b.fetchVersion = int16(17 + w.rand.IntN(2))
 	b.after(w.between(0, w.pace.boot), b.start)
 	return b
@@ -216,6 +217,9 @@ func (b *broker) registration() *kmsg.BrokerRegistrationRequest {
 		feature.Name, feature.MaxSupportedVersion = f.name, f.max
 		if f.name == "metadata.version" {
 			feature.MinSupportedVersion = 7
+			if b.w.drains != nil && b.w.drains.lacksFixes {
+				feature.MaxSupportedVersion = levelWithoutFixes
+			}
 		}
 		req.Features = append(req.Features, feature)
 	}

@@ -34,7 +34,9 @@ const assignInterval = time.Second
 const fullRequestAssignments = 2250
 
 // changesDisks reports whether brokers with records can return with other directories, and so report them.
-func (w *world) changesDisks() bool { return w.scenario == Disks || w.scenario == Elections }
+func (w *world) changesDisks() bool {
+	return w.scenario == Disks || w.scenario == Elections || w.drains != nil
+}
 
 // runDisks runs the scenario.
 func (w *world) runDisks() {

@@ -47,6 +47,7 @@
 //	sickbrokers.go the scenario Sickness, for the policy demote.after; sickness.go has its faults
 //	slowness.go    the scenario Slowness: slow, throttled and hung brokers; slowprogress.go has its invariants
 //	restores.go    the scenario Restores: backups that are restored after moves and outages
+//	diskdrains.go  the scenario DiskDrains: one disk is emptied and removed; localmoves.go has the brokers' disks
 //	demotions.go   which broker may be demoted, and for how long
 //	hardships.go   slow starts, late returns, slow answers and crashing controllers, for Outages and Elections
 //	guarantee.go   when no acknowledged record may be lost
@@ -248,6 +249,19 @@
 //   - hung-leaders-keep-their-partitions, hung-disks-block-few-handlers: A hung disk causes no election, and blocks two request
 //     handlers through five failovers.
 //
+// # Invariants of the drains of disks
+//
+// TestDiskDrains runs three or four brokers with two or three disks each. A disk may hang or fail, a copy may stop, and a broker may
+// crash just before it swaps a replica for its copy. The invariants of the guarantee and of TestMoves apply too.
+//
+//   - disk-drains-end-or-say-why, disk-drains-end: The goal is reached, or the status says why not. It is reached after the repair.
+//   - reached-means-removable: While the goal is called reached, the disk has no replica and no copy.
+//   - drains-fill-no-disk, few-local-moves-run, local-moves-are-throttled: No disk overflows, and a broker has at most four copies.
+//   - bad-disks-get-no-local-moves: Three seconds after a disk has failed or hung, its broker gets no request that names a partition.
+//   - risky-local-moves-need-consent, old-brokers-finish-their-moves: A broker without the fixes of Kafka 4.2 moves replicas only
+//     with the operator's consent, and discards a copy only to protect a disk.
+//   - cordons-name-present-disks: No registered process has a cordon for a directory that it lacks.
+//
 // # Invariants of the policies
 //
 // TestPolicies runs five or six brokers with repair.after=1m and relieve.above=85%. Their disks are small and of unequal
@@ -315,8 +329,9 @@
 //
 // # Limits
 //
-// The tests with records have no failed disks and no certificates. In TestPolicies, a broker has one log directory and keeps
-// running when it is full. The simulator calls the functions that decide a health status or an event, but not the code that
+// The tests with records have no certificates, and only TestDiskDrains has failed disks, once the metadata has each replica's directory.
+// In TestPolicies, a broker has one log directory and keeps running when it is full.
+// The simulator calls the functions that decide a health status or an event, but not the code that
 // collects facts from other controllers or stores the history. Its quorum changes only after every voter has the previous
 // change. It also excludes these real effects:
 //

@@ -142,6 +142,8 @@ func (w *world) clientConfigs(img *image.Image, kind int8, name string) map[stri
 		return all
 	}
 	delete(all, throttledRate)
+	delete(all, localRate)
+	delete(all, cordonedLogDirs)
 	delete(all, throttledReplicas)
 	return all
 }

@@ -74,6 +74,9 @@ func (w *world) survey() (health.Facts, *image.Image) {
 		if m.Reachable = n == asked || asked.connected(n); m.Reachable {
 			m.Node = &health.Node{ID: n.id, ClusterID: clusterID, Active: n.ctl.Active(), Brokers: n.ctl.BrokerAccounts()}
 			m.Node.Recoveries = n.ctl.Recoveries()
+			if w.drains != nil {
+				m.Node.Goals = n.ctl.GoalProgress()
+			}
 		}
 		if asked.leading {
 			m.Lag = max(asked.endOffset-n.endOffset, 0)

@@ -223,6 +223,9 @@ func (b *broker) space() (total, free int64) {
 
 // keepFiles frees the space of a deleted replica only after a delay.
 func (b *broker) keepFiles(r *replica) {
+	if b.w.drains != nil {
+		b.deleteLater(r.dir, r.held())
+	}
 	if p := b.w.policies; p != nil {
 		held := r.held()
 		p.disks[b.id].deleted += held

@@ -37,7 +37,8 @@ type replica struct {
 	start   int // retention has deleted those before
 	cleaned int // compaction has kept each tenth of those before
 
-	acknowledged dirReport // the latest report of its directory that got no error
+	future       *futureReplica // its copy in another directory, or nil
+	acknowledged dirReport      // the latest report of its directory that got no error
 
 	// Of the process.
 	state  image.Partition // the latest that the broker knows; without replicas at first
@@ -124,7 +125,7 @@ func (s *storage) dropPageCache() {
 func (s *storage) reopen() {
 	s.applied = nil
 	for _, r := range s.replicas {
-		*r = replica{key: r.key, dir: r.dir, log: r.log, flushed: r.flushed, start: r.start, cleaned: r.cleaned}
+		*r = replica{key: r.key, dir: r.dir, log: r.log, flushed: r.flushed, start: r.start, cleaned: r.cleaned, future: r.future}
 		r.openedEmpty = !r.retainsRecords()
 	}
 }
@@ -202,11 +203,18 @@ func (b *broker) applyMetadata() {
 		}
 		r := s.replica(key)
 		if r == nil {
-			r = &replica{key: key, dir: b.dirs.registered[len(s.replicas)%len(b.dirs.registered)]}
+			dir, isOnline := b.dirForNewReplica(p)
+			if !isOnline {
+				return true
+			}
+			r = &replica{key: key, dir: dir}
 			s.replicas = append(s.replicas, r)
 		}
 		r.minISR = min(b.w.minISROfBrokers(img, t.Name), len(p.Replicas))
 		known := r.state.Replicas != nil
+		if !known {
+			b.resumeCopy(r, p)
+		}
 		if known && p.PartitionEpoch <= r.state.PartitionEpoch {
 			return true
 		}

@@ -49,6 +49,7 @@ const (
 	Slowness                         // see slowness.go
 	KillAndPowerLoss                 // see killandpowerloss.go
 	Restores                         // see restores.go
+	DiskDrains                       // see diskdrains.go
 )
 
 // Report is the result of a run.
@@ -118,6 +119,7 @@ type world struct {
 	policies    *policies     // nil outside that scenario
 	sick        *sickBrokers  // nil outside the scenario Sickness
 	slow        *slowProgress // nil outside the scenario Slowness
+	drains      *diskDrains   // nil outside the scenario DiskDrains
 	operator    *operator     // nil without goals
 	calls       []*call       // without a response so far
 	histories   *histories
@@ -202,6 +204,8 @@ func run(o Options) (report Report) {
 		w.runKillAndPowerLoss()
 	case Restores:
 		w.runRestores()
+	case DiskDrains:
+		w.runDiskDrains()
 	}
 	w.histories.finish()
 	return

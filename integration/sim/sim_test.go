@@ -128,12 +128,18 @@ func TestRestores(t *testing.T) {
 	runSeeds(t, Restores)
 }
 
+// TestDiskDrains empties one disk of a broker during faults, and removes it.
+func TestDiskDrains(t *testing.T) {
+	tier.Gate(t)
+	runSeeds(t, DiskDrains)
+}
+
 // tests has the name of the test that runs each scenario.
 var tests = map[Scenario]string{
 	Chaos: "TestSeeds", Outages: "TestOutages", Judgements: "TestJudgements", Moves: "TestMoves",
 	Policies: "TestPolicies", Disks: "TestDisks", Elections: "TestElections", Restarts: "TestRestarts",
 	Sickness: "TestSickness", Slowness: "TestSlowness", KillAndPowerLoss: "TestKillAndPowerLoss",
-	Restores: "TestRestores",
+	Restores: "TestRestores", DiskDrains: "TestDiskDrains",
 }
 
 // seeds returns the seeds that the flags select.
@@ -310,6 +316,10 @@ func options(scenario Scenario, seed uint64) Options {
 
 // mustHappen lists statistics that must not be zero after many simulations.
 var mustHappen = map[Scenario][]string{
+	DiskDrains: {
+		"local moves ended", "local moves cancelled", "moves ended", "copies resumed", "hung disks", "failed disks", "tight disks",
+		"rounds with a cordon", "drains that wait for the operator", "disks removed",
+	},
 	Chaos: mustHappenInChaos,
 	Outages: {
 		"records acknowledged", "records lost", "replicas truncated", "unclean events", "brokers fenced early",

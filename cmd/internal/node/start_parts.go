@@ -62,6 +62,7 @@ func (n *Node) controllerConfig(
 		Brokers:           n.brokerClient,
 		NoPeriodicQueries: !settings.BrokerMonitoring,
 		MayReadLogs:       n.logAccess.MayRead,
+		PrincipalAt:       n.logAccess.PrincipalAt,
 		OlderCluster:      onOlderCluster,
 		Settings:          settings.Settings,
 		PropertyDefaults:  config.PropertyDefaults(),

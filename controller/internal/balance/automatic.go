@@ -128,6 +128,7 @@ func (r *round) incomingBeside(broker int32) (bytes int64) {
 // withAutomatic returns a plan with the tasks of the policies before its own. A partition can have only one task, and that
 // of a policy starts first.
 func withAutomatic(plan workplan.Plan, automatic policies.Work) workplan.Plan {
+	plan.Local = slices.Concat(automatic.Local, plan.Local)
 	if len(automatic.Tasks) == 0 {
 		return plan
 	}

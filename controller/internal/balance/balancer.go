@@ -12,6 +12,8 @@
 //	round.go       collects the step of one round
 //	tasks.go       decides which move may start; interruption.go lets one start before another has ended
 //	moves.go       decides the next step of a move that has started; pace.go says why one is slow
+//	localmoves.go  the moves between the disks of a broker; localpace.go notices that they stand still
+//	diskdrains.go  the drains of single disks; diskchange.go and diskpreview.go have an operator's side of them
 //	automatic.go   what is different for the moves of policies
 //	leaders.go     decides which partitions get another leader without a move
 //	actions.go     applies those decisions to the step
@@ -91,6 +93,9 @@ type Balancer struct {
 	// copying has what has been seen of each move that copies, by its new replica.
 	copying map[brokerinfo.Replica]*moveProgress
 
+	// local is what has been seen of the moves within brokers.
+	local localMemory
+
 	// handovers has the changes that join a step only if there is evidence that they lose no records.
 	handovers *handover.Queue
 	// lastWaitingCheck is when a check last held up a handover that is not slow.
@@ -149,7 +154,7 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 	if s.Planned.Offset != b.agreedAt && s.Planned.Offset != 0 {
 		b.bySteadyISR, b.agreedAt = nil, s.Planned.Offset
 	}
-	if len(s.Moves) > 0 {
+	if s.NumMoves() > 0 {
 		b.movedAt = c.Now
 	}
 
@@ -161,7 +166,7 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 	}
 
 	outdated := b.planIsOutdated(&c, s)
-	mayBeFinished := b.idle && b.workedSincePlan && len(s.Moves) == 0
+	mayBeFinished := b.idle && b.workedSincePlan && s.NumMoves() == 0
 	scanIsDue := c.Now.Sub(b.scannedAt).Abs() >= workplan.ScanInterval(c.Image)
 	if outdated || mayBeFinished || scanIsDue {
 		b.refresh(&c, s, collector, outdated || b.idle)
@@ -179,6 +184,7 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 	if !r.paused {
 		r.advanceTasks()
 	}
+	r.workOnDisks(collector)
 	r.moveLeaders()
 	r.checkHandovers(collector)
 	r.endReachedGoals()
@@ -186,10 +192,12 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 	b.idle = r.taskCounts[proceeding] == r.automaticProceeding
 	b.stuck = r.stuck
 	b.copyWasBlocked = r.copyIsBlocked
-	if len(r.step.Changes) > 0 || len(s.Moves) > 0 {
+	if len(r.step.Changes) > 0 || s.NumMoves() > 0 {
 		b.workedSincePlan = true
 	}
-	b.report.Store(&roundReport{state: s, progress: r.finalProgress(), plannedTasks: b.plannedTasks, movedAt: b.movedAt})
+	b.report.Store(&roundReport{
+		state: s, progress: r.finalProgress(), plannedTasks: b.plannedTasks, movedAt: b.movedAt, unsteered: replicasOfUnsteered(c.Image, s),
+	})
 
 	if !writesAnything(c.Image, r.step) {
 		return nil
@@ -221,15 +229,20 @@ func (b *Balancer) planIsOutdated(c *Cluster, s goals.State) bool {
 // refresh looks at all partitions again. It replaces the plan if replan is set, or if the sizes that the plan lacked
 // have arrived.
 func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Collector, replan bool) {
-	// The brokers are asked only if there is work, so a drain that is reached costs them nothing. Only a new plan
-	// waits for their answers.
+	// The brokers are asked only if there is work, so the drain of a broker costs them nothing once it is reached. That of a
+	// disk needs their word that it is still empty. Only a new plan waits for their answers.
 	v := c.Scan(s, new(brokerinfo.Sizes))
-	if v.NeedsPlan(s) || len(s.Moves) > 0 {
+	if v.NeedsPlan(s) || s.NumMoves()+len(s.DiskDrains) > 0 {
 		wanted := c.SizesQuery(workplan.SizesInterval(c.Image), replan)
 		wanted.SlowGrace = slowSizesGrace
+		if replan {
+			// The metadata does not show the end of a local move, so a plan with older sizes would have it again.
+			wanted.MaxAge = min(wanted.MaxAge, max(c.Now.Sub(b.local.lastEnd).Abs(), time.Millisecond))
+		}
 		v = c.Scan(s, collector.Sizes(wanted))
 	}
 	v.MovedLately = mayStillTakeSpace(b.movedAt, c.Now)
+	v.LocalFailures = b.local.recentFailures(c.Now)
 	b.scan = v
 
 	b.automatic = policies.Plan(c, s, v, &b.policies.Setbacks)
@@ -283,7 +296,10 @@ func (b *Balancer) replan(c *Cluster, s goals.State) {
 
 // workLeft returns the moves and bytes that remain of a plan, and of the work of the policies.
 func workLeft(c *Cluster, s goals.State, sizes *brokerinfo.Sizes, work workplan.Plan, automatic policies.Work) (left goals.Work) {
-	left.Moves, left.Bytes = c.CopiesLeft(s, sizes, withAutomatic(work, automatic).AllTasks())
+	all := withAutomatic(work, automatic)
+	moves, bytes := c.CopiesLeft(s, sizes, all.AllTasks())
+	localMoves, localBytes := c.LocalCopiesLeft(s, sizes, all.Local)
+	left.Moves, left.Bytes = moves+localMoves, bytes+localBytes
 
 	// There is no task for a blocked partition, but it is not done either.
 	addBlocked := func(at image.PartitionKey) {

@@ -4,6 +4,7 @@ package balance
 // Whether the brokers can reach the goals is left to propose.go. After a refusal, the copy is of no use.
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,7 +36,7 @@ func applyChange(c *Cluster, s *goals.State, change report.GoalChange) *plan.Ref
 	if refusal := checkNotPaused(c, *s, change); refusal != nil && change.Store {
 		return refusal
 	}
-	adds := len(change.Add) > 0
+	adds := change.Adds()
 	if adds && !s.HasGoal() {
 		s.Confirmed = c.Image.Epoch()
 	}
@@ -88,7 +89,7 @@ func applySettings(s *goals.State, change report.GoalChange) *plan.Refusal {
 // checkNotPaused refuses a new goal while the others are paused. All goals are paused together, so it would either not run, or
 // resume goals that nobody has looked at.
 func checkNotPaused(c *Cluster, s goals.State, change report.GoalChange) *plan.Refusal {
-	if len(change.Add) == 0 || change.Pause != nil || !s.Paused(c.Image) {
+	if !change.Adds() || change.Pause != nil || !s.Paused(c.Image) {
 		return nil
 	}
 	return refuse(kerr.PolicyViolation,
@@ -99,7 +100,7 @@ func checkNotPaused(c *Cluster, s goals.State, change report.GoalChange) *plan.R
 // checkHasEffect refuses to store settings without a goal, since they are only stored with one. A pause and a resumption
 // always succeed, so that a script for a rolling restart need not know whether anything can move.
 func checkHasEffect(s *goals.State, change report.GoalChange) *plan.Refusal {
-	if s.HasGoal() || len(change.Undo) > 0 || !change.Store {
+	if s.HasGoal() || change.Adds() || len(change.Undo) > 0 || !change.Store {
 		return nil
 	}
 
@@ -122,9 +123,15 @@ func checkFields(g report.Goal) *plan.Refusal {
 	hasBroker := g.Broker != nil
 	hasTopicFields := g.Topic != "" || g.Replicas != 0
 	hasScope := scopeOf(g) != goals.Scope{}
+	hasDirFields := g.Dir != "" || g.LocalMoves != ""
 
 	var valid bool
 	switch g.Kind {
+	case report.GoalDrainDir:
+		knowsRule := slices.Contains([]string{"", report.LocalMovesAccepted, report.LocalMovesNever}, g.LocalMoves)
+		valid = hasBroker && g.Dir != "" && knowsRule && !hasTopicFields && !hasScope
+	case report.GoalLogDirs:
+		valid = !hasBroker && !hasTopicFields && !hasScope
 	case report.GoalDrain, report.GoalDemote:
 		valid = hasBroker && !hasTopicFields && !hasScope
 	case report.GoalReplicas:
@@ -132,13 +139,14 @@ func checkFields(g report.Goal) *plan.Refusal {
 	case report.GoalRebalance:
 		valid = !hasBroker && !hasTopicFields
 	default:
-		return refuse(kerr.InvalidRequest, "There is no goal %.40q; use drain, demote, rebalance or replicas.", g.Kind)
+		return refuse(kerr.InvalidRequest, "There is no goal %.40q; use drain, drain-dir, demote, rebalance or replicas.", g.Kind)
 	}
 
 	// Policy only describes a goal that a policy has set.
-	if !valid || g.Policy != "" {
+	if !valid || g.Policy != "" || (hasDirFields && g.Kind != report.GoalDrainDir) {
 		return refuse(kerr.InvalidRequest, "The goal %s has the wrong fields; "+
-			"send broker for drain or demote, topic and replicas for replicas, and optionally topics and except for rebalance.", g.Kind)
+			"send broker for drain or demote, topic and replicas for replicas, and optionally topics and except for rebalance. "+
+			"For drain-dir, send broker and dir, and optionally localMoves with accept or never.", g.Kind)
 	}
 	return nil
 }
@@ -154,6 +162,10 @@ func addGoal(c *Cluster, s *goals.State, g report.Goal) *plan.Refusal {
 	switch g.Kind {
 	case report.GoalDrain:
 		return addDrain(c.Image, s, *g.Broker)
+	case report.GoalDrainDir:
+		return nil // It needs the broker's answer, so addDiskDrains adds it.
+	case report.GoalLogDirs:
+		return refuse(kerr.InvalidRequest, "Only a reassignment with log_dirs sets the goal log-dirs.")
 	case report.GoalDemote:
 		return addDemotion(c.Image, s, *g.Broker)
 	case report.GoalRebalance:
@@ -247,6 +259,10 @@ func undoGoal(img *image.Image, s *goals.State, g report.Goal) *plan.Refusal {
 	switch g.Kind {
 	case report.GoalDrain:
 		return undoDrain(s, *g.Broker)
+	case report.GoalDrainDir:
+		return undoDiskDrain(s, *g.Broker, g.Dir)
+	case report.GoalLogDirs:
+		return undoPlacements(s)
 	case report.GoalDemote:
 		return undoDemotion(s, *g.Broker)
 	case report.GoalRebalance:

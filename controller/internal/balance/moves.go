@@ -16,7 +16,6 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/policies"
-	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/collections"
@@ -26,6 +25,10 @@ import (
 const targetDownTimeout = time.Minute
 
 const leaderlessReason = "The partition's leader is unavailable; the move continues once the partition has a healthy leader."
+
+func (r *round) isWanted(p partition, m goals.Move) bool {
+	return r.cluster.IsWanted(r.state, p.topic, p.Partition, m)
+}
 
 // hardDiskLimit returns the percentage of a disk at which a running move is cancelled. It is halfway from the move's disk
 // limit to a full disk.
@@ -91,7 +94,7 @@ func (r *round) superviseCopying(p partition, m goals.Move, reserved map[int32]b
 
 	reason, endless := r.cluster.WhyNoCatchUp(m.Add)
 	r.progress.Reason = cmp.Or(r.progress.Reason, reason)
-	if endless && workplan.IsWanted(r.state, p.topic, m) {
+	if endless && r.isWanted(p, m) {
 		r.progress.Endless = reason
 	}
 
@@ -118,7 +121,7 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 	// Only an operator may give up what may be the second copy. The end of a policy's goal does not.
 	mayHaveSecondCopy := r.cluster.MayHaveSecondCopy(p.topic, p.Partition, m)
 	outlastsItsGoal := mayHaveSecondCopy && m.Automatic && !r.state.OperatorDrains(m.Add)
-	unwanted := !workplan.IsWanted(r.state, p.topic, m) && !outlastsItsGoal
+	unwanted := !r.isWanted(p, m) && !outlastsItsGoal
 
 	failure := r.whyMoveFails(p, m, progress, problem, targetIsReserved)
 	if failure != "" && !unwanted && mayHaveSecondCopy {
@@ -188,7 +191,7 @@ func (r *round) superviseAdded(p partition, m goals.Move) outcome {
 // decideAdded returns the action for a move whose new replica is in the ISR. That is its second step, or the undoing of the
 // first if no goal wants the move any more.
 func (r *round) decideAdded(p partition, m goals.Move) action {
-	unwanted := !workplan.IsWanted(r.state, p.topic, m)
+	unwanted := !r.isWanted(p, m)
 
 	// A move that drops no replica only has the order left to change. It ends without that if nobody wants it, or if
 	// the first replica of that order is not in sync.
@@ -271,7 +274,7 @@ func waitsToDrop(missing int32) string {
 // decideEnded returns the action for a move whose partition has its final replicas. The second step of a move elects the
 // leader, so only a move without one may still need an election.
 func (r *round) decideEnded(p partition, m goals.Move) action {
-	if m.FinalReplicas == nil && !r.paused && workplan.IsWanted(r.state, p.topic, m) {
+	if m.FinalReplicas == nil && !r.paused && r.isWanted(p, m) {
 		return r.decideLeader(p)
 	}
 	return action{kind: actionDone}

@@ -55,7 +55,11 @@ func (v *previewer) preview(listMoves bool) report.Preview {
 	}
 	preview.Brokers, preview.LeaderChanges = v.cluster.Loads(v.state, v.scan.Sizes, v.plan.AllTasks())
 	v.addCopies(&preview)
+	v.addLocalCopies(&preview)
 	slowedTopics := v.addTasks(&preview, listMoves)
+	if listMoves {
+		v.listLocalTasks(&preview)
+	}
 
 	if v.state.Rebalance && v.plan.Sized && v.plan.WaitReason == "" {
 		preview.Uneven = cmp.Or(v.noteOnCrampedDisks(), v.whyBytesStayUneven(preview.Brokers))
@@ -71,9 +75,10 @@ func (v *previewer) preview(listMoves bool) report.Preview {
 			preview.Endless = reason
 		}
 	}
+	preview.Notes = append(preview.Notes, v.notesOnDisks()...)
 	preview.Notes = append(preview.Notes, v.notesOnResult(&preview)...)
 	preview.Notes = append(preview.Notes, v.notesOnSharedFileSystems()...)
-	if preview.Moves > 0 {
+	if preview.Moves > preview.LocalMoves {
 		preview.Notes = append(preview.Notes, v.notesOnThrottles(slowedTopics)...)
 	}
 	return preview
@@ -171,7 +176,7 @@ func (v *previewer) notesOnEvidence(preview *report.Preview) (notes []string) {
 			fmt.Sprintf("The plan uses replica counts and does not check disk space, because %s.", v.scan.Sizes.WhyIncomplete()))
 	}
 
-	changesPartitions := preview.Moves+preview.Drops+preview.LeaderChanges > 0
+	changesPartitions := preview.Moves-preview.LocalMoves+preview.Drops+preview.LeaderChanges > 0
 	switch {
 	case v.offsetsErr == nil || !changesPartitions:
 	case brokerinfo.IsPending(v.offsetsErr):
@@ -219,7 +224,7 @@ func (v *previewer) notesOnWaits(preview *report.Preview) (notes []string) {
 
 	// The note advises to drain the missing broker, so it is left out if that is a goal already.
 	drainsMissingBroker := v.state.Drain[v.scan.MissingBroker]
-	if v.scan.UnderReplicated > 0 && preview.Moves > 0 && !drainsMissingBroker {
+	if v.scan.UnderReplicated > 0 && preview.Moves > preview.LocalMoves && !drainsMissingBroker {
 		notes = append(notes, v.scan.UnderReplicatedNote())
 	}
 	return notes

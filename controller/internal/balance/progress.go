@@ -28,6 +28,8 @@ type roundReport struct {
 	plannedTasks []workplan.Task
 	// movedAt is when this round or an earlier one last saw a move.
 	movedAt time.Time
+	// unsteered is the result of replicasOfUnsteered for the round's image.
+	unsteered map[int32]int
 }
 
 // finalProgress returns the progress at the end of a round.
@@ -57,7 +59,7 @@ func (r *round) finalProgress() report.Progress {
 func (r *round) goalState(hasObstacle bool) report.GoalState {
 	moves := r.moveCounts
 	tasks := r.taskCounts
-	storedMoves := max(len(r.state.Moves), len(r.step.After.Moves))
+	storedMoves := max(r.state.NumMoves(), r.step.After.NumMoves())
 	allMovesAreBlocked := moves[blocked] > 0 && moves[blocked] == storedMoves
 	cleansUp := r.state.Throttling() && moves[blocked] == 0
 	awaitsBrokers := tasks[awaitingBroker]+moves[awaitingBroker] > 0
@@ -78,7 +80,7 @@ func (r *round) goalState(hasObstacle bool) report.GoalState {
 		return report.GoalsPlanning
 	case hasObstacle:
 		return report.GoalsBlocked
-	case r.scan.NeedsPlan(r.state) || len(r.scan.WrongLeader)+len(r.state.Moves) > 0:
+	case r.scan.NeedsPlan(r.state) || len(r.scan.WrongLeader)+r.state.NumMoves() > 0:
 		return report.GoalsPlanning
 	default:
 		return report.GoalsReached
@@ -88,7 +90,11 @@ func (r *round) goalState(hasObstacle bool) report.GoalState {
 // Progress says how far the goals of an image are.
 func (b *Balancer) Progress(img *image.Image) *report.Progress {
 	s := goals.Read(img)
-	progress := progressOf(s, b.report.Load())
+	last := b.report.Load()
+	progress := progressOf(s, last)
+	if progress.State == report.GoalsReached && last != nil && last.mayMissNewReplica(img) {
+		progress.State = report.GoalsPlanning
+	}
 
 	if s.Paused(img) {
 		progress.State = report.GoalsPaused
@@ -115,7 +121,7 @@ func (b *Balancer) Progress(img *image.Image) *report.Progress {
 // progressOf returns as much of the latest report as applies to a state. The report may be nil.
 func progressOf(s goals.State, last *roundReport) report.Progress {
 	progress := report.Progress{State: report.GoalsPlanning, MovesLeft: s.Planned.Moves, BytesLeft: s.Planned.Bytes}
-	nothingIsStored := !s.HasGoal() && !s.Throttling() && len(s.Return) == 0
+	nothingIsStored := !s.HasGoal() && !s.Throttling() && len(s.Return)+len(s.Cordons) == 0
 
 	switch {
 	case nothingIsStored:

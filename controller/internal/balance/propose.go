@@ -59,8 +59,16 @@ func (b *Balancer) Propose(
 	// With a new goal or a resumption, the operator agrees to the work of this preview. An undo or a pause must not wait
 	// for brokers that do not answer, nor change what was agreed.
 	resumes := change.Pause != nil && !*change.Pause
-	agrees := len(change.Add) > 0 || resumes
+	agrees := change.Adds() || resumes
 	sizes := collector.Sizes(c.SizesQuery(workplan.PreviewSizesAge, agrees))
+	change, refusal := addDiskDrains(&c, &s, sizes, change)
+	if refusal != nil {
+		return Proposal{}, refusal
+	}
+	placed, refusal := addPlacements(&c, &s, sizes, change.Place)
+	if refusal != nil {
+		return Proposal{}, refusal
+	}
 	if refusal := checkFactors(&c, change.Add); refusal != nil {
 		return Proposal{}, refusal
 	}
@@ -82,6 +90,7 @@ func (b *Balancer) Propose(
 		previewed.offsetsErr = probeOffsets(&c, collector, scan, work)
 	}
 	preview := previewed.preview(change.ListMoves)
+	preview.Placed = placed
 	nameObstacles(&c, s, &preview.Blocked, automatic)
 	preview.Notes = append(preview.Notes, notesOnFactors(&c, change.Add)...)
 	if before.Rebalance && s.Rebalance && before.Scope != s.Scope {
@@ -136,10 +145,11 @@ func checkPossible(c *Cluster, s goals.State, change report.GoalChange, work wor
 		t, p := c.Partition(b.PartitionKey)
 		concernsPartition := func(g report.Goal) bool {
 			drainsReplica := g.Kind == report.GoalDrain && !change.Partial && p.HasReplica(*g.Broker)
-			return drainsReplica || g.Topic == t.Name
+			drainsItsDisk := g.Kind == report.GoalDrainDir && !change.Partial && b.Disk == goals.Disk{Broker: *g.Broker, Path: g.Dir}
+			return drainsReplica || drainsItsDisk || g.Topic == t.Name
 		}
 		if b.Reason != planner.NoSource && slices.ContainsFunc(added, concernsPartition) {
-			workplan.AddNamed(&impossible, t, b.ID, work.Explain(b.Reason))
+			workplan.AddNamed(&impossible, t, b.ID, work.Explain(b))
 			factors = append(factors, cmp.Or(s.Factors[t.ID], len(p.Replicas)-len(p.Adding)))
 		}
 	}
@@ -148,8 +158,8 @@ func checkPossible(c *Cluster, s goals.State, change report.GoalChange, work wor
 	}
 
 	refusal := refuse(kerr.PolicyViolation, "Cannot %s: %s", describeGoals(added), whyImpossible(c, s, impossible, factors, may))
-	drains := slices.ContainsFunc(added, func(g report.Goal) bool { return g.Kind == report.GoalDrain })
-	if drains && !change.Partial && len(work.Tasks) > 0 {
+	drains := slices.ContainsFunc(added, func(g report.Goal) bool { return g.Kind == report.GoalDrain || g.Kind == report.GoalDrainDir })
+	if drains && !change.Partial && len(work.Tasks)+len(work.Local) > 0 {
 		refusal.Message += " To move the partitions that can move, add --partial."
 	}
 	return refusal
@@ -162,6 +172,8 @@ func describeGoals(added []report.Goal) string {
 		switch g.Kind {
 		case report.GoalDrain:
 			drained = append(drained, fmt.Sprint(*g.Broker))
+		case report.GoalDrainDir:
+			clauses = append(clauses, fmt.Sprintf("drain the log directory %.200q of broker %d", g.Dir, *g.Broker))
 		case report.GoalReplicas:
 			clauses = append(clauses, fmt.Sprintf("give topic %s a replication factor of %d", g.Topic, g.Replicas))
 		}

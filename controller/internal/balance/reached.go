@@ -29,6 +29,7 @@ func (r *round) endReachedGoals() {
 	if !r.balancer.workedSincePlan && len(r.step.Changes) == 0 {
 		r.endGoalsOfGoneBrokers()
 		r.endReachedFactors()
+		r.endReachedPlacements()
 		r.endReachedRebalance()
 	}
 	r.endLimits()
@@ -54,7 +55,8 @@ func (r *round) endLimits() {
 
 // hasOperatorsMove reports whether a move is stored that is not automatic.
 func (r *round) hasOperatorsMove() bool {
-	return r.state.HasMove(func(m goals.Move) bool { return !m.Automatic })
+	return r.state.HasMove(func(m goals.Move) bool { return !m.Automatic }) ||
+		r.state.HasLocalMove(func(m goals.LocalMove) bool { return !m.Automatic })
 }
 
 // endGoalsOfGoneBrokers removes the drains and demotions of brokers that are unregistered. The goals of a broker that is
@@ -84,7 +86,7 @@ func (r *round) endReachedFactors() {
 // disks allow.
 func (r *round) endReachedRebalance() {
 	work := &r.balancer.plan
-	nothingIsLeft := work.WaitReason == "" && len(work.Tasks) == 0 && !r.hasOperatorsMove()
+	nothingIsLeft := work.WaitReason == "" && len(work.Tasks)+len(work.Local) == 0 && !r.hasOperatorsMove()
 	if !r.step.After.Rebalance || !nothingIsLeft {
 		return
 	}

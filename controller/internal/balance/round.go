@@ -140,7 +140,10 @@ func newRound(b *Balancer, c *Cluster, s goals.State) *round {
 	after.Factors = maps.Clone(s.Factors)
 	after.Relieve = maps.Clone(s.Relieve)
 	after.Relieved = maps.Clone(s.Relieved)
+	after.DiskDrains = maps.Clone(s.DiskDrains)
 	after.Moves = map[image.PartitionKey]goals.Move{}
+	after.LocalMoves = nil
+	after.Cordons = nil
 
 	blockedByPlan := report.NamedPartitions{Count: b.blocked.Count, First: slices.Clone(b.blocked.First)}
 	return &round{

@@ -176,16 +176,20 @@ func describeTrial(c *Cluster, sizes *brokerinfo.Sizes, setbacks *policies.Setba
 	}
 	tasks := slices.DeleteFunc(work.Tasks, func(task workplan.Task) bool { return waits[task.Removed()[0]] != "" })
 
-	for _, task := range tasks {
-		t, _ := c.Partition(task.PartitionKey)
-		move := report.PlannedMove{
-			Topic: t.Name, Partition: task.ID, From: task.Removed()[0], To: task.Added()[0], Bytes: sizes.CopySize(task.PartitionKey),
-		}
+	addMove := func(at image.PartitionKey, from, to int32, bytes int64) {
 		trial.Moves++
-		trial.Bytes += move.Bytes
-		if len(trial.First) < maxTrialMoves {
-			trial.First = append(trial.First, move)
+		trial.Bytes += bytes
+		if t, _ := c.Partition(at); len(trial.First) < maxTrialMoves {
+			trial.First = append(trial.First, report.PlannedMove{Topic: t.Name, Partition: at.ID, From: from, To: to, Bytes: bytes})
 		}
+	}
+	for _, task := range work.Local {
+		if waits[task.Broker] == "" {
+			addMove(task.PartitionKey, task.Broker, task.Broker, task.Bytes)
+		}
+	}
+	for _, task := range tasks {
+		addMove(task.PartitionKey, task.Removed()[0], task.Added()[0], sizes.CopySize(task.PartitionKey))
 	}
 	trial.Brokers, _ = c.Loads(s, sizes, tasks)
 	return trial

@@ -64,10 +64,11 @@ type world struct {
 	failedDisk []int32                      // brokers that report a failed log directory
 	mute       []int32                      // brokers that do not tell their sizes
 
-	watches      bool // the disks are watched, and policies act
-	absentVoters int
-	sharing      map[int32]int32 // the broker whose replicas are on the same file system
-	garbage      []garbage
+	watches          bool // the disks are watched, and policies act
+	absentVoters     int
+	withoutDiskGoals []int32         // voters
+	sharing          map[int32]int32 // the broker whose replicas are on the same file system
+	garbage          []garbage
 
 	// minISRInFiles is the brokers' min.insync.replicas, if that is not the controller's.
 	minISRInFiles int
@@ -232,7 +233,7 @@ func (w *world) reassign(topic string, id int32, replicas ...int32) {
 func (w *world) cluster() Cluster {
 	c := Cluster{Image: w.img, Now: w.now, Accounts: map[int32]report.Account{}, MinISR: int(w.settings.MinISR), Outdated: w.outdated}
 	c.Configs = w.collector.Configs
-	c.AbsentVoters = w.absentVoters
+	c.AbsentVoters, c.WithoutDiskGoals = w.absentVoters, w.withoutDiskGoals
 	for b := range w.img.Brokers() {
 		c.Accounts[b.ID] = report.Account{Condition: report.Serving}
 		if condition := w.conditions[b.ID]; condition != "" {

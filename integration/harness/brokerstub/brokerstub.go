@@ -13,14 +13,16 @@ import (
 // Brokers is a transport.Brokers with a function for each method. A query without one fails with transport.ErrNotAsked.
 type Brokers struct {
 	// Refusal is the result of CanAsk. With nil, each broker may be asked.
-	Refusal  func(*image.Broker) error
-	Versions func(context.Context, *image.Broker) error
-	LogDirs  func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
-	Disks    func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
-	Configs  func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error)
-	Topics   func(context.Context, *image.Broker) (*kmsg.MetadataResponse, error)
-	Offsets  func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
-	Epochs   func(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
+	Refusal   func(*image.Broker) error
+	Versions  func(context.Context, *image.Broker) error
+	LogDirs   func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	Disks     func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	Configs   func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error)
+	Topics    func(context.Context, *image.Broker) (*kmsg.MetadataResponse, error)
+	Offsets   func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
+	Epochs    func(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
+	MayAlter  func(context.Context, *image.Broker) (bool, error)
+	AlterDirs func(context.Context, *image.Broker, *kmsg.AlterReplicaLogDirsRequest) (*kmsg.AlterReplicaLogDirsResponse, error)
 }
 
 // CanAsk calls Refusal.
@@ -85,4 +87,22 @@ func (s *Brokers) AskEpochs(ctx context.Context, b *image.Broker, req *kmsg.Fetc
 		return nil, transport.ErrNotAsked
 	}
 	return s.Epochs(ctx, b, req)
+}
+
+// MayAlterCluster calls MayAlter.
+func (s *Brokers) MayAlterCluster(ctx context.Context, b *image.Broker) (bool, error) {
+	if s.MayAlter == nil {
+		return false, transport.ErrNotAsked
+	}
+	return s.MayAlter(ctx, b)
+}
+
+// AlterReplicaLogDirs calls AlterDirs.
+func (s *Brokers) AlterReplicaLogDirs(
+	ctx context.Context, b *image.Broker, req *kmsg.AlterReplicaLogDirsRequest,
+) (*kmsg.AlterReplicaLogDirsResponse, error) {
+	if s.AlterDirs == nil {
+		return nil, transport.ErrNotAsked
+	}
+	return s.AlterDirs(ctx, b, req)
 }

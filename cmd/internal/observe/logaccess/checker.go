@@ -7,6 +7,7 @@
 package logaccess
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"strings"
@@ -99,6 +100,11 @@ func (c *Checker) Results() map[int32]report.LogAccess {
 		}
 	}
 	return results
+}
+
+// PrincipalAt implements controller.Config.PrincipalAt.
+func (c *Checker) PrincipalAt(broker int32) string {
+	return cmp.Or(c.Results()[broker].Client.Principal, c.Client.Principal())
 }
 
 // MayRead returns false if a broker is known to deny a topic. It implements controller.Config.MayReadLogs.

@@ -87,6 +87,7 @@ func (s *scrape) addGoals() {
 	// Each kind has a series, even if no goal is of that kind.
 	goalsByKind := map[report.GoalKind]float64{
 		report.GoalRelieve: 0, report.GoalDrain: 0, report.GoalDemote: 0, report.GoalRebalance: 0, report.GoalReplicas: 0,
+		report.GoalDrainDir: 0, report.GoalLogDirs: 0,
 	}
 	for _, goal := range progress.Goals {
 		goalsByKind[goal.Kind]++

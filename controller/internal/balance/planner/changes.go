@@ -111,7 +111,7 @@ func (s *state) kindOfChange(p int32) changeKind {
 		switch leaving := &s.brokers[b]; {
 		case !leaving.Live:
 			return kindRepair
-		case leaving.Drain:
+		case s.mustLeave(p, b):
 			kind = kindRequired
 		default:
 			kind = min(kind, kindEvening)

@@ -48,13 +48,16 @@ func (s *state) isNewReplica(slot int32) bool {
 // movable reports whether the slot may move in order to even out the brokers.
 func (s *state) movable(slot int32) bool {
 	partition := &s.partitions[s.partitionOf[slot]]
+	if partition.frozen {
+		return false
+	}
 	if !partition.rebalanced {
 		// Nobody has asked to move the existing replicas, but a new one may go wherever it fits best.
 		return s.isNewReplica(slot)
 	}
 
 	b := s.planned[slot]
-	return b != none && s.brokers[b].receives && !partition.frozen
+	return b != none && s.brokers[b].receives
 }
 
 // hasRoom reports whether the partition fits on the broker, or is there today. A full broker takes not

@@ -72,6 +72,8 @@ type Topic struct {
 	Exempt bool
 	// Partitions has all partitions of the topic.
 	Partitions []Partition
+	// Leaving has for some partitions, by their index, the ids of brokers whose replicas must leave although they are not drained.
+	Leaving map[int32][]int32
 }
 
 // Cluster is all that the planner knows.

@@ -34,6 +34,9 @@ func (s *state) placeRequired() []Blocked {
 		}
 
 		result := s.place(p)
+		if s.leaving(p) != nil {
+			s.partitions[p].frozen = true // The later steps could give the replica back to the broker that it has left.
+		}
 		if result.blocked {
 			topic, partition := s.indexesOf(p)
 			blocked = append(blocked, Blocked{Topic: topic, Partition: partition, Reason: result.reason})
@@ -52,7 +55,7 @@ func (s *state) requiredChanges() []rankedChange {
 		maySpread := s.partitions[p].rebalanced && !s.partitions[p].frozen
 
 		switch {
-		case wrongFactor || slices.ContainsFunc(replicas, s.drained):
+		case wrongFactor || slices.ContainsFunc(replicas, s.drained) || s.leaving(p) != nil:
 			changes = append(changes, rankedChange{partition: p, kind: kindRequired, rank: s.redundancy(p)})
 		case maySpread && s.crowdedSlot(p) != none:
 			changes = append(changes, rankedChange{partition: p, kind: kindEvening})
@@ -64,6 +67,17 @@ func (s *state) requiredChanges() []rankedChange {
 
 // drained reports whether all replicas must leave the broker, which may be none.
 func (s *state) drained(b int32) bool { return b != none && s.brokers[b].Drain }
+
+// leaving returns the ids of the brokers that only this partition must leave.
+func (s *state) leaving(p int32) []int32 {
+	t, i := s.indexesOf(p)
+	return s.cluster.Topics[t].Leaving[i]
+}
+
+// mustLeave reports whether a partition must end up without a replica on the broker, which may be none.
+func (s *state) mustLeave(p, b int32) bool {
+	return s.drained(b) || (b != none && slices.Contains(s.leaving(p), s.brokers[b].ID))
+}
 
 // targetFactor returns the number of replicas that the partition should have.
 func (s *state) targetFactor(p int32) int {
@@ -115,14 +129,14 @@ func (s *state) dropReplicas(p int32, factor int) {
 	}
 }
 
-// replaceDrained moves the replicas of a partition off drained brokers. Dead replicas go first: if there is
+// replaceDrained moves the replicas of a partition off the brokers that it must leave. Dead replicas go first: if there is
 // a broker for only one, that move gives the partition a further live copy.
 func (s *state) replaceDrained(p int32, minRacks int) outcome {
 	var result outcome
 	replicas := s.plannedReplicas(p)
 	for _, live := range []bool{false, true} {
 		for i, b := range replicas {
-			if !s.drained(b) || s.brokers[b].Live != live {
+			if !s.mustLeave(p, b) || s.brokers[b].Live != live {
 				continue
 			}
 			// If dropReplicas has cost a rack, this move need not win it back. spreadOverRacks does that.
@@ -199,6 +213,8 @@ type vacancy struct {
 	partition int32
 	// oldBroker is the broker that the replica leaves, or none for an additional replica.
 	oldBroker int32
+	// barred has the ids of the brokers that the partition must leave.
+	barred []int32
 	// needsNewRack says that only a rack without a replica of the partition will do.
 	needsNewRack bool
 	// topicCounts has the replicas of the partition's topic on each broker.
@@ -209,7 +225,7 @@ type vacancy struct {
 // minRacks racks, so 0 allows any rack. If no broker can take the slot, it stays as it is.
 func (s *state) moveToBestBroker(slot int32, minRacks int) outcome {
 	p := s.partitionOf[slot]
-	v := vacancy{partition: p, oldBroker: s.planned[slot], topicCounts: s.focusOn(s.partitions[p].topic)}
+	v := vacancy{partition: p, oldBroker: s.planned[slot], barred: s.leaving(p), topicCounts: s.focusOn(s.partitions[p].topic)}
 
 	// The slot is emptied first, so that the search does not count the replica in its old rack.
 	s.move(slot, none)
@@ -248,7 +264,7 @@ func (s *state) bestReceiver(v vacancy) (best int32, whyNone Reason) {
 			if racksTie && !s.emptier(v.topicCounts, b, best) {
 				continue
 			}
-			if b == v.oldBroker || slices.Contains(replicas, b) {
+			if b == v.oldBroker || slices.Contains(replicas, b) || slices.Contains(v.barred, s.brokers[b].ID) {
 				continue
 			}
 
@@ -274,7 +290,7 @@ func (s *state) bestSpare(v vacancy) (best int32, whyNone Reason) {
 	whyNone = NoBroker
 
 	for _, b := range s.spares {
-		if b == v.oldBroker || slices.Contains(replicas, b) {
+		if b == v.oldBroker || slices.Contains(replicas, b) || slices.Contains(v.barred, s.brokers[b].ID) {
 			continue
 		}
 

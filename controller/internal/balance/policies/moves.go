@@ -28,6 +28,8 @@ import (
 type Work struct {
 	// Tasks has at most one task for each partition, in the order in which they should start. Each replaces one replica.
 	Tasks []workplan.Task
+	// Local has the moves of reliefs between the directories of a broker.
+	Local []workplan.LocalTask
 	// Obstacles has the partitions that a repair cannot move. A relief takes other partitions instead.
 	Obstacles []Obstacle
 	// WaitReason says why nothing could be planned. It is empty otherwise.
@@ -79,9 +81,10 @@ func (w Work) ObstacleAt(at image.PartitionKey) string {
 	return ""
 }
 
-// hasTaskOff reports whether a task takes a replica off a broker.
+// hasTaskOff reports whether a task takes a replica off a broker, or off one of its disks.
 func (w Work) hasTaskOff(broker int32) bool {
-	return slices.ContainsFunc(w.Tasks, func(task workplan.Task) bool { return slices.Contains(task.Removed(), broker) })
+	return slices.ContainsFunc(w.Local, func(task workplan.LocalTask) bool { return task.Broker == broker }) ||
+		slices.ContainsFunc(w.Tasks, func(task workplan.Task) bool { return slices.Contains(task.Removed(), broker) })
 }
 
 // Plan plans the stored reliefs and repairs. Reliefs come first, since they are small, and a full disk stops its broker.
@@ -118,6 +121,8 @@ type placer struct {
 	targets []*target
 	// cordonAdvice names the brokers that are no targets because they are cordoned. It is empty if there are none.
 	cordonAdvice string
+	// local chooses the targets within a broker.
+	local *workplan.LocalPlacer
 	// work is the result.
 	work Work
 	// planned has the partitions that have a task in it.
@@ -143,6 +148,7 @@ type target struct {
 // throttled for those.
 func newPlacer(c *workplan.Cluster, s goals.State, v *workplan.Scan, setbacks *Setbacks) *placer {
 	p := &placer{cluster: c, state: s, scan: v, setbacks: setbacks, planned: map[image.PartitionKey]bool{}}
+	p.local = c.NewLocalPlacer(s, v, true)
 	p.cordonAdvice = goals.CordonAdvice(c.Image)
 
 	failed := setbacks.FailedTargets()

@@ -214,7 +214,8 @@ func (p *pass) prepareGoal(v *workplan.Scan, work Work) {
 	}
 
 	moves, bytes := p.Cluster.CopiesLeft(goals.State{}, v.Sizes, work.Tasks)
-	s.Planned.Moves += moves + len(work.Obstacles)
-	s.Planned.Bytes += bytes
+	localMoves, localBytes := p.Cluster.LocalCopiesLeft(goals.State{}, v.Sizes, work.Local)
+	s.Planned.Moves += moves + localMoves + len(work.Obstacles)
+	s.Planned.Bytes += bytes + localBytes
 	s.Planned.Offset = p.Cluster.Image.EndOffset()
 }

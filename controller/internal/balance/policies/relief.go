@@ -211,13 +211,14 @@ func (p *pass) previewRelief(placer *placer, disk *contents, all []*contents) re
 	// If the relief of the disk runs, other files have grown since it began, and it gets a lower aim.
 	alreadyDue := p.leftToRelieve(disk)
 	excess := alreadyDue + usage - disk.dir.BytesAt(threshold(p.state)-goals.ReliefMargin)
-	firstTask := len(placer.work.Tasks)
+	earlier := placer.work
 	result := placer.relieve(disk, excess)
 	if result.freed <= alreadyDue+negligibleBytes(disk.dir) {
 		return heldBack(intent, p.whyNothingMoves(disk, result))
 	}
 
-	p.beginRelief(placer.scan, disk, min(excess, result.freed), result, placer.work.Tasks[firstTask:])
+	added := Work{Tasks: placer.work.Tasks[len(earlier.Tasks):], Local: placer.work.Local[len(earlier.Local):]}
+	p.beginRelief(placer.scan, disk, min(excess, result.freed), result, added)
 	return intent
 }
 
@@ -341,14 +342,14 @@ func (p *pass) whyNothingMoves(disk *contents, result reliefResult) string {
 }
 
 // beginRelief sets the goal that takes some bytes off a disk.
-func (p *pass) beginRelief(v *workplan.Scan, disk *contents, bytes int64, result reliefResult, tasks []workplan.Task) {
+func (p *pass) beginRelief(v *workplan.Scan, disk *contents, bytes int64, result reliefResult, work Work) {
 	// Moves leave the space for replicas as it is, if they work. The relief has failed if a third of its bytes is missing.
 	space := disk.dir.Free + disk.dir.Held
 	if history := p.engine.histories[disk.diskID]; history.knowsDepartures() {
 		space = disk.dir.Total - history.otherFiles
 	}
 
-	p.prepareGoal(v, Work{Tasks: tasks})
+	p.prepareGoal(v, work)
 	delete(p.state.Relieved, disk.broker)
 	collections.Put(&p.state.Relieve, disk.broker, goals.Relief{
 		Dir:     disk.path,

@@ -1,7 +1,7 @@
 package policies
 
-// This file plans a relief: it chooses the replicas that leave a full log directory. It moves as little as it can, to the
-// brokers with the largest share of free space, under the rules of moves.go.
+// This file plans a relief: it chooses the replicas that leave a full log directory. It moves as little as it can. The broker's
+// other directories come first, and then the brokers with the largest share of free space, under the rules of moves.go.
 
 import (
 	"cmp"
@@ -82,10 +82,12 @@ func (p *placer) addReplica(disk *contents, t *image.Topic, at image.PartitionKe
 	isMoving := p.isMoving(at, partition)
 	move := p.state.Moves[at].InEffect(partition)
 	leavesByMove := isMoving && move.Remove == disk.broker && !p.cannotEnd(move, t, partition)
+	local := p.state.LocalMoves[at]
+	leavesLocally := local.Source() == goals.Disk{Broker: disk.broker, Path: disk.path} && !local.Cancelled
 	switch {
-	case leavesByMove && move.Automatic:
+	case (leavesByMove && move.Automatic) || (leavesLocally && local.Automatic):
 		// Such a move is cancelled if it gets stuck, so the relief can rely on it.
-	case leavesByMove || slices.Contains(partition.Removing, disk.broker):
+	case leavesByMove || leavesLocally || slices.Contains(partition.Removing, disk.broker):
 		disk.leavingForOthers += size
 	default:
 		size = max(size, sizes.SizeOnceInSync(at, disk.broker))
@@ -153,6 +155,10 @@ func (p *placer) relieve(disk *contents, excess int64) reliefResult {
 		}
 		tried[replica.at] = true
 
+		if p.moveWithinBroker(disk, replica) {
+			result.freed += replica.bytes
+			return
+		}
 		chosen, reason := p.moveOff(disk.broker, replica, targets)
 		if chosen == nil {
 			result.stayingFor[reason] += replica.bytes
@@ -217,6 +223,20 @@ func (p *placer) tightestDir(t *target) brokerinfo.Directory {
 // roomForRelief returns the bytes that a target can take and stay clearly below the threshold.
 func (p *placer) roomForRelief(t *target) int64 {
 	return p.tightestDir(t).RoomBelow(p.state.PolicyLimit()) - t.promised
+}
+
+// moveWithinBroker adds the task that takes a replica to another directory of its broker, and reports whether it has. If an earlier
+// relief has freed nothing, the directories may share a file system after all.
+func (p *placer) moveWithinBroker(disk *contents, replica candidate) bool {
+	topic, partition := p.cluster.Partition(replica.at)
+	_, wasFutile := p.setbacks.futileReliefs[disk.broker]
+	_, lacksCopy := p.cluster.MissingCopy(partition, disk.broker)
+	if wasFutile || lacksCopy || p.whyPinned(topic, partition) != "" || !p.local.PlaceToFree(replica.at, disk.broker, disk.dir) {
+		return false
+	}
+	p.work.Local = p.local.Tasks
+	p.planned[replica.at] = true
+	return true
 }
 
 // moveOff adds the task that moves a replica off a full broker. If it has to stay, moveOff returns nil and the reason.

@@ -8,6 +8,8 @@
 //	minisr.go   how many replicas a partition needs in sync
 //	scan.go   one pass over all partitions; leaders.go says which of them should get another leader
 //	plan.go     passes the cluster to package planner, and turns its result into tasks
+//	draineddisks.go what is left on the log directories that are being drained; diskplan.go plans the goals for directories
+//	localmoves.go the rules for moves between the directories of one broker
 //	racks.go    warns of tasks that spread a partition worse over the racks
 //	loads.go    what the brokers hold before and after the tasks, and what remains to be copied
 //	forecast.go applies the checks of disks, racks and stalls to reassignments that an operator has planned
@@ -42,10 +44,14 @@ type Cluster struct {
 	Configs *brokerinfo.ConfigCache
 	// Outdated has the voters that have not registered with goals.PoliciesLevel or a later one.
 	Outdated []int32
+	// WithoutDiskGoals has the voters that have not registered with goals.DisksLevel or a later one.
+	WithoutDiskGoals []int32
 	// AbsentVoters counts the voters that have not lately had the whole log.
 	AbsentVoters int
 	// DummiesCatchUp says that the controller runs with --dummy-catch-up.
 	DummiesCatchUp bool
+	// PrincipalAt is controller.Config.PrincipalAt. It may be nil.
+	PrincipalAt func(broker int32) string
 }
 
 // Serves reports whether there is evidence that a broker serves. Each move needs that.
@@ -229,7 +235,7 @@ func (c *Cluster) MayHaveSecondCopy(t *image.Topic, p *image.Partition, m goals.
 
 // IsWanted reports whether a goal may still need a move of a partition of a topic. No policy takes an operator's move over,
 // because that need not obey the rules for automatic moves.
-func IsWanted(s goals.State, t *image.Topic, m goals.Move) bool {
+func (c *Cluster) IsWanted(s goals.State, t *image.Topic, p *image.Partition, m goals.Move) bool {
 	switch {
 	case s.Drain[m.Add]:
 		return false
@@ -237,6 +243,8 @@ func IsWanted(s goals.State, t *image.Topic, m goals.Move) bool {
 		return true
 	case m.Automatic:
 		return s.PolicyMovesOff(m.Remove)
+	case s.MayBeOnDrainedDisk(c.Image, p, m.Remove):
+		return true
 	case s.Rebalances(t.Name) && m.Remove != goals.None:
 		return true
 	default:

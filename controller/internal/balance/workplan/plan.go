@@ -69,6 +69,10 @@ type Plan struct {
 	// Later has the tasks that a rebalance is expected to add once the moves before them have freed their room. They are
 	// only shown, and may name a partition again. A later plan, which sees that room, starts them.
 	Later []Task
+	// Local has the moves between the directories of a broker.
+	Local []LocalTask
+	// Detours has the different reasons for which tasks take replicas off a drained disk to other brokers.
+	Detours []string
 	// Blocked has the partitions that miss a goal even after all tasks.
 	Blocked []Blocked
 	// WaitReason says why a rebalance has been left out of the plan for now. It is empty if it has not.
@@ -92,6 +96,9 @@ type Plan struct {
 type Blocked struct {
 	image.PartitionKey
 	Reason planner.Reason
+	// Disk is the drained directory that a replica cannot leave, if any. WhyNotLocal says why its broker's other ones cannot help.
+	Disk        goals.Disk
+	WhyNotLocal string
 }
 
 // reasonTexts says for each reason what is in the way, and what the operator can do.
@@ -102,8 +109,9 @@ var reasonTexts = map[planner.Reason]string{
 	planner.NoSource: "All in-sync replicas of the partition are on unavailable brokers, so nothing can be copied; see `yakt status`.",
 }
 
-// Explain returns the text for a partition that is blocked for a reason.
-func (p Plan) Explain(reason planner.Reason) string {
+// Explain returns the text for a partition that is blocked.
+func (p Plan) Explain(blocked Blocked) string {
+	reason := blocked.Reason
 	text := reasonTexts[reason]
 	if reason == planner.NoRoom {
 		text += strings.Join(p.fullDirNotes, "")
@@ -113,7 +121,7 @@ func (p Plan) Explain(reason planner.Reason) string {
 	if lacksTarget && p.cordonAdvice != "" {
 		text += " " + p.cordonAdvice
 	}
-	return text
+	return strings.TrimSpace(text + " " + blocked.WhyNotLocal)
 }
 
 // AllTasks returns the tasks, and after them the later ones.
@@ -147,10 +155,14 @@ func (c *Cluster) Plan(s goals.State, v *Scan) Plan {
 	}
 	topics, topicIDs := c.plannerTopics(s, v)
 
+	isEven := s.Rebalance && plan.WaitReason == ""
+	disks := c.planDisks(s, v, isEven && plan.Sized)
+	disks.tellPlanner(brokers, topics, topicIDs)
+
 	result := planner.Plan(planner.Cluster{
 		Brokers: brokers,
 		Topics:  topics,
-		Even:    s.Rebalance && plan.WaitReason == "",
+		Even:    isEven,
 		Sized:   plan.Sized,
 	})
 
@@ -161,9 +173,10 @@ func (c *Cluster) Plan(s goals.State, v *Scan) Plan {
 	}
 
 	plan.Cramped = result.Cramped
-	limitedByDisks := len(result.Cramped)+len(result.Later)+len(overfull) > 0
+	disks.complete(&plan)
+	limitedByDisks := len(result.Cramped)+len(result.Later)+len(overfull) > 0 || disks.hasFullDir
 	if limitedByDisks && v.MovedLately {
-		plan.postponeRebalance(s)
+		plan.postponeRebalance(s, disks)
 	}
 	plan.RackWarnings = c.RackWarnings(s, plan.Tasks)
 	return plan
@@ -193,11 +206,11 @@ func tasksOf(result planner.Result, topics []planner.Topic, topicIDs []records.U
 
 // postponeRebalance leaves only the tasks that drains and replication factors need. A rebalance that went on with a
 // part of the room that its moves free would make other moves than its preview has shown.
-func (p *Plan) postponeRebalance(s goals.State) {
+func (p *Plan) postponeRebalance(s goals.State, disks *diskPlan) {
 	var required, postponed []Task
 	for _, task := range p.Tasks {
 		drains := slices.ContainsFunc(task.Removed(), func(id int32) bool { return s.Drain[id] })
-		if drains || s.Factors[task.Topic] != 0 {
+		if drains || disks.evictions[task.PartitionKey] != nil || s.Factors[task.Topic] != 0 {
 			required = append(required, task)
 			continue
 		}
@@ -278,28 +291,27 @@ func setRooms(brokers []planner.Broker, v *Scan, limit int) (fullDirNotes []stri
 // overfullBrokers returns the brokers from which a rebalance has to take replicas because they are beyond the disk limit.
 // It returns none while moves are running, because the disks do not show their result yet.
 func overfullBrokers(brokers []planner.Broker, s goals.State, v *Scan) []*planner.Broker {
-	if !s.Rebalance || len(s.Moves)+v.ForeignReassignments > 0 {
+	if !s.Rebalance || s.NumMoves()+v.ForeignReassignments > 0 {
 		return nil
 	}
 
 	var overfull []*planner.Broker
-	limit := s.DiskLimit()
-	for i := range brokers {
-		b := &brokers[i]
-
-		// The planner does not know which of several directories has a replica.
+	for i, b := range brokers {
+		// The planner does not know which of several directories has a replica. diskplan.go relieves those.
 		dirs := v.Sizes.UsableDirs(b.ID)
-		if len(dirs) != 1 {
-			continue
-		}
-
-		// If other files alone take the disk beyond the limit, even emptying the broker would not help.
-		replicasAreTheCause := dirs[0].RoomBelow(limit)+dirs[0].Held > 0
-		if replicasAreTheCause && dirs[0].Percent() >= limit+overfullMargin {
-			overfull = append(overfull, b)
+		hasOneDir := len(dirs) == 1 && len(v.Sizes.Directories(b.ID)) == 1
+		if hasOneDir && isOverfull(dirs[0], s.DiskLimit()) {
+			overfull = append(overfull, &brokers[i])
 		}
 	}
 	return overfull
+}
+
+// isOverfull reports whether a rebalance has to take replicas out of a directory.
+func isOverfull(dir brokerinfo.Directory, limit int) bool {
+	// If other files alone take the disk beyond the limit, even emptying the directory would not help.
+	replicasAreTheCause := dir.RoomBelow(limit)+dir.Held > 0
+	return dir.HasSize() && replicasAreTheCause && dir.Percent() >= limit+overfullMargin
 }
 
 // plannerTopics returns all topics as the planner needs them, and their ids in the same order.
@@ -348,7 +360,7 @@ func (c *Cluster) BlockedPartitions(v *Scan, plan Plan) report.NamedPartitions {
 	for _, blocked := range plan.Blocked {
 		t, _ := c.Partition(blocked.PartitionKey)
 		if t != nil {
-			AddNamed(&list, t, blocked.ID, plan.Explain(blocked.Reason))
+			AddNamed(&list, t, blocked.ID, plan.Explain(blocked))
 		}
 	}
 	return list

@@ -43,6 +43,12 @@ type Scan struct {
 	// Incoming has the bytes that each broker has to get, and lacked when it told its sizes. Its free space does not show
 	// them yet. The balancer adds each move that it announces.
 	Incoming map[int32]int64
+	// localIncoming is the part of Incoming that comes from the broker's own disks.
+	localIncoming map[int32]int64
+	// Disks has the log directories that are being drained.
+	Disks []*DrainedDisk
+	// LocalFailures says why some replicas have lately failed to move within their brokers. Package balance sets it.
+	LocalFailures map[goals.Replica]string
 	// MovedLately says that the old replicas of moves may not have freed their space yet. Package balance sets it.
 	MovedLately bool
 	// largest is the bytes of the largest partition that a goal may move.
@@ -78,11 +84,16 @@ func (c *Cluster) Scan(s goals.State, sizes *brokerinfo.Sizes) *Scan {
 		Sizes:         sizes,
 		Undrained:     map[int32]bool{},
 		Incoming:      map[int32]int64{},
+		localIncoming: map[int32]int64{},
+		Disks:         c.drainedDisks(s, sizes),
 		AwaitsLeaders: map[int32]bool{},
 		BlockedTopics: map[records.UUID]bool{},
 	}
 	if len(s.Moves) > 0 {
 		v.ForeignThrottles = len(c.TopicsThrottledByOthers(s))
+	}
+	for at, m := range s.LocalMoves {
+		v.AddLocalIncoming(m.Broker, leftToCopyLocally(sizes, at, m))
 	}
 
 	isRebalanced := rebalancedTopics(s)
@@ -92,7 +103,8 @@ func (c *Cluster) Scan(s goals.State, sizes *brokerinfo.Sizes) *Scan {
 		move, isOurs := BegunMove(s, at, p)
 
 		onDrainedBroker := v.noteUndrained(s.Drain, p)
-		mustChange := onDrainedBroker || s.Factors[t.ID] != 0
+		onDrainedDisk := c.noteDrainedDisks(s, v, at, p)
+		mustChange := onDrainedBroker || onDrainedDisk || s.Factors[t.ID] != 0
 		if mustChange || isRebalanced(t) {
 			v.largest = max(v.largest, sizes.SpaceNeeded(at))
 		}
@@ -122,6 +134,17 @@ func (c *Cluster) Scan(s goals.State, sizes *brokerinfo.Sizes) *Scan {
 		return true
 	})
 	return v
+}
+
+// AddLocalIncoming notes bytes that one of a broker's directories is about to get from another.
+func (v *Scan) AddLocalIncoming(broker int32, bytes int64) {
+	v.Incoming[broker] += bytes
+	v.localIncoming[broker] += bytes
+}
+
+// IncomingFromOthers returns the part of Incoming that a broker copies from other brokers, into directories of its own choice.
+func (v *Scan) IncomingFromOthers(broker int32) int64 {
+	return v.Incoming[broker] - v.localIncoming[broker]
 }
 
 // noteUndrained notes the brokers of a partition that are to be drained, and reports whether there are any.
@@ -171,12 +194,12 @@ func (v *Scan) noteForeignReassignment(t *image.Topic, id int32, mustChange bool
 // NeedsPlan reports whether a goal may need other replicas. A drain that is reached needs none, so
 // it causes no work while it waits for the broker to be unregistered.
 func (v *Scan) NeedsPlan(s goals.State) bool {
-	return s.Rebalance || len(s.Factors)+len(v.Undrained)+len(s.Relieve) > 0
+	return s.Rebalance || len(s.Factors)+len(v.Undrained)+len(s.Relieve) > 0 || v.hasDiskWork(s)
 }
 
 // OperatorHasWork is NeedsPlan for the goals that no policy has set.
 func (v *Scan) OperatorHasWork(s goals.State) bool {
-	return s.OperatorHasWork(func(broker int32) bool { return v.Undrained[broker] })
+	return s.OperatorHasWork(func(broker int32) bool { return v.Undrained[broker] }) || v.hasDiskWork(s)
 }
 
 // GoesBySizes reports whether a plan evens out bytes. The goals must have been previewed with sizes: sizes that arrive

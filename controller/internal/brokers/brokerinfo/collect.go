@@ -168,6 +168,9 @@ func (c *Collector) collect(running, earlier *collection) {
 		b, _ := img.Broker(id)
 		resp, err := c.Client.DescribeReplicas(ctx, b)
 		running.addOutcome(id, resp, err)
+		if err == nil && len(resp.Dirs) > 1 && c.Dirs != nil {
+			c.askPermission(ctx, running, b)
+		}
 		if err == nil && c.Configs != nil {
 			c.Configs.awaitStaticMinISR(ctx, img, b, now) // A plan that waits for the sizes needs this too.
 		}

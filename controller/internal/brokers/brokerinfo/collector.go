@@ -8,6 +8,7 @@
 //	collect.go    asks all brokers for their sizes, and keeps the latest answers
 //	sizes.go      what those answers say about replicas and free space
 //	directories.go the log directories in those answers, with their ids
+//	dirsettings.go what a broker's file says about them; localmoves.go moves replicas between them
 //	summary.go    the sizes that people see, without estimates
 //	partial.go    the sizes so far, for a preview that must not wait for a hung broker
 //	sample.go     how far a new replica is behind its leader
@@ -68,7 +69,9 @@ type Collector struct {
 	Client Client
 	// RecoveryClient replaces Client for the logs of offline partitions. It may be nil.
 	RecoveryClient Client
-	Runner         Runner
+	// Dirs sends the requests for moves between the directories of a broker. With nil, there must be no such moves.
+	Dirs   DirClient
+	Runner Runner
 	// Reachability returns what the requests of Client have shown about a broker. It may be nil.
 	Reachability func(*image.Broker) Reachability
 	// Clock dates the answers that a LogEndPoller gets. With nil, that waits for all of them, and they are as old as its caller's time.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/configs"
+	"yakt/controller/internal/stored/goals"
 )
 
 // Configs is one answer of a broker about its configs. It is immutable.
@@ -31,7 +32,7 @@ type Configs struct {
 }
 
 // ConfigNames returns the broker configs whose static values matter: those from which topics and groups inherit, the thread counts, the
-// authorizer, and those for automatic topics.
+// authorizer, and those for automatic topics and for log directories.
 func ConfigNames() []string {
 	definitions := slices.Collect(configs.Groups())
 	for _, ofTopics := range configs.EffectiveTopic(configs.Layers{Kafka44: true}) {
@@ -39,6 +40,7 @@ func ConfigNames() []string {
 	}
 
 	names := append(slices.Sorted(maps.Keys(configs.ThreadPools())), authorizerKey, autoCreateKey, defaultFactorKey)
+	names = append(names, metadataDirKey, goals.CordonConfig)
 	for _, def := range definitions {
 		for _, synonym := range def.Synonyms {
 			names = append(names, synonym.Name)

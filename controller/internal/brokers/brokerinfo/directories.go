@@ -105,7 +105,7 @@ func (s *Sizes) addDirectories(b *image.Broker, answers []kmsg.DescribeLogDirsRe
 	for _, d := range dirs {
 		if d.Failed {
 			s.lacksDirs[b.ID] = true
-		} else if d.hasSize() && !d.Cordoned {
+		} else if d.HasSize() && !d.Cordoned {
 			s.usableDirs[b.ID] = append(s.usableDirs[b.ID], d)
 		}
 	}

@@ -30,8 +30,8 @@ const (
 
 var errNoWorkingDir = errors.New("the broker reports no working log directory with its free space")
 
-// hasSize reports whether the broker has told the size and the free space of the file system.
-func (d Directory) hasSize() bool { return d.Total > 0 && d.Free >= 0 }
+// HasSize reports whether the broker has told the size and the free space of the file system.
+func (d Directory) HasSize() bool { return d.Total > 0 && d.Free >= 0 }
 
 // Percent returns how full the file system is.
 func (d Directory) Percent() int { return percentUsed(d.Total, d.Free) }
@@ -41,6 +41,15 @@ func (d Directory) Percent() int { return percentUsed(d.Total, d.Free) }
 func (d Directory) RoomBelow(percent int) int64 {
 	mustStayFree := d.Total / 100 * int64(100-percent)
 	return d.Free - mustStayFree
+}
+
+// Room returns the bytes that moves may bring to the directory under a disk limit.
+func (d Directory) Room(limitPercent int) int64 {
+	// A disk that is shared, such as that of a laptop, may be beyond the limit for other reasons than Kafka. So
+	// the replicas may always take a hundredth of what other files leave free.
+	leftByOthers := d.Free + d.Held
+	roomOnSharedDisk := leftByOthers/100 - d.Held
+	return max(d.RoomBelow(limitPercent), roomOnSharedDisk)
 }
 
 // Used returns the bytes of the file system that are in use or reserved.

@@ -37,6 +37,8 @@ type Sizes struct {
 	usableDirs map[int32][]Directory
 	// lacksDirs has the brokers that have not listed the replicas of some log directory, as after a disk has failed.
 	lacksDirs map[int32]bool
+	// alterErrors says for each broker with several directories why it would refuse AlterReplicaLogDirs, or has nil.
+	alterErrors map[int32]error
 	// lastKnown has allDirs, and for the other registered brokers their latest answers.
 	lastKnown map[int32]knownDirs
 }
@@ -241,7 +243,7 @@ func (s *Sizes) sampleOf(at image.PartitionKey, report replicaReport) Sample {
 // Directory returns the log directory of a broker with a path, if the broker has told its size.
 func (s *Sizes) Directory(broker int32, path string) (_ Directory, ok bool) {
 	for _, d := range s.allDirs[broker] {
-		if d.Path == path && d.hasSize() {
+		if d.Path == path && d.HasSize() {
 			return d, true
 		}
 	}
@@ -252,7 +254,7 @@ func (s *Sizes) Directory(broker int32, path string) (_ Directory, ok bool) {
 func (s *Sizes) Disks() (all []report.Disk) {
 	for _, broker := range s.asked {
 		for _, d := range s.allDirs[broker] {
-			if d.hasSize() {
+			if d.HasSize() {
 				all = append(all, report.Disk{Broker: broker, Path: d.Path, TotalBytes: d.Total, FreeBytes: d.Free, Percent: d.Percent()})
 			}
 		}
@@ -268,13 +270,7 @@ func (s *Sizes) UsableDirs(broker int32) []Directory { return s.usableDirs[broke
 func (s *Sizes) Room(broker int32, limitPercent int) (bytes int64, known bool) {
 	bytes = math.MaxInt64
 	for _, d := range s.usableDirs[broker] {
-		// A disk that is shared, such as that of a laptop, may be beyond the limit for other reasons than Kafka. So
-		// the replicas may always take a hundredth of what other files leave free.
-		leftByOthers := d.Free + d.Held
-		roomOnSharedDisk := leftByOthers/100 - d.Held
-
-		room := max(d.RoomBelow(limitPercent), roomOnSharedDisk)
-		bytes = min(bytes, room)
+		bytes = min(bytes, d.Room(limitPercent))
 	}
 	return bytes, len(s.usableDirs[broker]) > 0
 }
@@ -295,7 +291,8 @@ func (s *Sizes) DescribeFullest(broker int32) string {
 
 	text := fmt.Sprintf(" The log directory %.200q of broker %d is %d %% full.", fullest.Path, broker, fullest.Percent())
 	if len(dirs) > 1 {
-		text += " The broker may put a new replica in any of its log directories, so add the full one to its cordoned.log.dirs."
+		text += " The broker may put a new replica in any of its log directories, so relieve the full one with `yakt rebalance`, " +
+			"or add it to the broker's cordoned.log.dirs."
 	}
 	return text
 }

@@ -145,7 +145,7 @@ func (s *Sizes) summarizeLogDirs() (logDirs map[int32][]report.LogDir, paths map
 				Path: d.Path, ID: d.ID, Failed: d.Failed, Cordoned: d.Cordoned,
 				LogBytes: d.Held, NumReplicas: d.NumReplicas, NumFutureReplicas: len(d.Futures),
 			}
-			if d.hasSize() {
+			if d.HasSize() {
 				dir.TotalBytes, dir.FreeBytes, dir.Percent = d.Total, d.Free, max(d.Percent(), 0)
 			}
 			logDirs[b.ID] = append(logDirs[b.ID], dir)

@@ -161,6 +161,8 @@ func (s *State) Decode(key, value string) {
 		scan(value, "%d %d %t %d", &s.Planned.Moves, &s.Planned.Bytes, &s.Planned.Sized, &s.Planned.Offset)
 	case "throttle":
 		s.Throttle.Ours, s.Throttle.Previous, _ = strings.Cut(value, " ")
+	case localThrottleKey:
+		s.LocalThrottle.Ours, s.LocalThrottle.Previous, _ = strings.Cut(value, " ")
 	default:
 		s.decodeWithSubject(name, value)
 	}
@@ -172,6 +174,8 @@ func (s *State) decodeWithSubject(name, value string) {
 	subject, partition, _ := strings.Cut(rest, ".")
 
 	switch kind {
+	case diskDrainKind, cordonKind, placementKind, localMoveKind:
+		s.decodeOfDisks(kind, rest, value)
 	case "factor":
 		topic, _ := records.ParseUUID(subject)
 		var factor int
@@ -266,6 +270,7 @@ func (s State) encode() map[string]string {
 	configs := map[string]string{}
 	s.encodeBrokerGoals(configs)
 	s.encodeTopicGoals(configs)
+	s.encodeDisks(configs)
 
 	// The settings of the goals end with the last goal.
 	if s.HasGoal() {

@@ -15,6 +15,9 @@ package goals
 //     of those bytes and the free space afterwards; the directory's path, in Go's quotes; then, optionally, the bytes that it
 //     was to move and the brokers that were to get them.
 //   - relieved.BROKER: the same value after disk balancing has ended, until the disk is clearly below the threshold.
+//   - disk.BROKER.PATH: the drain of a log directory. The parts are its id, or zeros; "true" once the broker has reported it as
+//     empty; the rule for local moves, in Go's quotes: "", "accept" or "never".
+//   - place.TOPICID.PARTITION.BROKER: the path of the directory that a replica is to be in. placements: "true" while there are any.
 //
 // The settings of the goals, which are deleted with the last goal at the latest:
 //
@@ -33,6 +36,11 @@ package goals
 //     parts for each move that this one interrupts, the latest first.
 //   - throttle: the follower.replication.throttled.rate that the balancer has set for all brokers; the one before it, if
 //     any. It is deleted with the last move.
+//   - local.TOPICID.PARTITION: a move within a broker. The parts are the broker; the paths of the source and of the target, in Go's
+//     quotes; "true" if a policy has asked for the move; "true" if it is being cancelled.
+//   - throttle.local: like "throttle", for replica.alter.log.dirs.io.max.bytes.per.second.
+//   - cordon.BROKER.PATH: an entry that the balancer has added to cordoned.log.dirs. The parts are the broker epoch for which it is
+//     valid, and the value in the broker's file, in Go's quotes.
 //
 // An origin is not a policy. It has the prefix "policy." because older releases ignore unknown keys there. They neither write
 // nor delete an origin, so it applies only to a move between its two brokers. A move without an origin belongs to a policy if

@@ -11,6 +11,7 @@
 //	policy.go    the policies and protections; relief.go has the goal that a policy sets for a full disk
 //	shutdowns.go the controlled shutdowns that a policy delays
 //	demotion.go  the broker that a policy has demoted because it is sick
+//	disks.go     the goals for single log directories, and the moves between those of one broker
 //	cordons.go   the advice for brokers that are cordoned
 //	units.go     times, rates and percentages as people write them
 package goals
@@ -32,13 +33,15 @@ const (
 	Feature = "yakt.balance"
 	// Level is the version of Feature in this release. A release with level 1 would misread Move.FinalReplicas, and
 	// knows no Scope.
-	Level = 5
+	Level = 6
 	// PoliciesLevel is the first level that knows policies.
 	PoliciesLevel = 3
 	// ExemptionsLevel is the first level that knows State.Exemptions.
 	ExemptionsLevel = 4
 	// AvailabilityLevel is the first level that knows the policies DemoteAfter and MaxShutdownDelay.
 	AvailabilityLevel = 5
+	// DisksLevel is the first level that knows the goals for log directories, and local moves.
+	DisksLevel = 6
 	// None stands for no broker.
 	None = -1
 )
@@ -64,6 +67,10 @@ type State struct {
 	Factors map[records.UUID]int
 	// Return has the brokers whose demotion was undone. They stay in it until they have their leaders back.
 	Return map[int32]bool
+	// DiskDrains has the log directories that are to end up without replicas.
+	DiskDrains map[Disk]DiskDrain
+	// Placements has the path of the directory that each of some replicas is to be in, from the log_dirs of reassignments.
+	Placements map[Replica]string
 
 	// Repair has those brokers of Drain whose goal a policy has set, because they are dead.
 	Repair map[int32]bool
@@ -98,6 +105,11 @@ type State struct {
 	Moves map[image.PartitionKey]Move
 	// Throttle is the rate that the balancer has set for those moves.
 	Throttle Throttle
+	// LocalMoves and LocalThrottle are the same for the moves within a broker.
+	LocalMoves    map[image.PartitionKey]LocalMove
+	LocalThrottle Throttle
+	// Cordons has the drained directories that the balancer has cordoned.
+	Cordons map[Disk]Cordon
 }
 
 // Work is the copying that an operator has agreed to.
@@ -114,10 +126,10 @@ type Work struct {
 
 // HasGoal reports whether an operator or a policy has asked for anything.
 func (s State) HasGoal() bool {
-	return s.Rebalance || len(s.Drain)+len(s.Demote)+len(s.Factors)+len(s.Relieve) > 0
+	return s.Rebalance || len(s.Drain)+len(s.Demote)+len(s.Factors)+len(s.Relieve)+len(s.DiskDrains)+len(s.Placements) > 0
 }
 
-// SameGoals reports whether two states differ at most in their moves and throttles.
+// SameGoals reports whether two states differ at most in their moves, throttles and cordons.
 func (s State) SameGoals(o State) bool {
 	if s.Policies != o.Policies || !slices.Equal(s.Exemptions, o.Exemptions) {
 		return false
@@ -125,12 +137,19 @@ func (s State) SameGoals(o State) bool {
 	return maps.Equal(s.withoutMoves().encode(), o.withoutMoves().encode())
 }
 
-// withoutMoves returns a copy of the state that has no moves and no throttle.
-func (s State) withoutMoves() State {
-	s.Moves = nil
-	s.Throttle = Throttle{}
+// withoutMoves returns a copy of the state that has no moves, throttles or cordons.
+func (s State) withoutMoves() State { return s.WithMovesOf(State{}) }
+
+// WithMovesOf returns a copy of the state that has the moves, throttles and cordons of another.
+func (s State) WithMovesOf(other State) State {
+	s.Moves, s.Throttle = other.Moves, other.Throttle
+	s.LocalMoves, s.LocalThrottle = other.LocalMoves, other.LocalThrottle
+	s.Cordons = other.Cordons
 	return s
 }
+
+// NumMoves counts the moves between brokers and the local ones.
+func (s State) NumMoves() int { return len(s.Moves) + len(s.LocalMoves) }
 
 // Rebalances reports whether a rebalance is stored, and covers a topic.
 func (s State) Rebalances(topic string) bool { return s.Rebalance && s.Scope.Covers(topic) }
@@ -182,7 +201,9 @@ func (s State) HasMove(matches func(Move) bool) bool {
 }
 
 // Throttling reports whether moves or throttles remain.
-func (s State) Throttling() bool { return len(s.Moves) > 0 || s.Throttle != Throttle{} }
+func (s State) Throttling() bool {
+	return s.NumMoves() > 0 || s.Throttle != Throttle{} || s.LocalThrottle != Throttle{}
+}
 
 // Continued reports whether a restore, a recovery or a migration has happened since the goals were
 // confirmed. The cluster may then be another one than the operator had in mind.

@@ -14,7 +14,7 @@ import (
 type Step struct {
 	// Before is the state on which the step was decided. The writer drops the step if it finds another one.
 	Before State
-	// After is the state to store. The writer itself sets its Throttle, and Listed in its moves.
+	// After is the state to store. The writer itself sets its throttles and Listed in its moves, and drops outdated cordons.
 	After State
 	// Changes has the changes of partitions that are written together with After.
 	Changes []Change

@@ -1,0 +1,43 @@
+package brokergate
+
+// This file has the only request with which the controller changes a broker, and the test of its permission for that.
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/transport"
+)
+
+// AlterReplicaLogDirs sends that request in the routine lane, so a broker that leaves any request unanswered does not get it.
+//
+// Its handler holds the broker's lock for partition changes while it creates files. So the repeat of an overdue request names no
+// partition. That touches no disk and moves nothing, and its answer still shows that the first handler has released the lock.
+func (g *Gate) AlterReplicaLogDirs(
+	ctx context.Context, b *image.Broker, req *kmsg.AlterReplicaLogDirsRequest,
+) (*kmsg.AlterReplicaLogDirsResponse, error) {
+	if g.cfg.Brokers == nil {
+		return nil, transport.ErrNotAsked
+	}
+
+	var isRepeat atomic.Bool
+	return sendAs(ctx, client{g, []laneID{routineLane}}, b, func(ctx context.Context) (*kmsg.AlterReplicaLogDirsResponse, error) {
+		if isRepeat.Swap(true) {
+			return g.cfg.Brokers.AlterReplicaLogDirs(ctx, b, kmsg.NewPtrAlterReplicaLogDirsRequest())
+		}
+		return g.cfg.Brokers.AlterReplicaLogDirs(ctx, b, req)
+	})
+}
+
+// MayAlterCluster reports whether a broker grants the controller Alter on the cluster. A broker answers that from memory.
+func (g *Gate) MayAlterCluster(ctx context.Context, b *image.Broker) (bool, error) {
+	if g.cfg.Brokers == nil {
+		return false, transport.ErrNotAsked
+	}
+	return sendAs(ctx, client{g, []laneID{configsLane}}, b, func(ctx context.Context) (bool, error) {
+		return g.cfg.Brokers.MayAlterCluster(ctx, b)
+	})
+}
