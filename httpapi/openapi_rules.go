@@ -87,17 +87,21 @@ func addRules(t reflect.Type, s *rest.Schema) {
 // goalSchema describes a goal as an operator sets it. A goal in a response can also be one of a policy.
 func goalSchema() rest.Schema {
 	kind := rest.StringSchema()
-	kind.Enum = []string{"drain", "demote", "rebalance", "replicas"}
+	kind.Enum = []string{"drain", "drain-dir", "demote", "rebalance", "replicas", "log-dirs"}
+	localMoves := rest.StringSchema()
+	localMoves.Enum = []string{"accept", "never"}
 
 	return rest.Schema{
 		Type: rest.JSONTypes{"object"},
 		Properties: map[string]rest.Schema{
-			"kind":     kind.Described("The type of the goal, named after the command that sets it."),
-			"broker":   brokerIDSchema().Described("For drain and demote: the broker."),
-			"topic":    topicNameSchema().Described("For replicas: the topic."),
-			"replicas": rest.IntegerIn(1, math.MaxInt16).Described("For replicas: the new replication factor."),
-			"topics":   rest.StringSchema().Described("For rebalance: the topics to move, as names or patterns with commas."),
-			"except":   rest.StringSchema().Described("For rebalance: the topics to leave alone, in the same form."),
+			"kind":       kind.Described("The type of the goal, named after the command that sets it. log-dirs can only be undone."),
+			"broker":     brokerIDSchema().Described("For drain, drain-dir and demote: the broker."),
+			"dir":        rest.StringSchema().Described("For drain-dir: the path of the log directory, or its id."),
+			"localMoves": localMoves.Described("For drain-dir: accept moves within a broker before Kafka 4.2, or never use any."),
+			"topic":      topicNameSchema().Described("For replicas: the topic."),
+			"replicas":   rest.IntegerIn(1, math.MaxInt16).Described("For replicas: the new replication factor."),
+			"topics":     rest.StringSchema().Described("For rebalance: the topics to move, as names or patterns with commas."),
+			"except":     rest.StringSchema().Described("For rebalance: the topics to leave alone, in the same form."),
 		},
 		Required:             []string{"kind"},
 		AdditionalProperties: new(rest.ForbiddenSchema()),

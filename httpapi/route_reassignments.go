@@ -8,7 +8,6 @@ import (
 	"iter"
 	"math"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -47,8 +46,14 @@ func (s *Server) reassignmentRoutes() []route {
 		pattern: "/v1/reassignments",
 		summary: "Start reassignments, without a throttle",
 		description: "The body has the format of kafka-reassign-partitions.sh. A reassignment replaces a running one of the " +
-			"same partition. If any partition is refused, nothing changes. It needs the permission Alter on the cluster.",
+			"same partition. If any partition is refused, nothing changes. It needs the permission Alter on the cluster, and " +
+			"for a path in log_dirs also AlterConfigs.",
 		parameters: []param{{
+			name: "logDirs",
+			description: "If true, the balancer moves replicas into the directories that log_dirs names. It is done when " +
+				"/v1/goals no longer has the goal log-dirs. By default, a plan that needs such a move is refused.",
+			schema: rest.BooleanSchema(),
+		}, {
 			name:        "allowReplicationFactorChange",
 			description: "If false, each partition must keep its number of replicas. The default is true, as in Kafka.",
 			schema:      rest.BooleanSchema(),
@@ -178,11 +183,6 @@ func (v viewer) reassignmentAt(at image.Place) api.Reassignment {
 	return described
 }
 
-// namesLogDir reports whether the entry asks for a particular log directory, as the rollback file of Kafka's tool does.
-func namesLogDir(a api.Assignment) bool {
-	return slices.ContainsFunc(a.LogDirs, func(dir string) bool { return dir != "any" })
-}
-
 // checkAssignments refuses an entry without replicas, and one that repeats a partition.
 func checkAssignments(entries []api.Assignment) *rest.Problem {
 	seen := map[image.Place]bool{}
@@ -191,9 +191,8 @@ func checkAssignments(entries []api.Assignment) *rest.Problem {
 		switch {
 		case a.Replicas == nil: // In Kafka's request, that would cancel a reassignment.
 			return rest.BadRequest("Entry %d of partitions has no field replicas; add it.", i+1)
-		case namesLogDir(a):
-			return rest.BadRequest("Entry %d of partitions names a log directory, which a reassignment cannot choose; "+
-				"use kafka-reassign-partitions.sh, or remove log_dirs.", i+1)
+		case len(a.LogDirs) > 0 && len(a.LogDirs) != len(a.Replicas):
+			return rest.BadRequest("Entry %d of partitions needs one entry in log_dirs for each replica: a path, or any.", i+1)
 		case seen[at]:
 			return rest.BadRequest("Entry %d of partitions repeats partition %d of topic %s; give each partition once.",
 				i+1, a.Partition, rest.Quoted(a.Topic))
@@ -238,15 +237,26 @@ func (s *Server) postReassignments(r *changeRequest, body api.ReassignmentsReque
 		req.Topics = appendAssignment(req.Topics, image.Place{Topic: a.Topic, Partition: a.Partition}, a.Replicas)
 	}
 
+	placed, err := s.checkLogDirs(r, req, entries)
+	if err != nil {
+		return api.StartedReassignments{}, err
+	}
 	response, err := s.config.Admin.Reassign(r.ctx, r.caller, plan.Reassignments{Request: req, ValidateOnly: r.validateOnly})
 	if err := manualError(response, err); err != nil {
 		return api.StartedReassignments{}, err
 	}
 
-	result := api.StartedReassignments{Offset: response.Offset, Accepted: len(entries)}
+	result := api.StartedReassignments{Offset: response.Offset, Accepted: len(entries), LogDirMoves: len(placed)}
+	if len(placed) > 0 && !r.validateOnly {
+		if result.Offset, err = s.storeLogDirs(r, entries); err != nil {
+			return api.StartedReassignments{}, err
+		}
+		result.Warnings = []string{"The moves between log directories are done only when `yakt goals` no longer lists log_dirs."}
+	}
 	var found []risks.Risk
 	if r.validateOnly {
 		found, result.Rollback = s.previewReassignments(r, entries)
+		addPresentLogDirs(result.Rollback, placed)
 		found = append(found, s.reassignmentGuaranteeRisks(r, entries)...)
 	}
 	result.Validation = r.judged(func() []risks.Risk { return found })

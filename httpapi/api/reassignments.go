@@ -39,23 +39,25 @@ type Assignment struct {
 	Topic     string   `json:"topic"`
 	Partition int32    `json:"partition"`
 	Replicas  []int32  `json:"replicas" doc:"The brokers that will hold the partition, the preferred leader first."`
-	LogDirs   []string `json:"log_dirs,omitempty" doc:"Each entry must be any. A plan that names a log directory is refused."`
+	LogDirs   []string `json:"log_dirs,omitempty" doc:"For each replica, the path of its log directory, or any."`
 }
 
 // NewPlanFile returns the file with which kafka-reassign-partitions.sh or `yakt reassign start` moves some partitions.
 func NewPlanFile(orders []report.PartitionOrder) ReassignmentsRequest {
 	file := ReassignmentsRequest{Version: new(int32(1)), Partitions: []Assignment{}}
 	for _, o := range orders {
-		file.Partitions = append(file.Partitions, Assignment{Topic: o.Topic, Partition: o.Partition, Replicas: o.Replicas})
+		file.Partitions = append(file.Partitions, Assignment{Topic: o.Topic, Partition: o.Partition, Replicas: o.Replicas, LogDirs: o.LogDirs})
 	}
 	return file
 }
 
 // StartedReassignments is the response to POST /v1/reassignments.
 type StartedReassignments struct {
-	Offset   int64                   `json:"offset" doc:"Responses whose offset is at least this value include the change."`
-	Accepted int                     `json:"accepted" doc:"The number of partitions in the request. Those that need no copying are complete already."`
-	Rollback []report.PartitionOrder `json:"rollback,omitempty" doc:"With validateOnly, the present replicas of the partitions that the caller may describe, without those that a move is adding."`
+	Offset      int64                   `json:"offset" doc:"Responses whose offset is at least this value include the change."`
+	Accepted    int                     `json:"accepted" doc:"The number of partitions in the request. Those that need no copying are complete already."`
+	LogDirMoves int                     `json:"logDirMoves,omitempty" doc:"The number of replicas that are not yet in the directories that log_dirs names."`
+	Warnings    []string                `json:"warnings,omitempty" doc:"The parts of the request that go on after its reassignments have ended."`
+	Rollback    []report.PartitionOrder `json:"rollback,omitempty" doc:"With validateOnly, the present replicas of the partitions that the caller may describe, without those that a move is adding."`
 	Validation
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"yakt/controller/report"
+	"yakt/records/collections"
 	"yakt/records/text/printed"
 	"yakt/records/text/shell"
 )
@@ -77,7 +78,13 @@ func howToEndGoals(goals []report.Goal) string {
 	ofDrains := fillInFirst("To use NODES again, run `yakt drain ID --undo`; to remove it, stop it and run `yakt unregister ID`.",
 		kindBroker, byOperator(report.GoalDrain))
 	ofDemotions := fillInFirst("To let NODES lead again, run `yakt demote ID --undo`.", kindBroker, byOperator(report.GoalDemote))
-	return strings.TrimSpace(ofDrains + " " + ofDemotions)
+	sentences := []string{ofDrains, ofDemotions}
+	for _, goal := range atMost(maxNamed, goals) {
+		if goal.Kind == report.GoalDrainDir {
+			sentences = append(sentences, goal.HowToEndDiskDrain())
+		}
+	}
+	return strings.Join(collections.Without(sentences, ""), " ")
 }
 
 // brokersOfGoals returns the brokers of the goals that a function selects.
@@ -95,8 +102,7 @@ func undoCommands(goals []report.Goal) (commands []string) {
 	for _, goal := range goals {
 		hidesTopic := goal.Kind == report.GoalReplicas && goal.Topic == ""
 		if goal.Policy == "" && !hidesTopic {
-			args, _ := goal.Words() // The flags of a rebalance do not matter for its end.
-			commands = append(commands, shell.Command(string(goal.Kind), args, "--undo"))
+			commands = append(commands, goal.UndoCommand())
 		}
 	}
 	return commands
@@ -171,6 +177,8 @@ func checkGoalsBlocked(checks *checkList, progress *report.Progress) {
 // goalMeanings explains each kind of goal to an operator.
 var goalMeanings = map[report.GoalKind]string{
 	report.GoalDrain:     "move all replicas off the broker, and assign it no new ones",
+	report.GoalDrainDir:  "move all replicas off the log directory, and put no new ones there",
+	report.GoalLogDirs:   "move replicas into the directories that reassignments have named",
 	report.GoalDemote:    "make the broker leader only where no other broker can lead",
 	report.GoalRebalance: "spread replicas, leaders and bytes evenly",
 	report.GoalReplicas:  "change the topic's replication factor",
@@ -213,14 +221,14 @@ func (c *cluster) isBalancerMove(p *partition) bool {
 		return false
 	}
 	return slices.ContainsFunc(c.active.Goals.Running, func(move report.RunningMove) bool {
-		return move.Partition == p.id && move.Topic == p.topic.Name
+		return !move.IsLocal() && move.Partition == p.id && move.Topic == p.topic.Name
 	})
 }
 
 // isBalancerTarget reports whether a broker has the new replica of the balancer's move of a partition.
 func (c *cluster) isBalancerTarget(p *partition, broker int32) bool {
 	return c.active.Goals != nil && slices.ContainsFunc(c.active.Goals.Running, func(move report.RunningMove) bool {
-		return move.To == broker && move.Partition == p.id && move.Topic == p.topic.Name
+		return !move.IsLocal() && move.To == broker && move.Partition == p.id && move.Topic == p.topic.Name
 	})
 }
 

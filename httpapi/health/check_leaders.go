@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/dustin/go-humanize/english"
 
@@ -292,6 +293,7 @@ func (c *cluster) checkFailedDisks(checks *checkList, blocked *blockedWrites) {
 	}
 	fix := c.remedyForBlocked(blocked)
 	fix.add(RepairDisk, kindBroker, found.ids...)
+	fix.hint = strings.TrimSpace(fix.hint + " " + c.howToLeaveFailedDisk(found.ids))
 	checks.add("BROKER_DISK_FAILED", severity, found, summary, fix)
 }
 

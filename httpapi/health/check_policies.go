@@ -29,7 +29,7 @@ func (c *cluster) checkDisksAndPolicies(checks *checkList) {
 		return
 	}
 
-	checkDisksFilling(checks, watch)
+	c.checkDisksFilling(checks, watch)
 	checkDisksUnchecked(checks, watch)
 	checkPoliciesUnknown(checks, watch)
 	c.checkShutdownsDelayed(checks)
@@ -41,19 +41,20 @@ func (c *cluster) checkDisksAndPolicies(checks *checkList) {
 }
 
 // checkDisksFilling warns of the brokers' disks that are above the threshold, the fullest first.
-func checkDisksFilling(checks *checkList, watch *report.Watch) {
+func (c *cluster) checkDisksFilling(checks *checkList, watch *report.Watch) {
 	disks := slices.Clone(watch.Disks)
 	slices.SortStableFunc(disks, func(a, b report.Disk) int { return b.Percent - a.Percent })
 
+	disks = slices.DeleteFunc(disks, func(disk report.Disk) bool { return !disk.Filling })
+
 	var found finding
 	for _, disk := range disks {
-		if disk.Filling {
-			found.addNode(kindBroker, disk.Broker, describeDisk(disk))
-		}
+		found.addNode(kindBroker, disk.Broker, describeDisk(disk))
 	}
 
 	summary := fmt.Sprintf("%s a disk that is at least %d %% full.", found.subjectWith("has", "have"), watch.Threshold)
 	fix := found.remedyForAll(MakeRoom)
+	fix.ownSentences = c.howToMakeRoom(disks)
 	if slices.ContainsFunc(watch.Intents, isPendingRelief) {
 		fix.hint = "Disk balancing is already waiting for space to be freed on the brokers listed under RELIEF_PENDING."
 	}

@@ -278,7 +278,7 @@ func (c *cluster) checkStopDuringMove(checks *checkList, stopping []int32) {
 
 	var found finding
 	for _, move := range c.active.Goals.Running {
-		if c.makesStopHarmful(move, stopping) {
+		if !move.IsLocal() && c.makesStopHarmful(move, stopping) {
 			found.addNode(kindBroker, move.To, "a partition is moving to it")
 		}
 	}

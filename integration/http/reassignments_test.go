@@ -49,7 +49,8 @@ func TestReassignmentsStartTogetherAndCancelSeparately(t *testing.T) {
 	expect(t, y, "POST", reassignments+"?allowReplicationFactorChange=false", moves("t", "[101,9]", 0), 400, "INVALID_REPLICATION_FACTOR")
 	expect(t, y, "POST", reassignments+"?validateOnly=true", moves("t", "[9]", 0), 200, `"validateOnly":true`)
 	expect(t, y, "POST", reassignments+"?validateOnly=true", moves("t", "[101]", 0), 200, `"risks":[]`)
-	expect(t, y, "POST", reassignments, moves("t", `[101],"log_dirs":["/data"]`, 0), 400, "log directory")
+	expect(t, y, "POST", reassignments, moves("t", `[101],"log_dirs":["/data"]`, 0), 400, "as log_dirs asks")
+	expect(t, y, "POST", reassignments, moves("t", `[101],"log_dirs":["any","any"]`, 0), 400, "for each replica")
 	expect(t, y, "GET", reassignments, "", 200, `"total":0`)
 
 	expect(t, y, "POST", reassignments, moves("t", `[9],"log_dirs":["any"]`, 10, 2, 0), 200, `"accepted":3`)

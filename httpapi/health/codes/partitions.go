@@ -141,7 +141,8 @@ var policyCodes = []codeEntry{
 		meaning: `A broker's disk has reached [the warning threshold](reference/policy-rules.md#disks), by default 85%.
 			A full log directory fails, and a broker stops when it has none left.`,
 		action: `Grow the disk, shorten the retention of large topics, or move replicas away with {yakt rebalance --yes} or the
-			policy {relieve.above}. To accept the usage, raise the policy {warn.above}.`,
+			policy {relieve.above}. On a broker with several disks, see [A disk is full](operate/disks.md#a-disk-is-full).
+			To accept the usage, raise the policy {warn.above}.`,
 	},
 	{
 		code: "BROKER_DISKS_UNCHECKED", severity: health.Note,

@@ -27,17 +27,39 @@ import (
 // goalsPath is the route of the HTTP API that shows the goals (GET), and previews or stores a change of them (POST).
 const goalsPath = "/v1/goals"
 
-// Drain sets the goal that some brokers have no replicas.
+// Drain sets the goal that some brokers have no replicas, or one log directory of a broker.
 type Drain struct {
 	Options
 	Brokers []int32 `arg:"" name:"BROKER" help:"The ids of the brokers to decommission."`
 	Partial bool    `help:"Move the partitions that can move, even if others cannot."`
+
+	Dir              *string `placeholder:"PATH" help:"Empty only this log directory of the broker. It also accepts the directory's id."`
+	AcceptLocalMoves bool    `xor:"local" help:"With --dir: also use the broker's other disks before Kafka 4.2, despite its bugs."`
+	OtherBrokers     bool    `xor:"local" help:"With --dir: move all replicas to other brokers, and none to the broker's other disks."`
 }
 
 // Run implements cli.Command.
 func (c *Drain) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	c.partial = c.Partial
-	return c.runForBrokers(ctx, screen, report.GoalDrain, c.Brokers)
+	switch {
+	case c.Dir == nil && (c.AcceptLocalMoves || c.OtherBrokers):
+		return nil, errors.New("--accept-local-moves and --other-brokers need --dir")
+	case c.Dir == nil:
+		return c.runForBrokers(ctx, screen, report.GoalDrain, c.Brokers)
+	case *c.Dir == "": // An empty variable of a script must not stand for the whole broker.
+		return nil, errors.New("--dir needs the path of a log directory")
+	case len(c.Brokers) != 1:
+		return nil, errors.New("--dir needs exactly one broker")
+	}
+
+	goal := report.Goal{Kind: report.GoalDrainDir, Broker: &c.Brokers[0], Dir: *c.Dir}
+	if c.AcceptLocalMoves {
+		goal.LocalMoves = report.LocalMovesAccepted
+	}
+	if c.OtherBrokers {
+		goal.LocalMoves = report.LocalMovesNever
+	}
+	return c.run(ctx, screen, goal)
 }
 
 // Demote sets the goal that some brokers lead as few partitions as possible.

@@ -227,6 +227,22 @@ func TestDryRunFailsIfTheGoalWouldBeRefused(t *testing.T) {
 	c.start(&Demote{c.options(yes), []int32{102}}).ends(false, "are paused")
 }
 
+func TestDrainOfADiskNeverDrainsTheBroker(t *testing.T) {
+	c := newCluster(t)
+	for mention, command := range map[string]Drain{
+		"needs the path":     {Brokers: []int32{101}, Dir: new("")},
+		"exactly one broker": {Brokers: []int32{101, 102}, Dir: new("/a")},
+		"need --dir":         {Brokers: []int32{101}, OtherBrokers: true},
+		"has no disks":       {Brokers: []int32{101}, Dir: new("/a")},
+	} {
+		command.Options = c.options(yes)
+		c.start(&command).ends(false, mention)
+	}
+	if stored := report.Goals(c.Image()); len(stored) > 0 {
+		t.Errorf("the goals %v are stored", stored)
+	}
+}
+
 func TestDrainIsShownEverywhere(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()

@@ -36,7 +36,7 @@ func (p *preview) command(moreFlags ...string) string {
 		goalArgs, goalFlags = goal.Words()
 		args = append(args, goalArgs...)
 	}
-	return shell.Command(string(p.goals[0].Kind), args, append(goalFlags, moreFlags...)...)
+	return shell.Command(p.goals[0].Kind.Command(), args, append(goalFlags, moreFlags...)...)
 }
 
 // hasWork reports whether a preview has anything to do, including what is blocked for now.
@@ -66,7 +66,11 @@ func (p *preview) printUndo(w io.Writer) {
 		return g.Kind == report.GoalDemote && *g.Broker == p.AutomaticDemotion.Broker
 	}
 	if p.AutomaticDemotion == nil || !slices.ContainsFunc(p.goals, staysDemoted) {
-		cli.Line(w, "The goal `%s` is undone. Its running reassignments are cancelled; finished ones are not reverted.", removed)
+		work := "reassignments"
+		if p.goals[0].Kind == report.GoalDrainDir {
+			work = "moves, except those within a broker before Kafka 4.2,"
+		}
+		cli.Line(w, "The goal `%s` is undone. Its running %s are cancelled; finished ones are not reverted.", removed, work)
 		return
 	}
 
@@ -91,6 +95,9 @@ func (p *preview) printTotals(w io.Writer) {
 		cli.Line(w, "Nothing has to move.")
 	}
 
+	if p.LocalMoves > 0 {
+		cli.Line(w, "Within a broker:   %d", p.LocalMoves)
+	}
 	if p.Moves > 0 {
 		rate := printed.ExactBytes(p.Rate)
 		if p.Sized {
@@ -176,7 +183,7 @@ func (p *progress) Text(w io.Writer) {
 	var goals, ofOperators []string
 	for _, goal := range p.Goals {
 		goals = append(goals, goal.String())
-		if goal.Policy == "" {
+		if goal.Policy == "" && goal.Kind != report.GoalDrainDir {
 			ofOperators = append(ofOperators, goal.String())
 		}
 	}
@@ -211,6 +218,9 @@ func (p *progress) Text(w io.Writer) {
 			"%s.", cli.List(ofOperators))
 	}
 	for _, goal := range p.Goals {
+		if reached && goal.Kind == report.GoalDrainDir {
+			cli.Line(w, "\n%s", goal.HowToEndDiskDrain())
+		}
 		if isDrainByPolicy(goal) {
 			cli.Line(w, "\nA drain that a policy started ends automatically if the broker returns. If broker %d is permanently gone, "+
 				"run `yakt unregister %[1]d` once it has no replicas.", *goal.Broker)

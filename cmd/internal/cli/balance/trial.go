@@ -86,6 +86,9 @@ func (t *trial) printWork(w io.Writer) {
 	moves := report.NamedPartitions{Count: t.Moves}
 	for _, move := range t.First {
 		text := fmt.Sprintf("%s from broker %d to broker %d", printed.Bytes(move.Bytes), move.From, move.To)
+		if move.From == move.To {
+			text = fmt.Sprintf("%s to another disk of broker %d", printed.Bytes(move.Bytes), move.To)
+		}
 		moves.First = append(moves.First, report.NamedPartition{Topic: move.Topic, Partition: move.Partition, Reason: text})
 	}
 	printPartitions(w, "Would move", moves)

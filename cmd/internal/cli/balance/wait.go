@@ -88,7 +88,9 @@ func waitForGoals(ctx context.Context, cluster *client.Client, screen io.Writer,
 
 	current, err := fetchProgress(ctx, cluster, pollPath)
 	if err == nil && goals == nil {
-		goals = current.Goals
+		// Only their plan shows whether log_dirs were carried out or cancelled, so the command must not call them reached.
+		isLogDirs := func(g report.Goal) bool { return g.Kind == report.GoalLogDirs }
+		goals = slices.DeleteFunc(slices.Clone(current.Goals), isLogDirs)
 	}
 
 	lastUnblocked := time.Now()
@@ -162,9 +164,9 @@ func checkNoWorkLeft(ctx context.Context, cluster *client.Client, goal report.Go
 	err := cluster.Change(ctx, "POST", goalsPath, request, &remaining)
 
 	problem, _ := errors.AsType[*client.Problem](err)
-	nothingLeftOfBroker := problem != nil && problem.Name == kerr.BrokerIDNotRegistered.Message
+	subjectIsGone := problem != nil && (problem.Name == kerr.BrokerIDNotRegistered.Message || problem.Name == kerr.LogDirNotFound.Message)
 	switch {
-	case nothingLeftOfBroker:
+	case subjectIsGone:
 		return remaining, nil
 	case err != nil:
 		return remaining, fmt.Errorf("the goal `%v` is no longer listed, and cannot be verified as reached: %w; "+

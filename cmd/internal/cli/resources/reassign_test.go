@@ -37,6 +37,10 @@ func TestReassignmentsAreStartedListedAndCancelled(t *testing.T) {
 		t.Errorf("the list lacks the reassignment:\n%s", out)
 	}
 
+	onDisk := fileWith(t, `{"partitions":[{"topic":"orders","partition":1,"replicas":[102],"log_dirs":["/data"]}]}`)
+	c.wantRefusal("reassign start --yes --wait --file "+onDisk, "as log_dirs asks")
+	c.wantRefusal("reassign cancel --log-dirs --all", "cannot be combined")
+
 	c.wantRefusal("reassign cancel", "--all")
 	c.wantRefusal("reassign cancel orders 1", "no such reassignment")
 	c.wantRows("reassign cancel orders 0", "Applied:", "cancel the reassignment of orders-0, which keeps 103,102")

@@ -30,16 +30,23 @@ type CancelReassignments struct {
 	Topic     *string `arg:"" optional:"" name:"TOPIC" help:"The topic."`
 	Partition *string `arg:"" optional:"" name:"PARTITION" help:"The number of a partition (default: all of the topic)."`
 	All       bool    `help:"Cancel the reassignments of all topics."`
+	LogDirs   bool    `help:"Instead cancel all moves between disks that the log_dirs of plans have asked for."`
 }
 
 // Run implements cli.Command.
 func (c *CancelReassignments) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	if c.All == (c.Topic != nil) {
+	if c.LogDirs && (c.All || c.Topic != nil) {
+		return nil, errors.New("--log-dirs applies to all topics, and cannot be combined with a topic or --all")
+	}
+	if !c.LogDirs && c.All == (c.Topic != nil) {
 		return nil, errors.New("give either a topic, with an optional partition, or --all")
 	}
 	cluster, err := clientForChange(c.Flags)
 	if err != nil {
 		return nil, err
+	}
+	if c.LogDirs {
+		return c.cancelLogDirs(ctx, cluster)
 	}
 	selected, err := c.selectRunning(ctx, cluster)
 	if err != nil {

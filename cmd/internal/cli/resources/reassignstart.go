@@ -3,6 +3,7 @@ package resources
 // This file has `yakt reassign start`.
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
+	"yakt/records/text/printed"
 )
 
 // StartReassignments starts the reassignment of one partition, or those of a file.
@@ -28,7 +30,7 @@ type StartReassignments struct {
 	File      *string  `aliases:"reassignment-json-file" placeholder:"FILE" help:"Instead of the arguments: the JSON file of kafka-reassign-partitions.sh (- is standard input)."`
 
 	RollbackFile *string `placeholder:"FILE" help:"First save the present replicas in this new file, which --file accepts."`
-	Wait         bool    `help:"Wait until the partitions are on their new replicas. Ctrl-C cancels nothing."`
+	Wait         bool    `help:"Wait until the partitions are on their new replicas and disks. Ctrl-C cancels nothing."`
 }
 
 // Run implements cli.Command.
@@ -42,13 +44,12 @@ func (c *StartReassignments) Run(ctx context.Context, screen io.Writer) (cli.Res
 		return nil, err
 	}
 
-	// The controller parses more strictly than encoding/json. A plan that it accepts has only one meaning.
-	var preview api.StartedReassignments
-	if err := validateOnly(ctx, cluster, "POST", reassignmentsPath, body, &preview); err != nil {
-		return nil, err
-	}
+	// The controller parses more strictly than encoding/json, and says better what is wrong. A plan that it accepts has only one meaning.
 	var wanted api.ReassignmentsRequest
-	if err := json.Unmarshal(body, &wanted); err != nil {
+	parseErr := json.Unmarshal(body, &wanted)
+	parameters := parametersFor(wanted)
+	var preview api.StartedReassignments
+	if err := cmp.Or(validateOnly(ctx, cluster, "POST", withQuery(reassignmentsPath, parameters), body, &preview), parseErr); err != nil {
 		return nil, err
 	}
 	moves, err := readPlannedMoves(ctx, cluster, wanted)
@@ -76,13 +77,17 @@ func (c *StartReassignments) Run(ctx context.Context, screen io.Writer) (cli.Res
 	for _, move := range moves {
 		ch.actions = append(ch.actions, move.action())
 	}
+	if preview.LogDirMoves > 0 {
+		ch.actions = append(ch.actions, "have the balancer move "+printed.Amount(preview.LogDirMoves, "replica")+" as log_dirs asks")
+	}
 	ch.apply = func() (response, error) {
 		if err := withRollbackFile(rollbackFile.save); err != nil {
 			return response{}, err
 		}
 		// If a replication factor rises meanwhile, this keeps the plan from lowering it unseen.
 		changesFactor := slices.ContainsFunc(moves, plannedMove.changesFactor)
-		return send(ctx, cluster, "POST", reassignmentsPath+"?allowReplicationFactorChange="+strconv.FormatBool(changesFactor), body)
+		parameters.Set("allowReplicationFactorChange", strconv.FormatBool(changesFactor))
+		return send(ctx, cluster, "POST", withQuery(reassignmentsPath, parameters), body)
 	}
 
 	result, err := c.carryOut(ch)

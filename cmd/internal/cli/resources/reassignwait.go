@@ -33,6 +33,12 @@ func awaitReassignments(ctx context.Context, cluster *client.Client, wanted api.
 		return fmt.Errorf("stopped waiting, but the reassignments go on; see `yakt reassign list`\n%w", err)
 	}
 
+	if namesLogDirs(wanted) {
+		if err := awaitLogDirs(ctx, cluster, screen); err != nil {
+			return fmt.Errorf("stopped waiting for the directories in log_dirs, which stay a goal; see `yakt goals`\n%w", err)
+		}
+	}
+
 	moves, err := readPlannedMoves(ctx, cluster, wanted)
 	if err != nil {
 		return fmt.Errorf("the reassignments have ended, but their result is unknown: %w", err)
@@ -42,6 +48,9 @@ func awaitReassignments(ctx context.Context, cluster *client.Client, wanted api.
 			return fmt.Errorf("%s is on %s instead of %s, because its reassignment was cancelled or replaced; see `yakt events`",
 				m.name(), joinIDs(m.present.Replicas), joinIDs(m.wanted.Replicas))
 		}
+	}
+	if err := confirmLogDirs(ctx, cluster, wanted); err != nil {
+		return err
 	}
 	cli.Line(screen, "Completed %s.", cli.Amount(len(moves), "reassignment"))
 	return nil

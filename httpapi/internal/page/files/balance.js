@@ -38,7 +38,9 @@ function showBalance({ value: p, problem }) {
   showDrains(p);
 }
 
-function goal({ kind, broker, topic, replicas, topics, except, policy }) {
+function goal({ kind, broker, dir, topic, replicas, topics, except, policy }) {
+  if (kind === 'drain-dir') return [`Drain ${dir} of `, link({ node: broker }, `broker ${broker}`)];
+  if (kind === 'log-dirs') return 'Log directories of reassignments';
   if (broker !== undefined) {
     return [`${capitalized(kind)} `, link({ node: broker }, `broker ${broker}`), policy && ` by the policy ${policy}`];
   }
@@ -83,8 +85,10 @@ function loads({ brokers }) {
   ];
 }
 
-const moving = ({ from, to, bytes: size, copied }) =>
-  `${from < 0 ? '' : `from broker ${from} `}to broker ${to}${size > 0 ? `, ${bytes(copied)} of ${bytes(size)}` : ''}`;
+function moving({ from, to, fromDir, toDir, bytes: size, copied }) {
+  const way = toDir ? `from ${fromDir} to ${toDir} on broker ${to}` : `${from < 0 ? '' : `from broker ${from} `}to broker ${to}`;
+  return `${way}${size > 0 ? `, ${bytes(copied)} of ${bytes(size)}` : ''}`;
+}
 
 function partitions(title, total, listed, detail) {
   const shown = listed.slice(0, fewPartitions);
