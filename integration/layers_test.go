@@ -91,7 +91,7 @@ func TestImportsFollowTheHouse(t *testing.T) {
 // libraries lists the folders that may import a library. Their subfolders may import it too.
 var libraries = map[string][]string{
 	"github.com/hashicorp/raft":         {"raftlog"},
-	"github.com/cockroachdb/pebble":     {"raftlog", "cmd/internal/datadir"}, // the latter only for vfs.Default
+	"github.com/cockroachdb/pebble":     {"raftlog", "cmd/internal/datadir", "cmd/internal/dev", "cmd/jvm"}, // in cmd only for vfs.Default
 	"github.com/go-chi/chi":             {"httpapi"},
 	"github.com/alecthomas/kong":        {"cmd"},
 	"github.com/twmb/franz-go/pkg/kgo":  {"integration", "wire"}, // only for tests, see below
