@@ -1,18 +1,23 @@
 package apache
 
 import (
-	"errors"
-	"fmt"
-	"hash/crc32"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"testing"
-	"time"
 
+	"yakt/cmd/jvm"
 	"yakt/integration/harness"
 )
+
+// releaseOf returns a release of Kafka, and downloads it if necessary.
+func releaseOf(t testing.TB, version string) jvm.Release {
+	t.Helper()
+	release, err := jvm.FindRelease(LibsFor(t, version))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return release
+}
 
 // archiveOptions returns the options with which a JVM maps Kafka's classes from a class data archive. That halves
 // the start of a broker. Benchmarks go without, as Kafka's own scripts do.
@@ -21,31 +26,30 @@ func archiveOptions(t testing.TB, version string) []string {
 	if _, benchmark := t.(*testing.B); benchmark || version != Current {
 		return nil
 	}
-	libs := filepath.Dir(classpath(t, version))
-	archive := filepath.Join(filepath.Dir(libs), fmt.Sprintf("classes-%08x.jsa", javaBuild()))
-	if _, err := os.Stat(archive); err != nil {
-		writeArchive(t, archive)
+	// This is not the cache of `yakt dev`, whose archives lack the classes of Apache's controller.
+	cache := filepath.Join(filepath.Dir(LibsFor(t, version)), "classes")
+	installed, _ := findJava() // LibsFor has checked it
+	archive, err := jvm.FindArchive(cache, installed, releaseOf(t, version))
+	if err != nil {
+		t.Logf("Kafka starts without a class data archive: %v", err)
+		return nil
 	}
-	// A JVM that cannot use the archive loads the jars, and must not say so among a tool's output.
-	return []string{"-XX:SharedArchiveFile=" + archive, "-Xlog:cds*=off"}
+	if archive.Use() == nil {
+		writeArchive(t, archive, cache+".lock")
+	}
+	return archive.Use()
 }
 
-// javaBuild tells JVMs apart, since an archive only fits the one that has written it.
-var javaBuild = sync.OnceValue(func() uint32 {
-	output, _ := exec.Command("java", "-version").CombinedOutput() // checkJava has succeeded
-	return crc32.ChecksumIEEE(output)
-})
-
-// writeArchive starts and stops a node that is both broker and controller. Its JVM then writes the classes that
-// it has loaded. If several processes call it at once, the others wait.
-func writeArchive(t testing.TB, archive string) {
+// writeArchive writes the classes that a node loads which is both broker and controller. If several processes call it at
+// once, the others wait.
+func writeArchive(t testing.TB, archive jvm.Archive, lockFile string) {
 	t.Helper()
-	lock, err := harness.LockFile(archive + ".lock")
+	lock, err := harness.LockFile(lockFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer lock.Close()
-	if _, err := os.Stat(archive); err == nil {
+	if archive.Use() != nil {
 		return
 	}
 	addr, controller := harness.FreeAddr(t), harness.FreeAddr(t)
@@ -57,16 +61,11 @@ func writeArchive(t testing.TB, archive string) {
 	if out, err := command(storageTool, "format", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c", node.file).CombinedOutput(); err != nil {
 		t.Fatalf("format a directory for Apache Kafka: %v\n%s", err, out)
 	}
-	part := archive + ".part"
-	process := harness.StartProcess(t, "Apache Kafka", command("-XX:ArchiveClassesAtExit="+part, brokerMain, node.file))
+	list := filepath.Join(harness.TempDir(t), "classes")
+	process := harness.StartProcess(t, "Apache Kafka", command(jvm.RecordClasses(list), brokerMain, node.file))
 	waitStarted(t, process)
-	if err := stopJVM(process, 3*time.Minute); err != nil {
-		t.Fatal(err)
-	}
-	if err = os.Rename(part, archive); errors.Is(err, os.ErrNotExist) { // this JVM writes none, so do not try again
-		err = os.WriteFile(archive, nil, 0o644)
-	}
-	if err != nil {
-		t.Fatal(err)
+	process.Kill()
+	if err := archive.Write([]string{list}, func(cmd *exec.Cmd) error { return harness.RunProcess(t.Context(), cmd) }); err != nil {
+		t.Logf("cannot write a class data archive: %v", err)
 	}
 }

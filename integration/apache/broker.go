@@ -2,7 +2,6 @@ package apache
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
@@ -18,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/jvm"
 	"yakt/integration/harness"
-	"yakt/records"
 )
 
 // runningTimeout limits the time from a broker's start to its first record. An idle machine needs
@@ -77,14 +76,14 @@ func (b *Broker) Format(t testing.TB) {
 	b.formatFor(t, b.yakt.ClusterID)
 }
 
-// readmeTest is the test that follows the README's steps with a broker.
-const readmeTest = "TestBrokerServesToolsAndClients"
+// manualTest is the test that follows the manual's steps to start a broker by hand.
+const manualTest = "TestBrokerServesToolsAndClients"
 
-// formatFor writes the one file that a broker needs of kafka-storage, which saves the start of a JVM. The
-// README's test and those of older brokers run the tool.
+// formatFor formats as `yakt dev` does, which saves the start of a JVM. The
+// manual's test and those of older brokers run the tool.
 func (b *Broker) formatFor(t testing.TB, clusterID string) {
 	t.Helper()
-	if t.Name() == readmeTest || b.version != Current {
+	if t.Name() == manualTest || b.version != Current {
 		Tool(t, b.version, storageTool, "format", "-t", clusterID, "-c", b.file)
 		return
 	}
@@ -98,8 +97,8 @@ func (b *Broker) formatFor(t testing.TB, clusterID string) {
 		settings[name] = value
 	}
 	for dir := range strings.FieldsFuncSeq(settings["log.dirs"]+","+settings["metadata.log.dir"], func(r rune) bool { return r == ',' }) {
-		meta := fmt.Appendf(nil, "version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%v\n", clusterID, b.ID, records.RandomUUID(rand.Reader))
-		if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "meta.properties"), meta, 0o644)); err != nil {
+		os.Remove(filepath.Join(dir, "meta.properties")) // a formatted directory gets a new id
+		if err := jvm.Format(dir, clusterID, b.ID); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -58,14 +58,15 @@ func java(t testing.TB, version, heap, level, stream string, args ...string) *ex
 // plainJava is java without a class data archive.
 func plainJava(t testing.TB, version, heap, level, stream string, args ...string) *exec.Cmd {
 	t.Helper()
-	path := classpath(t, version)
+	path := releaseOf(t, version).ClassPath()
+	installed, _ := findJava() // releaseOf has checked it
 	config := filepath.Join(harness.TempDir(t), "log4j2.xml")
 	content := fmt.Sprintf(logConfig, stream, level)
 	if err := os.WriteFile(config, []byte(content), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	options := []string{heap, "-XX:+UseSerialGC", "-Dlog4j2.configurationFile=" + config, "-cp", path}
-	return exec.Command("java", append(options, args...)...)
+	return exec.Command(installed.Path, append(options, args...)...)
 }
 
 // stopJVM sends SIGTERM and waits for the end.

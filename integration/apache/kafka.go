@@ -11,11 +11,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"yakt/cmd/jvm"
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 )
@@ -41,9 +41,6 @@ var olderBrokers = []struct{ version, level string }{
 	{kafka39, "3.9-IV0"},
 }
 
-// minJava is the oldest version of Java that runs Kafka's brokers.
-const minJava = 17
-
 // fetchTimeout limits a download of 60 MB. It ends before the default timeout of `go test`. Maven
 // keeps the jars that it got, so the next attempt continues.
 const fetchTimeout = 5 * time.Minute
@@ -56,24 +53,12 @@ var installs sync.Map // version → func() (string, error)
 func needJava(t testing.TB) {
 	t.Helper()
 	tier.NotQuick(t)
-	if err := checkJava(); err != nil {
-		tier.Lacks(t, tier.Program, "install Java %d or later to test with Apache Kafka: %v", minJava, err)
+	if _, err := findJava(); err != nil {
+		tier.Lacks(t, tier.Program, "the tests with Apache Kafka need Java: %v", err)
 	}
 }
 
-// checkJava returns an error unless java runs and is recent enough.
-var checkJava = sync.OnceValue(func() error {
-	output, err := exec.Command("java", "-version").CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("java -version: %w", err)
-	}
-	_, version, _ := strings.Cut(string(output), ` version "`)
-	var major int // Java 8 calls itself 1.8
-	if _, err := fmt.Sscanf(version, "%d", &major); err != nil || major < minJava {
-		return fmt.Errorf("java -version prints %q", output)
-	}
-	return nil
-})
+var findJava = sync.OnceValues(func() (jvm.Java, error) { return jvm.FindJava(context.Background()) })
 
 // Classpath returns the classpath of the version Current.
 func Classpath(t testing.TB) string { return classpath(t, Current) }
