@@ -22,6 +22,7 @@ import (
 	"yakt/cmd/internal/cli/balance"
 	"yakt/cmd/internal/cli/completion"
 	"yakt/cmd/internal/cli/data"
+	"yakt/cmd/internal/cli/dev"
 	"yakt/cmd/internal/cli/events"
 	"yakt/cmd/internal/cli/manpage"
 	"yakt/cmd/internal/cli/migration"
@@ -53,6 +54,7 @@ const (
 // commandLine defines the subcommands and flags, for the parser kong. Without a subcommand, yakt runs a server.
 type commandLine struct {
 	Server server           `cmd:"" group:"run" default:"withargs" help:"Run a controller. This is the default command."`
+	Dev    dev.Command      `cmd:"" group:"run" help:"Run a local cluster with real Apache brokers, for development."`
 	Config settings.Command `cmd:"" group:"run" help:"Check the settings of a controller without starting it."`
 	Probe  probe.Command    `cmd:"" group:"run" help:"Check that the controller on this machine is ready."`
 	Idle   idle             `cmd:"" group:"run" help:"Keep a container running without a controller, to repair its volume."`
@@ -98,6 +100,8 @@ type commandLine struct {
 	Completion completion.Command `cmd:"" group:"shell" help:"Print a shell completion script."`
 	Man        manpage.Command    `cmd:"" group:"shell" help:"Print the man page, which has the help of all commands."`
 
+	TestBrokers dev.Agent `cmd:"" name:"yakttest-brokers" hidden:"" help:"Run the real brokers of the Go package yakttest."`
+
 	Version kong.VersionFlag `help:"Print the version and exit."`
 }
 
@@ -111,7 +115,7 @@ and then create a topic and check the health from another terminal:
 
 // commandGroups has the heading of each group of commands in the help.
 var commandGroups = kong.Groups{
-	"run":       "Run a controller:",
+	"run":       "Run a controller or a cluster:",
 	"resources": "Administer a cluster:",
 	"check":     "Check a cluster:",
 	"repair":    "Repair a cluster:",

@@ -11,7 +11,7 @@ import (
 func TestEachFlagSaysWhatItsRepetitionMeans(t *testing.T) {
 	// These commands only read, or run a server.
 	withoutTargets := []string{
-		"server", "config", "probe", "signpost", "shadow follow", "shadow report", "migrate check", "backup", "export", "events",
+		"server", "dev", "config", "probe", "signpost", "shadow follow", "shadow report", "migrate check", "backup", "export", "events",
 		"topics list", "acls list", "acls check", "quotas list", "reassign list",
 	}
 	// These flags say how a change is made, or give its new value.

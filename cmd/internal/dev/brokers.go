@@ -1,0 +1,245 @@
+// Package dev runs a cluster with real Apache brokers on this machine, for `yakt dev` and for the package yakttest.
+//
+//	cluster.go      the life of a whole cluster, for `yakt dev`
+//	controllers.go  its controllers; yakttest starts its own
+//	brokers.go      formats and starts the brokers
+//	faults.go       kills, stops, freezes and wipes one of them
+//	properties.go   their settings, and security.go those for logins
+//	ready.go        waits until clients can use them
+//	classes.go      saves their classes for the next start
+//	ports.go        reserves the ports
+//	process*.go     runs a process that cannot outlive this one
+package dev
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"yakt/cmd/jvm"
+	"yakt/raftlog/store"
+)
+
+const (
+	// firstBrokerID is the same as for dummy brokers.
+	firstBrokerID = 101
+	// MaxBrokers keeps a typing error from starting more JVMs than a machine can bear.
+	MaxBrokers = 20
+)
+
+// Options describe the brokers of a cluster. yakttest sends them as JSON.
+type Options struct {
+	// Kafka is the folder of a release.
+	Kafka string `json:"kafka"`
+	// Dir gets a folder for each broker. Brokers that it has already keep their data.
+	Dir     string `json:"dir"`
+	Brokers int    `json:"brokers"`
+	// Port is that of the first broker, and the others follow. With 0, they get free ports.
+	Port int `json:"port"`
+	// Properties override the defaults of each broker.
+	Properties map[string]string `json:"properties"`
+	Security   Security          `json:"security"`
+}
+
+// Quorum describes the running controllers.
+type Quorum struct {
+	Addrs     []string `json:"addrs"`
+	ClusterID string   `json:"clusterId"`
+}
+
+// Brokers are the brokers of one cluster. Only one goroutine may use them.
+type Brokers struct {
+	options Options
+	java    jvm.Java
+	release jvm.Release
+	quorum  Quorum
+	brokers []*broker
+	classes classCache
+	ports   ports
+	lock    io.Closer
+	// report gets the progress, and the problems that do not stop the cluster.
+	report func(line string)
+}
+
+// A broker outlives its processes.
+type broker struct {
+	id   int32
+	addr string
+	dir  string
+	// overrides has the properties of this broker alone.
+	overrides map[string]string
+	// process is nil until the start, and after an intended end.
+	process  *process
+	isFrozen bool
+}
+
+// Open checks all that the brokers need, and reserves their directory and their ports. It starts none, because the
+// controllers come first, with ControllerArgs. The caller must call Close.
+func Open(ctx context.Context, options Options, report func(line string)) (*Brokers, error) {
+	if options.Brokers < 1 || options.Brokers > MaxBrokers {
+		return nil, fmt.Errorf("cannot run %d brokers; choose 1 to %d", options.Brokers, MaxBrokers)
+	}
+	if err := checkOverrides(options.Properties); err != nil {
+		return nil, err
+	}
+	release, releaseErr := jvm.FindRelease(options.Kafka)
+	java, javaErr := jvm.FindJava(ctx)
+	if err := errors.Join(releaseErr, javaErr); err != nil {
+		return nil, err
+	}
+
+	bs := &Brokers{options: options, java: java, release: release, report: report}
+	if err := bs.reserve(); err != nil {
+		bs.Close(ctx)
+		return nil, err
+	}
+	bs.classes.open(java, release, report)
+	return bs, nil
+}
+
+// reserve takes the directory and the ports.
+func (bs *Brokers) reserve() (err error) {
+	if bs.options.Dir, err = filepath.Abs(bs.options.Dir); err != nil {
+		return err
+	}
+	dir := bs.options.Dir
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return fmt.Errorf("cannot create the data directory: %w", err)
+	}
+	lock, err := store.LockFile(vfs.Default, filepath.Join(dir, "lock"))
+	if _, isSystemErr := errors.AsType[*os.PathError](err); isSystemErr {
+		return fmt.Errorf("cannot lock the data directory: %w", err)
+	}
+	if err != nil {
+		return fmt.Errorf("another cluster is running in %s; stop it, or choose another --data-dir", dir)
+	}
+	bs.lock = lock
+
+	if err := checkNoneLeftOut(dir, "broker", firstBrokerID, bs.options.Brokers); err != nil {
+		return err
+	}
+	addrs, err := bs.ports.reserveAll(bs.options.Port, bs.options.Brokers)
+	if err != nil {
+		return fmt.Errorf("%w; stop what uses it, or move the brokers with --port", err)
+	}
+	for i, addr := range addrs {
+		id := int32(firstBrokerID + i)
+		bs.brokers = append(bs.brokers, &broker{id: id, addr: addr, dir: nodeDir(dir, "broker", int(id))})
+	}
+
+	if !bs.options.Security.demandsLogin() {
+		return nil
+	}
+	return os.WriteFile(bs.clientFile(), []byte(jvm.PropertiesText(bs.options.Security.clientProperties())), 0o600)
+}
+
+func (bs *Brokers) clientFile() string { return filepath.Join(bs.options.Dir, "client.properties") }
+
+// nodeDir returns the folder of a broker or a controller.
+func nodeDir(dir, role string, id int) string {
+	return filepath.Join(dir, fmt.Sprintf("%s-%d", role, id))
+}
+
+// checkNoneLeftOut refuses to start fewer nodes of a role than a directory has. The cluster would wait for the others.
+func checkNoneLeftOut(dir, role string, firstID, count int) error {
+	existing := count
+	for exists(filepath.Join(nodeDir(dir, role, firstID+existing), dataFolder)) {
+		existing++
+	}
+	if existing > count {
+		return fmt.Errorf("the cluster in %s has %d %ss; start it with --%[3]ss %[2]d, or choose another --data-dir", dir, existing, role)
+	}
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// Addrs returns the brokers' addresses, in the order of their ids.
+func (bs *Brokers) Addrs() (addrs []string) {
+	for _, b := range bs.brokers {
+		addrs = append(addrs, b.addr)
+	}
+	return addrs
+}
+
+// Start starts all brokers, and returns when producers, groups and transactions work.
+func (bs *Brokers) Start(ctx context.Context, quorum Quorum) error {
+	bs.quorum = quorum
+	for _, b := range bs.brokers {
+		// A log begins with the cluster, and continues through the restarts of its broker.
+		if err := os.Remove(filepath.Join(b.dir, logFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		if err := bs.launch(b, bs.classes.optionsForFirstStart(b.dir)); err != nil {
+			return err
+		}
+	}
+	if err := bs.awaitReady(ctx); err != nil {
+		return err
+	}
+	bs.classes.saveSoon(filepath.Join(bs.options.Dir, "classes.log"))
+	return nil
+}
+
+// launch formats a broker's directory if it is new, writes its files, and starts its JVM.
+func (bs *Brokers) launch(b *broker, classOptions []string) error {
+	if err := jvm.Format(filepath.Join(b.dir, dataFolder), bs.quorum.ClusterID, b.id); err != nil {
+		return err
+	}
+	temp := filepath.Join(b.dir, tempFolder)
+	if err := errors.Join(os.RemoveAll(temp), os.Mkdir(temp, 0o700)); err != nil {
+		return err
+	}
+	logOptions, log4j1 := logSettings()
+	for name, properties := range map[string]map[string]string{propertiesFile: bs.properties(b), log4j1File: log4j1} {
+		if err := os.WriteFile(filepath.Join(b.dir, name), []byte(jvm.PropertiesText(properties)), 0o600); err != nil {
+			return err
+		}
+	}
+
+	server := []string{"-cp", bs.release.ClassPath(), "kafka.Kafka", filepath.Join(b.dir, propertiesFile)}
+	cmd := exec.Command(bs.java.Path, slices.Concat(jvmOptions, logOptions, classOptions, server)...)
+	cmd.Dir = b.dir
+	var err error
+	b.process, err = startProcess(fmt.Sprintf("broker %d", b.id), filepath.Join(b.dir, logFile), cmd)
+	return err
+}
+
+// Logs returns the end of each broker's log, by id.
+func (bs *Brokers) Logs() map[int32]string {
+	logs := map[int32]string{}
+	for _, b := range bs.brokers {
+		if log := filepath.Join(b.dir, logFile); exists(log) {
+			logs[b.id] = tail(log)
+		}
+	}
+	return logs
+}
+
+func (bs *Brokers) killAll() {
+	for _, b := range bs.brokers {
+		b.kill()
+	}
+}
+
+// Close kills the brokers that still run, and releases their directory and ports. After a machine's first start it also
+// takes some seconds to save their classes, unless ctx ends.
+func (bs *Brokers) Close(ctx context.Context) {
+	bs.killAll()
+	bs.classes.finish(ctx)
+	bs.ports.release()
+	if bs.lock != nil {
+		bs.lock.Close()
+	}
+}

@@ -1,0 +1,146 @@
+package dev
+
+// This file has the settings of the brokers and their JVMs. Those that decide durability and failover keep Kafka's defaults:
+// sessions, heartbeats, replication, flushes and elections work as in production.
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"yakt/records"
+)
+
+// jvmOptions trade the peak throughput of a JVM for a short start and little memory.
+var jvmOptions = []string{
+	"-Xmx1g", "-Xms64m",
+	"-XX:TieredStopAtLevel=1", // The optimizing compiler would cost more than it saves in the first minutes.
+	"-XX:+UseSerialGC",
+	"-XX:MetaspaceSize=256m", // Otherwise loading the classes causes several full collections.
+	"-Djava.awt.headless=true",
+	"-Djava.net.preferIPv4Stack=true",
+	"-Djava.io.tmpdir=" + tempFolder, // A killed JVM leaves the native libraries for compression there.
+}
+
+// These are the names in a broker's folder, which is the working directory of its JVM.
+const (
+	dataFolder     = "data"
+	tempFolder     = "tmp"
+	propertiesFile = "broker.properties"
+	logFile        = "broker.log"
+	classListFile  = "classes.txt"
+	log4j1File     = "log4j.properties"
+)
+
+// quietLoggers log only warnings. They would push the cause of a failed start out of the log's end, with hundreds of configs
+// and with ten lines a second.
+var quietLoggers = []string{
+	"org.apache.kafka.common.config.AbstractConfig", "kafka.server.KafkaConfig", "org.apache.kafka.image.loader.MetadataLoader",
+}
+
+// logSettings returns the JVM's options and the content of log4j1File, which send a broker's log to its output. Kafka 3.9
+// reads the file. Kafka 4 gets the simple logger of Log4j 2, because the full one takes a quarter of a broker's start.
+func logSettings() (options []string, log4j1 map[string]string) {
+	const simple = "-Dorg.apache.logging.log4j.simplelog."
+	options = []string{
+		"-Dlog4j.configuration=file:" + log4j1File,
+		"-Dlog4j2.loggerContextFactory=org.apache.logging.log4j.simple.SimpleLoggerContextFactory",
+		simple + "level=INFO",
+		simple + "showdatetime=true",
+		simple + "dateTimeFormat=HH:mm:ss.SSS",
+	}
+	log4j1 = map[string]string{
+		"log4j.rootLogger":                            "INFO, out",
+		"log4j.appender.out":                          "org.apache.log4j.ConsoleAppender",
+		"log4j.appender.out.layout":                   "org.apache.log4j.PatternLayout",
+		"log4j.appender.out.layout.ConversionPattern": "%d{HH:mm:ss.SSS} %p %c{1} %m%n",
+	}
+	for _, logger := range quietLoggers {
+		options = append(options, simple+logger+".level=WARN")
+		log4j1["log4j.logger."+logger] = "WARN"
+	}
+	return options, log4j1
+}
+
+// ownKeys has the properties that place a broker in its cluster, its folder and on the loopback interface.
+var ownKeys = []string{
+	"process.roles", "node.id", "broker.id", "log.dir", "log.dirs", "metadata.log.dir",
+	"listeners", "advertised.listeners", "listener.security.protocol.map", "inter.broker.listener.name", "security.inter.broker.protocol",
+	"controller.listener.names", "controller.quorum.bootstrap.servers", "controller.quorum.voters",
+}
+
+// controllerKeys has the properties that users set for their brokers, although the controller applies them.
+var controllerKeys = []string{
+	"num.partitions", "default.replication.factor", "min.insync.replicas", "unclean.leader.election.enable", "delete.topic.enable",
+	"broker.session.timeout.ms", "replica.lag.time.max.ms", "auto.leader.rebalance.enable", "leader.imbalance.check.interval.seconds",
+	"authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found",
+}
+
+// checkOverrides refuses the properties that a user cannot choose.
+func checkOverrides(overrides map[string]string) error {
+	for _, key := range ownKeys {
+		if _, isSet := overrides[key]; isSet {
+			return fmt.Errorf("the property %s cannot be set, because YAKt chooses each broker's id, directory and listeners", key)
+		}
+	}
+	return nil
+}
+
+// properties returns the content of a broker's properties file.
+func (bs *Brokers) properties(b *broker) map[string]string {
+	replicas := strconv.Itoa(min(3, len(bs.brokers)))
+	minISR := strconv.Itoa(min(2, len(bs.brokers)))
+	protocol := bs.options.Security.protocol()
+
+	properties := map[string]string{
+		"process.roles":                       "broker",
+		"node.id":                             fmt.Sprint(b.id),
+		"log.dirs":                            dataFolder,
+		"listeners":                           protocol + "://" + b.addr,
+		"inter.broker.listener.name":          protocol,
+		"listener.security.protocol.map":      fmt.Sprintf("%[1]s:%[1]s,CONTROLLER:%[1]s", protocol),
+		"controller.listener.names":           "CONTROLLER",
+		"controller.quorum.bootstrap.servers": strings.Join(bs.quorum.Addrs, ","),
+
+		// Before Kafka 4.1, the controller stores no min.insync.replicas, so each broker needs its own.
+		"offsets.topic.replication.factor":                 replicas,
+		"transaction.state.log.replication.factor":         replicas,
+		"share.coordinator.state.topic.replication.factor": replicas,
+		"min.insync.replicas":                              minISR,
+		"transaction.state.log.min.isr":                    minISR,
+		"share.coordinator.state.topic.min.isr":            minISR,
+
+		// These save 147 partitions, three seconds for each new group, and 120 MiB for each broker.
+		"offsets.topic.num.partitions":                 "1",
+		"transaction.state.log.num.partitions":         "1",
+		"share.coordinator.state.topic.num.partitions": "1",
+		"group.initial.rebalance.delay.ms":             "0",
+		"log.cleaner.dedupe.buffer.size":               strconv.Itoa(8 << 20),
+	}
+	// Before Kafka 4.3, a broker gives the topics that it creates automatically one replica. Later ones warn of this property.
+	if kafka43, _ := records.ParseMetadataVersion("4.3"); bs.release.MetadataVersion < kafka43 {
+		properties["default.replication.factor"] = replicas
+	}
+	maps.Copy(properties, bs.options.Security.brokerProperties())
+	maps.Copy(properties, bs.options.Properties)
+	maps.Copy(properties, b.overrides)
+	return properties
+}
+
+// ControllerArgs returns the flags with which `yakt server` suits the brokers.
+func (bs *Brokers) ControllerArgs() []string {
+	properties := bs.options.Security.controllerProperties(bs.clientFile())
+	for _, key := range controllerKeys {
+		if value, isSet := bs.options.Properties[key]; isSet {
+			properties[key] = value
+		}
+	}
+
+	args := []string{"--metadata-version", bs.release.MetadataVersion.String()}
+	for _, key := range slices.Sorted(maps.Keys(properties)) {
+		args = append(args, "--override", key+"="+properties[key])
+	}
+	return args
+}
