@@ -262,7 +262,7 @@ func (c *Controller) explainRefusalByDummy(from access.Caller, key int16) {
 		return
 	}
 	c.logger.Warn("a dummy broker has refused a request with POLICY_VIOLATION, because it stores no messages and runs no groups or transactions",
-		"request", kmsg.NameForKey(key), "host", from.Host, "advice", "use a real broker to produce or consume")
+		"request", kmsg.NameForKey(key), "host", from.Host, "advice", "use real brokers to produce or consume, with `yakt dev` or the option RealBrokers of yakttest")
 }
 
 // placeFor returns this node as a caller sees it.

@@ -23,10 +23,23 @@ type server struct{ config.Flags }
 // run runs a controller until a signal stops it, or it fails.
 func (c *server) run() error {
 	dumpThreadsOnSignal()
+	exitWithStdin()
 
 	// Load returns a level and a format for the log even with an error, so that the error appears in that format.
 	settings, err := config.Load(c.Flags)
 	return runServer(settings, err, c.Config, os.Stderr, nil)
+}
+
+// exitWithStdin ends the process at the end of its standard input, if the environment asks for that. The package yakttest
+// holds the other end of that pipe, so that no controller outlives a test that is killed.
+func exitWithStdin() {
+	if os.Getenv("YAKT_EXIT_WITH_STDIN") == "" {
+		return
+	}
+	go func() {
+		io.Copy(io.Discard, os.Stdin)
+		os.Exit(exitFailure)
+	}()
 }
 
 // A companion is work that runs beside a node from its start on, until ctx ends.

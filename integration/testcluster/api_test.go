@@ -14,6 +14,7 @@ var (
 	_ func(yakttest.Options) (*yakttest.SharedCluster, error) = yakttest.StartShared
 
 	_ = yakttest.Options{Controllers: int(1), Brokers: int(1), Args: []string{}, Binary: string("")}
+	_ = yakttest.Options{RealBrokers: true, Kafka: string(""), BrokerProperties: map[string]string{}}
 	_ = yakttest.Options{Users: map[string]string{}, SuperUsers: []string{}, ACLs: []yakttest.ACL{
 		{Principal: "", Operation: "", ResourceType: "", ResourceName: "", PatternType: "", PermissionType: "", Host: ""},
 	}}
@@ -24,10 +25,19 @@ var (
 		Kill(id int32)
 		Restart(id int32)
 		Refresh(func(context.Context) error)
+		ControllerAddrs() []string
+		PartitionLeader(topic string, partition int32) int32
+		AwaitISRs()
+		Stop(id int32)
+		Freeze(id int32)
+		Thaw(id int32)
+		Wipe(id int32)
+		SetProperties(id int32, properties map[string]string)
 	} = (*yakttest.Cluster)(nil)
 
 	_ interface {
 		Addrs() []string
+		ControllerAddrs() []string
 		Use(testing.TB) *yakttest.Cluster
 		Stop()
 	} = (*yakttest.SharedCluster)(nil)

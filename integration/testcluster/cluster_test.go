@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -94,19 +93,18 @@ func TestKilledBrokerLeavesTheISRUntilItRestarts(t *testing.T) {
 	create(t, cluster, "orders")
 	describe := func() kadm.PartitionDetail { return listTopics(t, cluster)["orders"].Partitions[0] }
 
-	leader := describe().Leader
+	leader := cluster.PartitionLeader("orders", 0)
 	cluster.Kill(leader)
-	if p := describe(); p.Leader == leader || len(p.ISR) != 2 {
+	cluster.AwaitISRs()
+	if p := describe(); p.Leader == leader || slices.Contains(p.ISR, leader) || len(p.ISR) != 2 {
 		t.Fatalf("after broker %d was killed, the partition is %+v", leader, p)
 	}
 
 	cluster.Restart(leader)
-	harness.Eventually(t, time.Minute, "the broker rejoins the ISR", func() error {
-		if isr := describe().ISR; len(isr) != 3 {
-			return fmt.Errorf("the ISR is %v", isr)
-		}
-		return nil
-	})
+	cluster.AwaitISRs()
+	if isr := describe().ISR; len(isr) != 3 {
+		t.Errorf("after the restart, the ISR is %v", isr)
+	}
 }
 
 func TestOptionsReachTheControllers(t *testing.T) {

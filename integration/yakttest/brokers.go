@@ -17,6 +17,7 @@ const (
 // brokerList has some fields of GET /v1/brokers.
 type brokerList struct {
 	Brokers []struct {
+		ID        int32  `json:"brokerId"`
 		State     string `json:"state"`
 		Dummy     bool   `json:"dummy"`
 		Endpoints []struct {

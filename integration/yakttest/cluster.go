@@ -1,6 +1,6 @@
-// Package yakttest runs a Kafka cluster for the tests of other modules, without Java. A cluster has one or three YAKt
-// controllers, each in a process of its own, and dummy brokers. These manage topics, configs, ACLs and quotas, but store no
-// messages.
+// Package yakttest runs a Kafka cluster for the tests of other modules. A cluster has one or three YAKt controllers, each in
+// a process of its own. By default its brokers are dummies, which need no Java. They manage topics, configs, ACLs and quotas,
+// but store no messages. With Options.RealBrokers they are Apache's brokers.
 //
 //	cluster := yakttest.Start(t, yakttest.Options{Controllers: 3})
 //	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Addrs()...))
@@ -17,6 +17,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -25,9 +26,18 @@ import (
 type Options struct {
 	// Controllers is the size of the quorum: 1 or 3. Their node ids start at 1. The default is 1.
 	Controllers int
-	// Brokers is the number of dummy brokers, at most 1,000. Their node ids start at 101. The default is 3.
-	// Use at most six in a test that kills a controller without calling Refresh.
+	// Brokers is the number of brokers: at most 1,000 dummies, or 20 real ones. Their node ids start at 101. The default is 3.
+	// Use at most six dummies in a test that kills a controller without calling Refresh.
 	Brokers int
+
+	// RealBrokers starts Apache's brokers instead of dummies. They need Java 17 or later, and an unpacked release of Kafka.
+	RealBrokers bool
+	// Kafka is the folder of that release, or of its jars. The default is the environment variable KAFKA_HOME.
+	Kafka string
+	// BrokerProperties are further properties of each real broker, such as "auto.create.topics.enable": "false". The
+	// controllers get those that they apply, such as num.partitions and min.insync.replicas.
+	BrokerProperties map[string]string
+
 	// Args are further arguments for each `yakt server`, such as "--override", "num.partitions=3". This package needs
 	// the HTTP API, so they must not turn it off, or demand TLS or a login. Use Users for logins.
 	Args []string
@@ -48,16 +58,19 @@ type Options struct {
 type Cluster struct {
 	t     testing.TB
 	nodes *nodes
-	// killed has the ids of the nodes that this test has killed, and not restarted.
-	killed map[int32]bool
+	// down has an entry for each node that this test has disturbed. It is true until the test brings the node back.
+	down map[int32]bool
+	// reconfigured has the ids of the brokers whose properties it has set.
+	reconfigured map[int32]bool
 }
 
 func newCluster(t testing.TB, n *nodes) *Cluster {
-	return &Cluster{t: t, nodes: n, killed: map[int32]bool{}}
+	return &Cluster{t: t, nodes: n, down: map[int32]bool{}, reconfigured: map[int32]bool{}}
 }
 
-// Start starts a cluster on free ports of 127.0.0.1, and returns when it accepts changes. When the test ends, the processes
-// are killed and their files are deleted. If the test has failed, the ends of their logs are printed.
+// Start starts a cluster on free ports of 127.0.0.1, and returns when it accepts changes. With real brokers, producers,
+// groups and transactions work by then. When the test ends, the processes are killed and their files are deleted. If the test
+// has failed, the ends of their logs are printed.
 func Start(t testing.TB, options Options) *Cluster {
 	t.Helper()
 	c := newCluster(t, newNodes())
@@ -71,9 +84,13 @@ func Start(t testing.TB, options Options) *Cluster {
 	return c
 }
 
-// Addrs returns the HOST:PORT of each controller, in the order of their ids. Use them as a Kafka client's bootstrap
-// servers. They also serve the HTTP API, and do not change when a controller restarts.
+// Addrs returns the bootstrap servers for a Kafka client, as HOST:PORT in the order of their ids. These are the real brokers,
+// or else the controllers. They do not change when a node restarts.
 func (c *Cluster) Addrs() []string { return c.nodes.addrs() }
+
+// ControllerAddrs returns the HOST:PORT of each controller, in the order of their ids. They serve the HTTP API and the
+// commands of yakt.
+func (c *Cluster) ControllerAddrs() []string { return c.nodes.controllerAddrs() }
 
 // Leader returns the id of the active controller. During a failover, it waits for the new one.
 func (c *Cluster) Leader() int32 {
@@ -86,25 +103,97 @@ func (c *Cluster) Leader() int32 {
 	return leader.id
 }
 
+// PartitionLeader returns the id of the broker that leads a partition. If that broker is down, it waits for the next one.
+func (c *Cluster) PartitionLeader(topic string, partition int32) (id int32) {
+	c.t.Helper()
+	c.do(func() (err error) {
+		id, err = c.nodes.awaitPartitionLeader(topic, partition)
+		return err
+	})
+	return id
+}
+
+// AwaitISRs waits until the in-sync replicas of each partition are exactly its replicas on running brokers. While no broker
+// is down, all ISRs are then complete. A frozen broker counts as down.
+func (c *Cluster) AwaitISRs() {
+	c.t.Helper()
+	c.do(c.nodes.awaitISRs)
+}
+
 // Kill stops a controller or a broker, as a crash would.
 //
-// A controller's process is killed. Kill does not wait for the failover, so a client's next request meets it.
-// After a standby's crash, Kill returns when its dummy brokers have moved to the other controllers.
+// The process of a controller or a real broker is killed. Kill does not wait for the failover, so a client's next request
+// meets it. After a standby's crash, Kill returns when its dummy brokers have moved to the other controllers.
 // A dummy broker is fenced: it leaves the ISRs, and other brokers take over its partitions.
 func (c *Cluster) Kill(id int32) {
 	c.t.Helper()
 	c.do(func() error { return c.nodes.kill(id, c.t.Logf) })
-	c.killed[id] = true
+	c.down[id] = true
 }
 
 // Restart starts a controller or a broker again. If it is still running, Restart kills it first.
 //
 // A controller keeps its address and its data. If a majority of the controllers is then running, Restart returns when they
 // have all caught up. A dummy broker is unfenced, and rejoins the ISRs shortly after Restart has returned.
+// A real broker keeps its address and its data. Restart returns when it serves clients, and AwaitISRs when it has caught up.
 func (c *Cluster) Restart(id int32) {
 	c.t.Helper()
 	c.do(func() error { return c.nodes.restart(id, c.t.Logf) })
-	delete(c.killed, id)
+	c.down[id] = false
+}
+
+// Stop gives a real broker a controlled shutdown, as SIGTERM does, and returns when its process has ended.
+// It does not work on Windows.
+func (c *Cluster) Stop(id int32) {
+	c.t.Helper()
+	c.applyToRealBroker("Stop", id)
+	c.down[id] = true
+}
+
+// Freeze suspends a real broker's process. Its connections stay open, as when a machine hangs, so the controller fences it
+// only when its session expires. It does not work on Windows.
+func (c *Cluster) Freeze(id int32) {
+	c.t.Helper()
+	c.applyToRealBroker("Freeze", id)
+	c.down[id] = true
+}
+
+// Thaw lets a frozen broker continue.
+func (c *Cluster) Thaw(id int32) {
+	c.t.Helper()
+	c.applyToRealBroker("Thaw", id)
+	c.down[id] = false
+}
+
+// Wipe kills a real broker and deletes its data. Restart then starts it with an empty disk.
+func (c *Cluster) Wipe(id int32) {
+	c.t.Helper()
+	c.applyToRealBroker("Wipe", id)
+	c.down[id] = true
+}
+
+// SetProperties gives one real broker properties beyond Options.BrokerProperties, such as broker.rack. They replace those of
+// an earlier call, and take effect at the broker's next Restart.
+func (c *Cluster) SetProperties(id int32, properties map[string]string) {
+	c.t.Helper()
+	c.do(func() error {
+		if err := c.nodes.checkRealBroker("SetProperties", id); err != nil {
+			return err
+		}
+		return c.nodes.real.setProperties(id, properties)
+	})
+	c.reconfigured[id] = true
+}
+
+// applyToRealBroker runs the operation with the name of a method.
+func (c *Cluster) applyToRealBroker(method string, id int32) {
+	c.t.Helper()
+	c.do(func() error {
+		if err := c.nodes.checkRealBroker(method, id); err != nil {
+			return err
+		}
+		return c.nodes.real.apply(strings.ToLower(method), id)
+	})
 }
 
 // Refresh gives a client the present addresses of the dummy brokers, which move after Kill and Restart. It waits until they
@@ -149,12 +238,21 @@ func (c *Cluster) do(operation func() error) {
 	}
 }
 
-// restartKilled restarts the nodes that the test has left killed. The controllers have the lowest ids, so the quorum is
-// back before a dummy broker needs it.
-func (c *Cluster) restartKilled() {
+// restore restarts the nodes that the test has left down or with other properties. The controllers have the lowest ids, so
+// the quorum is back before a broker needs it.
+func (c *Cluster) restore() {
 	c.t.Helper()
-	for _, id := range slices.Sorted(maps.Keys(c.killed)) {
-		c.Restart(id)
+	for id := range c.reconfigured {
+		c.SetProperties(id, nil)
+		c.down[id] = true
+	}
+	for _, id := range slices.Sorted(maps.Keys(c.down)) {
+		if c.down[id] {
+			c.Restart(id)
+		}
+	}
+	if len(c.down) > 0 && c.nodes.real != nil {
+		c.AwaitISRs()
 	}
 }
 

@@ -35,11 +35,16 @@ func newController(id int32, binary, dataDir string, moreArgs []string) *control
 func (c *controller) start() error {
 	address := c.log.nextAddress()
 	cmd := exec.Command(c.binary, slices.Concat(c.args, []string{"--addr", c.addr})...)
-	cmd.Env = slices.DeleteFunc(os.Environ(), configuresAController)
 	cmd.Stdout = c.log
 	cmd.Stderr = c.log
-	cmd.SysProcAttr = killWithParent()
-	if err := cmd.Start(); err != nil {
+
+	// The system closes this pipe if the test's process dies without its cleanup, as after a timeout. The controller then exits.
+	cmd.Env = append(slices.DeleteFunc(os.Environ(), configuresAController), "YAKT_EXIT_WITH_STDIN=1")
+	_, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
 		return fmt.Errorf("cannot start controller %d: %w", c.id, err)
 	}
 
@@ -52,7 +57,10 @@ func (c *controller) start() error {
 	c.exited = exited
 
 	select {
-	case c.addr = <-address:
+	case addr := <-address:
+		if addr != c.addr { // A restart writes nothing, because a parallel test may be reading the address.
+			c.addr = addr
+		}
 		return nil
 	case <-exited:
 		return c.unexpectedExit()

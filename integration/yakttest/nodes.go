@@ -5,9 +5,11 @@ package yakttest
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,13 +21,15 @@ const (
 	dummyCatchUp = "50ms"
 )
 
-// nodes has the controllers of a cluster, and reaches its dummy brokers through them.
+// nodes has the controllers and the real brokers of a cluster. It reaches dummy brokers through the controllers.
 type nodes struct {
 	// mu is held during each call of a Cluster, because parallel tests may share the nodes.
 	mu sync.Mutex
 	// controllers are sorted by id.
 	controllers []*controller
-	http        *http.Client
+	// real is nil in a cluster with dummy brokers.
+	real *realBrokers
+	http *http.Client
 	// password is that of ownUser. It is empty if the cluster has no users.
 	password string
 }
@@ -35,8 +39,8 @@ func newNodes() *nodes { return &nodes{http: newHTTPClient()} }
 // logFunc reports a problem that need not fail a test.
 type logFunc func(format string, args ...any)
 
-// start starts the controllers with their data in a directory, and returns when they accept changes. After an error, some
-// of them may be running.
+// start starts the nodes with their data in a directory, and returns when clients can use them. After an error, some of
+// them may be running.
 func (n *nodes) start(options Options, dir string, logf logFunc) error {
 	size := cmp.Or(options.Controllers, 1)
 	if size != 1 && size != 3 {
@@ -44,6 +48,9 @@ func (n *nodes) start(options Options, dir string, logf logFunc) error {
 	}
 	if options.Brokers < 0 {
 		return fmt.Errorf("Options.Brokers is %d; use a positive number", options.Brokers)
+	}
+	if !options.RealBrokers && (options.Kafka != "" || len(options.BrokerProperties) > 0) {
+		return errors.New("dummy brokers use neither Options.Kafka nor Options.BrokerProperties; set Options.RealBrokers")
 	}
 	if err := options.checkSecurity(); err != nil {
 		return err
@@ -53,12 +60,20 @@ func (n *nodes) start(options Options, dir string, logf logFunc) error {
 		return err
 	}
 
-	args := []string{"--dummy-brokers", strconv.Itoa(cmp.Or(options.Brokers, defaultBrokers)), "--dummy-catch-up", dummyCatchUp}
+	var args []string
 	if len(options.Users) > 0 {
 		if n.password, err = randomPassword(); err != nil {
 			return err
 		}
-		args = append(args, options.securityArgs(n.password)...)
+		args = options.securityArgs(n.password)
+	}
+	if options.RealBrokers {
+		if n.real, err = openRealBrokers(binary, dir, n.password, options); err != nil {
+			return err
+		}
+		args = append(args, n.real.controllerArgs...)
+	} else {
+		args = append(args, "--dummy-brokers", strconv.Itoa(cmp.Or(options.Brokers, defaultBrokers)), "--dummy-catch-up", dummyCatchUp)
 	}
 	args = append(args, options.Args...)
 
@@ -79,7 +94,18 @@ func (n *nodes) start(options Options, dir string, logf logFunc) error {
 			}
 		}
 	}
+	if n.real != nil {
+		return n.startRealBrokers()
+	}
 	return n.awaitDummies(logf)
+}
+
+func (n *nodes) startRealBrokers() error {
+	var report health
+	if err := n.request(n.controllers[0], "GET", "/v1/health", nil, &report); err != nil {
+		return err
+	}
+	return n.real.start(n.controllerAddrs(), report.ClusterID)
 }
 
 // peersArgs returns the arguments with which a new controller joins the existing ones.
@@ -97,6 +123,9 @@ func (n *nodes) peersArgs() []string {
 // kill implements Cluster.Kill.
 func (n *nodes) kill(id int32, logf logFunc) error {
 	controller := n.controller(id)
+	if controller == nil && n.real != nil {
+		return n.real.apply("kill", id)
+	}
 	if controller == nil {
 		return n.setFenced(id, true, logf)
 	}
@@ -112,6 +141,12 @@ func (n *nodes) kill(id int32, logf logFunc) error {
 // restart implements Cluster.Restart.
 func (n *nodes) restart(id int32, logf logFunc) error {
 	controller := n.controller(id)
+	if controller == nil && n.real != nil {
+		if _, err := n.awaitQuorum(); err != nil { // A broker cannot start without one.
+			return err
+		}
+		return n.real.apply("restart", id)
+	}
 	if controller == nil {
 		if err := n.setFenced(id, true, logf); err != nil {
 			return err
@@ -129,10 +164,24 @@ func (n *nodes) restart(id int32, logf logFunc) error {
 	return nil
 }
 
-// stop kills all controllers.
+// checkRealBroker returns an error for a node that is a controller or a dummy. call is the method that needs a real broker.
+func (n *nodes) checkRealBroker(call string, id int32) error {
+	if n.controller(id) != nil {
+		return fmt.Errorf("%s is for real brokers, and node %d is a controller; use Kill and Restart", call, id)
+	}
+	if n.real == nil {
+		return fmt.Errorf("%s is for real brokers; set Options.RealBrokers, or use Kill and Restart", call)
+	}
+	return nil
+}
+
+// stop kills all processes.
 func (n *nodes) stop() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.real != nil {
+		n.real.close()
+	}
 	for _, controller := range n.controllers {
 		controller.kill()
 	}
@@ -146,22 +195,31 @@ func (n *nodes) controller(id int32) *controller {
 	return n.controllers[id-1]
 }
 
-func (n *nodes) addrs() (addrs []string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+// addrs implements Cluster.Addrs. It needs no lock, because the addresses never change after the start.
+func (n *nodes) addrs() []string {
+	if n.real != nil {
+		return slices.Clone(n.real.addrs)
+	}
+	return n.controllerAddrs()
+}
+
+func (n *nodes) controllerAddrs() (addrs []string) {
 	for _, controller := range n.controllers {
 		addrs = append(addrs, controller.addr)
 	}
 	return addrs
 }
 
-// printLogs prints the end of each controller's log. The refusals of dummies come last, because a client shows only
+// printLogs prints the end of each node's log. The refusals of dummies come last, because a client shows only
 // "Policy violation" for them.
 func (n *nodes) printLogs(logf logFunc) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, controller := range n.controllers {
 		logf("yakttest: the log of controller %d ends with:\n%s", controller.id, controller.log.tail())
+	}
+	if n.real != nil {
+		n.real.printLogs(logf)
 	}
 	for _, controller := range n.controllers {
 		for _, refusal := range controller.log.dummyRefusals() {

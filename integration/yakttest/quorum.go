@@ -33,6 +33,7 @@ func newHTTPClient() *http.Client {
 
 // health has the fields of GET /v1/health that describe the quorum.
 type health struct {
+	ClusterID   string   `json:"clusterId"`
 	LeaderID    int32    `json:"leaderId"`
 	Controllers []member `json:"controllers"`
 }

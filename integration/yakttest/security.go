@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// ownUser is the super user with which the controllers and this package log in.
+// ownUser is the super user with which the controllers, the real brokers and this package log in.
 const ownUser = "yakttest"
 
 // An ACL allows or denies an operation. Its fields take Kafka's names.
@@ -33,6 +33,14 @@ type ACL struct {
 }
 
 func (o Options) hasAuthorizer() bool { return len(o.ACLs) > 0 || len(o.SuperUsers) > 0 }
+
+// allSuperUsers returns the names for super.users, or nil without an authorizer.
+func (o Options) allSuperUsers() []string {
+	if !o.hasAuthorizer() {
+		return nil
+	}
+	return append([]string{ownUser}, o.SuperUsers...)
+}
 
 // checkSecurity refuses options that would not have the effect which a test expects.
 func (o Options) checkSecurity() error {
@@ -68,10 +76,9 @@ func (o Options) securityArgs(password string) (args []string) {
 			fmt.Sprintf("username=%[1]q password=%[2]q user_%[1]s=%[2]q;", ownUser, password),
 	}
 	if o.hasAuthorizer() {
-		superUsers := append([]string{ownUser}, o.SuperUsers...)
 		properties = append(properties,
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-			"super.users=User:"+strings.Join(superUsers, ";User:"))
+			"super.users=User:"+strings.Join(o.allSuperUsers(), ";User:"))
 	}
 
 	for _, property := range properties {

@@ -10,10 +10,10 @@ import (
 )
 
 // A SharedCluster is a cluster that outlives single tests. They see each other's topics, users and ACLs, so each needs names
-// of its own. Parallel tests may share it, unless one of them kills or restarts a node.
+// of its own. Parallel tests may share it, unless one of them disturbs a node.
 type SharedCluster struct {
 	nodes *nodes
-	// dir has the controllers' data.
+	// dir has the nodes' data.
 	dir string
 }
 
@@ -36,12 +36,15 @@ func StartShared(options Options) (*SharedCluster, error) {
 // Addrs is Cluster.Addrs, for the code in a TestMain that prepares the cluster.
 func (s *SharedCluster) Addrs() []string { return s.nodes.addrs() }
 
-// Use returns the cluster for one test. If the test fails, the ends of the controllers' logs are printed. When it ends, the
-// nodes that it has left killed are restarted, so that the next test gets a whole cluster.
+// ControllerAddrs is Cluster.ControllerAddrs.
+func (s *SharedCluster) ControllerAddrs() []string { return s.nodes.controllerAddrs() }
+
+// Use returns the cluster for one test. If the test fails, the ends of the nodes' logs are printed. When it ends, the
+// nodes that it has left down or with other properties are restarted, so that the next test gets a whole cluster.
 func (s *SharedCluster) Use(t testing.TB) *Cluster {
 	c := newCluster(t, s.nodes)
 	t.Cleanup(c.printLogsIfFailed)
-	t.Cleanup(c.restartKilled)
+	t.Cleanup(c.restore)
 	return c
 }
 
