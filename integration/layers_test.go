@@ -23,7 +23,7 @@ var layers = [][]string{
 // controllerLayers does the same within the controller. What plans share is below them, and the rest of internal is above.
 var controllerLayers = [][]string{
 	{"controller/image", "controller/configs"},
-	{"controller/access", "controller/internal/stored"},
+	{"controller/access", "controller/transport", "controller/internal/stored"},
 	{"controller/internal/rules"},
 	{"controller/query", "controller/report"},
 	{"controller/plan", "controller/events"},
