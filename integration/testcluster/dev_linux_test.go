@@ -180,7 +180,7 @@ func TestNoProcessOutlivesDev(t *testing.T) {
 }
 
 func TestNoJVMOutlivesDev(t *testing.T) {
-	tier.Soak(t, "dummies")
+	tier.Soak(t, "dev")
 	killDev(t, []string{"KAFKA_HOME=" + apache.LibsFor(t, apache.Current)}, "  bootstrap ")
 }
 
@@ -200,7 +200,7 @@ func killDev(t *testing.T, env []string, output string) {
 
 // TestDevCoversAllTopicsAndKeepsThem also shows that a second start works on other ports.
 func TestDevCoversAllTopicsAndKeepsThem(t *testing.T) {
-	tier.Soak(t, "dummies")
+	tier.Soak(t, "dev")
 	dir := filepath.Join(harness.TempDir(t), "with space, comma")
 	env := []string{"KAFKA_HOME=" + apache.LibsFor(t, apache.Current)}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*jvmTimeout)

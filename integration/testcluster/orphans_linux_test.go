@@ -23,7 +23,7 @@ func TestNoProcessOutlivesAKilledTest(t *testing.T) {
 }
 
 func TestNoJVMOutlivesAKilledTest(t *testing.T) {
-	tier.Soak(t, "dummies")
+	tier.Soak(t, "dev")
 	actAsUsersTestIfChild(t)
 	killUsersTest(t, []string{"KAFKA_HOME=" + apache.LibsFor(t, apache.Current)}, "one broker is frozen")
 }

@@ -36,7 +36,7 @@ func newServiceModule(t *testing.T, kafkaVersion string) *userModule {
 }
 
 func TestServiceOutsideTheCheckoutPasses(t *testing.T) {
-	tier.Soak(t, "dummies")
+	tier.Soak(t, "dev")
 	for _, version := range []string{apache.Current, apache.Oldest} {
 		t.Run(version, func(t *testing.T) {
 			m := newServiceModule(t, version)
@@ -53,7 +53,7 @@ func TestServiceOutsideTheCheckoutPasses(t *testing.T) {
 
 // TestCrashExampleOfTheManualPassesBesideACPUHog runs it 50 times, or with -short 3 times.
 func TestCrashExampleOfTheManualPassesBesideACPUHog(t *testing.T) {
-	tier.Soak(t, "dummies")
+	tier.Soak(t, "dev")
 	m := newServiceModule(t, apache.Current)
 	m.write("crash_test.go", exampleWith(t, "RealBrokers: true"))
 	m.run("vet", ".")
@@ -69,7 +69,7 @@ func TestCrashExampleOfTheManualPassesBesideACPUHog(t *testing.T) {
 }
 
 func TestRealBrokersGoThroughEachFault(t *testing.T) {
-	tier.Soak(t, "dummies")
+	tier.Soak(t, "dev")
 	shared, err := yakttest.StartShared(yakttest.Options{
 		RealBrokers: true, Kafka: apache.LibsFor(t, apache.Current), Binary: harness.Binary(t), Controllers: 3,
 		BrokerProperties: map[string]string{"num.partitions": "2"},
