@@ -124,6 +124,21 @@ func TestSchemasFollowTheTypes(t *testing.T) {
 				"items":{"type":"integer","minimum":-2147483648,"maximum":2147483647}}}}]`)
 }
 
+func TestQuotasHaveDoublePrecision(t *testing.T) {
+	document := openAPI(testServer(nil).routeTable())
+	schemas := document.Components.Schemas
+	for name, quotas := range map[string]rest.Schema{
+		"the body":     document.Paths["/v1/quotas"]["patch"].Body.Content["application/json"].Schema.Properties["quotas"],
+		"the list":     schemas["EntityQuotas"].Properties["quotas"],
+		"a change":     schemas["ChangedQuotas"].Properties["quotas"],
+		"the deletion": schemas["DeletedQuotas"].Properties["deleted"],
+	} {
+		if format := quotas.AdditionalProperties.Format; format != "double" {
+			t.Errorf("the quotas of %s have the format %q", name, format)
+		}
+	}
+}
+
 func TestNullableAlwaysStandsBesideAType(t *testing.T) {
 	found := 0
 	var walk func(path string, value any)

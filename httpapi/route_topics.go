@@ -8,6 +8,7 @@ import (
 	"iter"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,6 +17,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/controller/query"
 	"yakt/httpapi/api"
 	"yakt/httpapi/internal/effective"
 	"yakt/httpapi/internal/rest"
@@ -37,7 +39,7 @@ func (s *Server) topicRoutes() []route {
 		pattern:     "/v1/topics",
 		summary:     "List topics",
 		description: "The list and its totals have only the topics that the caller may describe, by default sorted by name.",
-		parameters:  slices.Concat(paging, topicFilterParameters(), []param{topicOrderParameter(), includeParameter(includeSizes), totals}),
+		parameters:  slices.Concat(paging, topicFilterParameters(), []param{topicOrderParameter(), includeParameter(includeSizes, includeStored), totals}),
 		read:        s.listTopics,
 		responses:   jsonOf[api.TopicPage](),
 
@@ -83,9 +85,9 @@ func (s *Server) topicRoutes() []route {
 	}}
 }
 
-// toTopicSummary sums up the partitions of a topic.
-func toTopicSummary(t *image.Topic, stateOf partitionStateFunc, sizes *shownSizes) api.TopicSummary {
-	summary := api.TopicSummary{
+// toTopic sums up the partitions of a topic.
+func toTopic(t *image.Topic, stateOf partitionStateFunc, sizes *shownSizes) api.Topic {
+	summary := api.Topic{
 		Name:          t.Name,
 		TopicID:       t.ID,
 		Internal:      image.InternalTopic(t.Name),
@@ -148,7 +150,7 @@ func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
 
 	stream(w, func(o *objectWriter) {
 		o.beginWithFields(api.TopicHead{
-			TopicSummary:   toTopicSummary(topic, stateOf, sizes),
+			Topic:          toTopic(topic, stateOf, sizes),
 			Offset:         v.image.EndOffset(),
 			Configs:        v.visibleConfigs(v.image, image.ConfigTopic, topic.Name),
 			Guarantee:      v.guaranteeOf(topic, facts),
@@ -270,8 +272,39 @@ func (s *Server) patchTopic(r *changeRequest, body api.PatchTopicRequest) (api.C
 	if err := manualError(response, err); err != nil {
 		return api.ChangedTopic{}, err
 	}
-	judgement := r.judged(func() []risks.Risk { return s.topicChangeRisks(r, change) })
-	return api.ChangedTopic{Name: name, TopicID: response.TopicID, Offset: response.Offset, Validation: judgement}, nil
+	result := api.ChangedTopic{Name: name, TopicID: response.TopicID, Offset: response.Offset}
+	if result.Changes = s.viewerOf(r.Request).changesOf(change, response); result.Changes != nil {
+		result.Changed = new(len(result.Changes) > 0)
+	}
+	result.Validation = r.judged(func() []risks.Risk { return s.topicChangeRisks(r, change) })
+	return result, nil
+}
+
+// changesOf lists what a request changes in a topic. It returns nil if the caller may not describe all that the request names:
+// even an empty list would confirm a guessed value.
+func (v viewer) changesOf(change plan.TopicChange, response plan.ManualResponse) []api.TopicChange {
+	hidesConfigs := len(change.Configs) > 0 && !v.seesConfigs(image.ConfigTopic, change.Name)
+	hidesPartitions := change.NumPartitions != nil && !v.seesTopic(change.Name)
+	if hidesConfigs || hidesPartitions {
+		return nil
+	}
+
+	changes := []api.TopicChange{}
+	if after := change.NumPartitions; after != nil && int(*after) != response.PartitionsBefore {
+		changes = append(changes, api.TopicChange{
+			Name: "numPartitions", Before: new(strconv.Itoa(response.PartitionsBefore)), After: new(strconv.Itoa(int(*after))),
+		})
+	}
+	for _, diff := range response.ConfigDiffs {
+		public := func(value *string) *string {
+			if value == nil {
+				return nil
+			}
+			return new(query.PublicConfig(image.ConfigTopic, diff.Name, *value))
+		}
+		changes = append(changes, api.TopicChange{Name: diff.Name, Before: public(diff.Before), After: public(diff.After)})
+	}
+	return changes
 }
 
 // deleteTopicsVersion is the newest version of Kafka's DeleteTopics. Its response contains the topic id.

@@ -1,7 +1,8 @@
 package httpapi
 
 // This file has the parameter include, with which a caller asks for what only the brokers know: sizes and effective configs.
-// Without it, a read asks no broker. What no broker has told is null, and the response says why.
+// Without it, a read asks no broker. What no broker has told is null, and the response says why. In the list of topics,
+// the parameter can also add the configs that the metadata stores.
 
 import (
 	"fmt"
@@ -22,22 +23,26 @@ const (
 	includeSizes   = "sizes"
 	includeDisks   = "disks"
 	includeConfigs = "effectiveConfigs"
+	includeStored  = "configs"
 )
 
 // includeParameter describes the parameter for a route that accepts some of its values.
 func includeParameter(accepted ...string) param {
-	description := "What to ask the brokers for, with commas. `sizes` needs the permission Describe on the cluster."
+	description := "What to add to the response, with commas. `sizes` needs the permission Describe on the cluster."
 	if slices.Contains(accepted, includeDisks) {
 		description += " `disks` has the sizes too, and needs the same."
 	}
 	if slices.Contains(accepted, includeConfigs) {
 		description += " `effectiveConfigs` needs DescribeConfigs."
 	}
+	if slices.Contains(accepted, includeStored) {
+		description += " `configs` needs DescribeConfigs on each topic, and is null without it."
+	}
 	return param{name: "include", description: description, schema: rest.CommaSeparated("(" + strings.Join(accepted, "|") + ")")}
 }
 
 // inclusion says what a caller has asked for.
-type inclusion struct{ sizes, disks, configs bool }
+type inclusion struct{ sizes, disks, configs, stored bool }
 
 // parseInclude reads the parameter that includeParameter describes.
 func parseInclude(r *http.Request, accepted ...string) (inclusion, *rest.Problem) {
@@ -53,7 +58,12 @@ func parseInclude(r *http.Request, accepted ...string) (inclusion, *rest.Problem
 		}
 	}
 	disks := slices.Contains(values, includeDisks)
-	return inclusion{sizes: disks || slices.Contains(values, includeSizes), disks: disks, configs: slices.Contains(values, includeConfigs)}, nil
+	return inclusion{
+		sizes:   disks || slices.Contains(values, includeSizes),
+		disks:   disks,
+		configs: slices.Contains(values, includeConfigs),
+		stored:  slices.Contains(values, includeStored),
+	}, nil
 }
 
 // asksBrokers reports whether a read needs answers of the brokers.
@@ -65,7 +75,8 @@ func asksBrokers(r *http.Request) bool {
 		return false
 	}
 	order, _ := parseTopicOrder(r)
-	return r.URL.Query().Has("include") || order.column == "size"
+	included, _ := parseInclude(r, includeSizes, includeDisks, includeConfigs, includeStored)
+	return included.sizes || included.configs || order.column == "size"
 }
 
 // tryActiveController lets the active controller answer a read that has reached a standby, with the permissions of its caller.

@@ -32,7 +32,7 @@ func parseTopicList(r *http.Request) (asked topicListRequest, p *rest.Problem) {
 	if asked.order, p = parseTopicOrder(r); p != nil {
 		return asked, p
 	}
-	if asked.included, p = parseInclude(r, includeSizes); p != nil {
+	if asked.included, p = parseInclude(r, includeSizes, includeStored); p != nil {
 		return asked, p
 	}
 	if asked.order.column == "size" {
@@ -122,7 +122,10 @@ func (v viewer) topicPage(asked topicListRequest, stateOf partitionStateFunc, si
 	page.Topics = make([]api.TopicSummary, len(first))
 	for i, t := range first {
 		shown[i] = t.Topic
-		page.Topics[i] = toTopicSummary(t.Topic, stateOf, sizes)
+		page.Topics[i].Topic = toTopic(t.Topic, stateOf, sizes)
+		if asked.included.stored {
+			page.Topics[i].Configs = v.configsField(t.Topic)
+		}
 	}
 	page.SizesOrigin = sizes.originForTopics(v.image, shown...)
 
@@ -133,6 +136,15 @@ func (v viewer) topicPage(asked topicListRequest, stateOf partitionStateFunc, si
 		}
 	}
 	return page
+}
+
+// configsField returns the configs that a topic sets, for include=configs.
+func (v viewer) configsField(t *image.Topic) *api.ConfigsOrNull {
+	configs := v.visibleConfigs(v.image, image.ConfigTopic, t.Name)
+	if configs == nil {
+		return new(api.ConfigsOrNull)
+	}
+	return new(&configs)
 }
 
 // addToTotals counts a topic.

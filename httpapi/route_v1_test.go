@@ -187,7 +187,7 @@ func TestReassignmentIsNoUnderReplication(t *testing.T) {
 	})
 	got := read[api.TopicDetail](t, serverOf(&fakeController{image: img}), "/v1/topics/t")
 	if got.ReplicationFactor != 2 || got.UnderReplicatedPartitions != 0 {
-		t.Errorf("%+v", got.TopicSummary)
+		t.Errorf("%+v", got.Topic)
 	}
 }
 

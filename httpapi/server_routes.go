@@ -162,6 +162,7 @@ func (s *Server) router() chi.Router {
 		s.requireShadowToken,
 		s.requireStarted,
 		s.requireAuthentication,
+		refuseConditions,
 		withoutTrailingSlash,
 		middleware.GetHead, // It lets each GET route answer HEAD too.
 	)

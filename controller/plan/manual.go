@@ -33,6 +33,9 @@ type ManualResponse struct {
 	BrokerEpoch int64
 	// TopicID is the id of the topic that was changed.
 	TopicID records.UUID
+	// PartitionsBefore is the number of its partitions before the change, and ConfigDiffs has its configs that change.
+	PartitionsBefore int
+	ConfigDiffs      []ConfigDiff
 	// PartitionID is the id of the new partition.
 	PartitionID int32
 	// ProducerIDStart is the first id of the assigned block of producer ids.

@@ -160,10 +160,35 @@ func ChangeTopic(v *View, c TopicChange) (ManualResponse, Result) {
 	if excess := checkRecordCount(recs); excess != nil {
 		return refuseManual(excess)
 	}
+	response := ManualResponse{TopicID: topic.ID, PartitionsBefore: topic.NumPartitions(), ConfigDiffs: v.topicConfigDiffs(recs)}
 	if c.ValidateOnly {
-		return ManualResponse{TopicID: topic.ID}, Result{}
+		return response, Result{}
 	}
-	return ManualResponse{TopicID: topic.ID}, Result{Records: recs, Bucket: bucket}
+	return response, Result{Records: recs, Bucket: bucket}
+}
+
+// A ConfigDiff has the stored values of a config before and after a change. Nil means that it is not set.
+type ConfigDiff struct {
+	Name          string
+	Before, After *string
+}
+
+// topicConfigDiffs returns the configs of a topic to which some records give another value.
+func (v *View) topicConfigDiffs(recs []records.Record) (diffs []ConfigDiff) {
+	for _, record := range recs {
+		config, isConfig := record.(*records.Config)
+		if !isConfig || config.ResourceType != image.ConfigTopic {
+			continue
+		}
+		before, wasSet := v.Image.Config(image.ConfigTopic, config.ResourceName, config.Name)
+		switch {
+		case !wasSet && config.Value != nil:
+			diffs = append(diffs, ConfigDiff{Name: config.Name, After: config.Value})
+		case wasSet && (config.Value == nil || *config.Value != before):
+			diffs = append(diffs, ConfigDiff{Name: config.Name, Before: &before, After: config.Value})
+		}
+	}
+	return diffs
 }
 
 // topicToChange returns the topic of a change. It checks the permissions first, so that a refusal does not tell whether

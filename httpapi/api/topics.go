@@ -14,8 +14,17 @@ type TopicPage struct {
 	Topics          []TopicSummary `json:"topics" doc:"The topics of this page."`
 }
 
-// TopicSummary is a topic with figures about its partitions instead of the partitions themselves.
+// TopicSummary is an entry of that list.
 type TopicSummary struct {
+	Topic
+	Configs *ConfigsOrNull `json:"configs,omitempty" doc:"With include=configs: the configs set for it. Null if the caller lacks DescribeConfigs."`
+}
+
+// ConfigsOrNull is null if the caller may not see the configs. Like NumberOrNull, it is missing unless the caller has asked for it.
+type ConfigsOrNull = *map[string]string
+
+// Topic is a topic with figures about its partitions instead of the partitions themselves.
+type Topic struct {
 	Name                      string       `json:"name"`
 	TopicID                   records.UUID `json:"topicId"`
 	Internal                  bool         `json:"internal" doc:"Whether Kafka itself uses the topic."`
@@ -38,7 +47,7 @@ type TopicDetail struct {
 
 // TopicHead is all of that response but the partitions. It is small enough to be encoded in one piece.
 type TopicHead struct {
-	TopicSummary
+	Topic
 	Offset  int64             `json:"offset" doc:"The response shows the metadata up to this offset."`
 	Configs map[string]string `json:"configs" nullable:"true" doc:"The configs set for it. Null if the caller lacks DescribeConfigs."`
 
@@ -101,5 +110,15 @@ type ChangedTopic struct {
 	Name    string       `json:"name"`
 	TopicID records.UUID `json:"topicId"`
 	Offset  int64        `json:"offset" doc:"Responses whose offset is at least this value include the change."`
+
+	Changed *bool         `json:"changed,omitempty" doc:"For a PATCH: false if the topic already was as requested. Missing if the caller may not describe what it changes."`
+	Changes []TopicChange `json:"changes,omitzero" doc:"For a PATCH: what differs after it, or would. Missing whenever changed is."`
 	Validation
+}
+
+// TopicChange is a property of a topic that a request changes.
+type TopicChange struct {
+	Name   string  `json:"name" doc:"The name of a config, or numPartitions."`
+	Before *string `json:"before" doc:"The value before the change. Null if the topic did not set the config."`
+	After  *string `json:"after" doc:"The value after the change, as it is stored. Null if the config is removed."`
 }

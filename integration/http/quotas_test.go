@@ -111,8 +111,8 @@ func TestQuotasChangeTogetherOrNotAtAll(t *testing.T) {
 		`{"quotas":{"consumer_byte_rate":1,"producer_bytes":1}}`:        "has no quota",
 		`{"quotas":{"request_percentage":null,"producer_byte_rate":0}}`: "greater than 0",
 		`{"quotas":{"producer_byte_rate":1.5}}`:                         "whole number",
-		`{"quotas":{"producer_byte_rate":1e999}}`:                       "object with numbers",
-		`{"quotas":{"producer_byte_rate":"1"}}`:                         "object with numbers",
+		`{"quotas":{"producer_byte_rate":1e999}}`:                       "in quotas must be a number",
+		`{"quotas":{"producer_byte_rate":"1"}}`:                         "in quotas must be a number",
 		`{"quotas":{"producer_byte_rate":1,"producer_byte_rate":null}}`: "each name once",
 		`{"quotas":{"producer_byte_rate":1},"clientId":"app"}`:          "Unknown field",
 	} {

@@ -79,7 +79,7 @@ func TestReturnedBrokerCanBeRegistered(t *testing.T) {
 
 	expect(t, y, "POST", "/register_broker", active.with("brokerHost", "b"), 400, "give the address once")
 	expect(t, y, "POST", "/register_broker", active.with("rackId", "right"), 400, "give the rack once")
-	expect(t, y, "POST", "/register_broker", active.with("endPoints", []any{}), 400, "a list of listeners")
+	expect(t, y, "POST", "/register_broker", active.with("endPoints", []any{}), 400, "endPoints is empty")
 }
 
 func TestReturnedRealBrokerDoesNotReplaceItself(t *testing.T) {

@@ -65,7 +65,9 @@ func TestStandbyChangesTopicsAsItsCaller(t *testing.T) {
 	allow(kmsg.ACLOperationAlter)
 	expect("alice", "PATCH", topic, both, 403, denied)
 	expect("admin", "GET", topic, "", 200, `"numPartitions":1`)
-	expect("alice", "PATCH", topic, `{"numPartitions":2}`, 200, "")
+	expect("alice", "PATCH", topic, `{"numPartitions":2}`, 200, `"changes":[{"name":"numPartitions","before":"1","after":"2"}]`)
+	expect("alice", "GET", "/v1/topics?include=configs", "", 200, `"configs":null`)
+	expect("alice", "POST", "/v1/previews/topics", `{"topics":[{"name":"u"}]}`, 200, denied)
 	expect("alice", "GET", topic, "", 200, `"configs":null`)
 
 	allow(kmsg.ACLOperationAlterConfigs)
@@ -73,6 +75,8 @@ func TestStandbyChangesTopicsAsItsCaller(t *testing.T) {
 	for _, part := range []string{`"configs":{"retention.ms":"1000"}`, `"numPartitions":3`} {
 		expect("alice", "GET", topic, "", 200, part)
 	}
+
+	expect("alice", "GET", "/v1/topics?include=configs", "", 200, `"configs":{"retention.ms":"1000"}`)
 
 	// Broker 5 has the only replicas, so their partitions stay offline.
 	const elections, broker, notHers = "/v1/elections", "/v1/brokers/5", "CLUSTER_AUTHORIZATION_FAILED"

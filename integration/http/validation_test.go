@@ -59,11 +59,33 @@ func TestValidationAnswersLikeTheChangeAndStoresNothing(t *testing.T) {
 	expect(t, y, "GET", "/v1/topics/t", "", 200, `"numPartitions":3`)
 }
 
+func TestPatchOfATopicSaysWhatItChanges(t *testing.T) {
+	t.Parallel()
+	y := harness.StartYakt(t)
+	registerBrokers(t, y, 101)
+	expect(t, y, "POST", "/v1/topics", `{"name":"t","configs":{"retention.ms":1000,"flush.ms":5}}`, 201, "")
+	expect(t, y, "POST", "/v1/topics", `{"name":"u"}`, 201, "")
+
+	const patch = `{"numPartitions":2,"configs":{"retention.ms":1e3,"flush.ms":null,"segment.ms":null,"cleanup.policy":["compact"]}}`
+	const changes = `"changed":true,"changes":[{"name":"numPartitions","before":"1","after":"2"},` +
+		`{"name":"cleanup.policy","before":null,"after":"compact"},{"name":"flush.ms","before":"5","after":null}]`
+	expect(t, y, "PATCH", "/v1/topics/t?validateOnly=true", patch, 200, changes)
+	expect(t, y, "PATCH", "/v1/topics/t", patch, 200, changes)
+	expect(t, y, "PATCH", "/v1/topics/t?validateOnly=true", patch, 200, `"changed":false,"changes":[]`)
+	expect(t, y, "PATCH", "/v1/topics/t", `{"configs":{"retention.ms":7}}`, 200, `[{"name":"retention.ms","before":"1000","after":"7"}]`)
+
+	list := expect(t, y, "GET", "/v1/topics?include=configs", "", 200, `"configs":{"cleanup.policy":"compact","retention.ms":"7"}`)
+	if !strings.Contains(list, `"configs":{}`) || strings.Contains(expect(t, y, "GET", "/v1/topics", "", 200, ""), "configs") {
+		t.Errorf("want the configs of both topics, and only on request; got %s", list)
+	}
+}
+
 func TestReadOnlyNodeValidates(t *testing.T) {
 	t.Parallel()
 	y := harness.StartYakt(t, "--http=read")
 	const configs, body = "/v1/cluster/configs", `{"configs":{"log.retention.ms":1000}}`
 	expect(t, y, "PATCH", configs+"?validateOnly=true", body, 200, `"validateOnly":true`)
 	expect(t, y, "PATCH", configs+"?validateOnly=false", body, 403, "--http=read")
+	expect(t, y, "POST", "/v1/previews/topics", `{"topics":[{"name":"a/b"}]}`, 200, `"failed":1`)
 	expect(t, y, "POST", "/v1/goals?validateOnly=true", `{"add":[{"kind":"rebalance"}],"store":true}`, 400, "Unknown parameter")
 }

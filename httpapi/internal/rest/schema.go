@@ -282,8 +282,8 @@ func (b *SchemaBuilder) Of(t reflect.Type) Schema {
 		return IntegerIn(0, limit-1)
 	case reflect.Int, reflect.Int64, reflect.Uint, reflect.Uint64:
 		return Schema{Type: JSONTypes{"integer"}, Format: "int64"}
-	case reflect.Float32, reflect.Float64:
-		return Schema{Type: JSONTypes{"number"}}
+	case reflect.Float64: // Without the format, generated clients use 32 bits, and round a quota above 16 MiB.
+		return Schema{Type: JSONTypes{"number"}, Format: "double"}
 	case reflect.Slice, reflect.Array:
 		return Schema{Type: JSONTypes{"array"}, Items: new(b.Of(t.Elem()))}
 	case reflect.Map:

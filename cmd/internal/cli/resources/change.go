@@ -67,6 +67,8 @@ type response = object[responseFields]
 type responseFields struct {
 	// Warnings say why a stored change has no effect.
 	Warnings []string
+	// Changed is false if a topic already is as requested.
+	Changed *bool
 	api.Validation
 }
 
@@ -113,6 +115,9 @@ func (c Consent) carryOut(ch change) (cli.Result, error) {
 	preview, err := ch.validate()
 	if err != nil {
 		return nil, err // Nobody should be asked to confirm a change that the controller refuses.
+	}
+	if changed := preview.fields.Changed; changed != nil && !*changed {
+		ch.actions = nil
 	}
 	result := newOutcome(ch.actions, preview.fields.Risks)
 

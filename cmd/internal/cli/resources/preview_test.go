@@ -63,6 +63,23 @@ func TestDryRunCountsEarlierTopicsAgainstThePolicies(t *testing.T) {
 	}
 }
 
+func TestPreviewOfATopicSaysIfNothingWouldChange(t *testing.T) {
+	c := newClusterWithAuthorizer(t)
+	c.wantRows("topics create orders -c retention.ms=1d")
+	c.wantRows("topics alter orders --set retention.ms=24h --partitions 1 --dry-run", "There is nothing to change.")
+
+	// That answer would confirm a guessed value to a caller who may not read it.
+	c.wantRows("acls create --allow-principal * --operation all --topic orders --yes")
+	c.wantRows("acls create --deny-principal * --operation describe-configs --topic orders --yes")
+	cluster, _ := client.Flags{Server: c.addr, Timeout: time.Minute}.HTTPClient()
+	guess := api.PatchTopicRequest{Configs: api.ConfigValues{"retention.ms": 86_400_000}}
+	var preview api.ChangedTopic
+	err := validateOnly(t.Context(), cluster, "PATCH", pathOfTopic("orders"), guess, &preview)
+	if err != nil || preview.Changed != nil || preview.Changes != nil {
+		t.Errorf("got %+v, %v", preview, err)
+	}
+}
+
 func TestDryRunChecksTheFilesOfTheCommand(t *testing.T) {
 	c := newCluster(t, config.Default())
 	dir := t.TempDir()
