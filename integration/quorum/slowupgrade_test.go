@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
@@ -93,7 +94,8 @@ func (u *laggingQuorum) growUntilSnapshot(snapshots int) {
 		}
 	}
 	for _, node := range u.others {
-		harness.Eventually(u.t, stepTimeout, "a snapshot", func() error {
+		// For a minute, the leader keeps its log for the node that has stopped.
+		harness.Eventually(u.t, time.Minute+stepTimeout, "a snapshot", func() error {
 			if taken := strings.Count(u.Nodes[node].Process().Output().String(), "took a snapshot"); taken < snapshots {
 				return fmt.Errorf("node %d has taken %d of %d", node+1, taken, snapshots)
 			}
