@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"yakt/controller/image"
@@ -23,19 +24,37 @@ func (c *cluster) checkFencedBrokers(checks *checkList) {
 
 	fix := c.remedyForBrokers(found.ids)
 	absent := filter(found.ids, func(id int32) bool { return !c.isStarting(id) })
-	fix.hint = fillInFirst("If NODES will not return, decommission it with `yakt drain ID --yes --wait` and then `yakt unregister ID`.",
-		kindBroker, absent) + " The drain needs enough other brokers for all replicas."
-	if slices.ContainsFunc(found.ids, func(id int32) bool { return c.img.NumLeaderlessOfBroker(id) > 0 }) {
-		fix.hint += " It cannot move an offline partition, so recover those first."
-	}
+	fix.hint = c.howToDecommission(absent)
 	if len(absent) == 0 {
 		fix.hint = "Log recovery after a crash can take long. If a broker makes no progress, check its log and its network path " +
 			"to the controllers."
 	}
 	if len(c.logins.ofUnknownBrokers)+len(c.logins.suspected) > 0 {
-		fix.hint = "If the broker is running, see BROKER_LOGIN_FAILED first. " + fix.hint
+		fix.hint = strings.TrimSpace("If the broker is running, see BROKER_LOGIN_FAILED first. " + fix.hint)
 	}
 	checks.add("BROKER_FENCED", Warning, found, c.brokersWith(found.ids, "is", "are")+" fenced.", fix)
+}
+
+// howToDecommission says what is left to do for fenced brokers that will not return. The emptied ones have a step of their own.
+func (c *cluster) howToDecommission(brokers []int32) string {
+	brokers = filter(brokers, func(id int32) bool { return !c.isEmptied(id) })
+	hasDrain := report.Drained(c.img)
+	draining := filter(brokers, func(id int32) bool { return hasDrain[id] })
+
+	var sentences []string
+	if len(draining) > 0 {
+		sentences = append(sentences, fillInFirst(
+			"If NODES will not return, let its drain finish with `yakt goals --wait`, and then run `yakt unregister ID`.", kindBroker, draining))
+	}
+	if others := without(brokers, draining...); len(others) > 0 {
+		sentences = append(sentences, fillInFirst(
+			"If NODES will not return, decommission it with `yakt drain ID --yes --wait` and then `yakt unregister ID`.", kindBroker, others),
+			"The drain needs enough other brokers for all replicas.")
+	}
+	if slices.ContainsFunc(brokers, func(id int32) bool { return c.img.NumLeaderlessOfBroker(id) > 0 }) {
+		sentences = append(sentences, "A drain cannot move an offline partition, so recover those first.")
+	}
+	return strings.Join(sentences, " ")
 }
 
 // addFencingTimes adds to each listed broker the time of its last fencing, if the history has that.
@@ -326,9 +345,9 @@ func (c *cluster) checkSlowBrokers(checks *checkList) {
 	fix := remedy{}.withHint("Check the broker's request queue, CPU and garbage collection, and the network from the controllers.")
 	checks.add("BROKER_SLOW", Note, slow, summary, fix)
 
-	summary = throttling.subjectWith("throttles", "throttle") + " the controller, whose user exceeds a request quota." + consequence
+	summary = throttling.subjectWith("throttles", "throttle") + " the controller, whose user exceeds a quota." + consequence
 	fix = remedy{}.withHint("`yakt quotas` lists the quotas. Give the controller a user of its own in yakt.broker.client.config, " +
-		"or raise request_percentage for the user that it shares with clients.")
+		"or raise request_percentage and consumer_byte_rate for the user that it shares with clients.")
 	checks.add("BROKER_THROTTLES_CONTROLLER", Note, throttling, summary, fix)
 }
 

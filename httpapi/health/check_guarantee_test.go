@@ -38,7 +38,7 @@ func (w *world) place(name string, factor int, lagging bool) {
 	if _, exists := w.img.Topic(id); !exists {
 		w.replay(&records.Topic{Name: name, TopicID: id})
 	}
-	replicas := []int32{101, 102, 103, 104}[:factor]
+	replicas := []int32{101, 102, 103, 104, 105}[:factor]
 	for partition := range int32(3) {
 		isr := replicas
 		if lagging && partition == 2 && factor > 1 {
@@ -161,7 +161,7 @@ func (w *world) run(t *testing.T, command string) (catchUp func()) {
 		topic, _ := w.img.TopicByName(words[2])
 		factor, _ := strconv.Atoi(words[3])
 		for id, p := range topic.Partitions() {
-			replicas := []int32{101, 102, 103, 104}[:factor]
+			replicas := []int32{101, 102, 103, 104, 105}[:factor]
 			if len(p.Replicas) > factor {
 				t.Fatalf("%s removes replicas", command)
 			}

@@ -186,7 +186,10 @@ func (c *cluster) checkReusedAddresses(checks *checkList) {
 	}
 
 	summary := found.subjectWith("seems", "seem") + " to have been replaced by a broker with a new id, which does not inherit the replicas."
-	checks.add("BROKER_ADDRESS_REUSED", Note, found, summary, found.remedyForAll(RemoveBroker))
+	emptied := filter(found.ids, c.isEmptied)
+	fix := newRemedy(RemoveBroker, kindBroker, without(found.ids, emptied...)...)
+	fix.add(Unregister, kindBroker, emptied...)
+	checks.add("BROKER_ADDRESS_REUSED", Note, found, summary, fix)
 }
 
 // checkCordons notes the brokers that get no new replicas, because all their log directories are cordoned (KIP-1066).

@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"yakt/controller/configs"
 )
 
 // kindSetting is the kind of an object whose name is a key or a flag.
@@ -114,6 +116,28 @@ func (c *cluster) addOverrides(found *finding, kind string, nodes nodesBy[Overri
 		}
 		found.add(kindSetting, override.Setting, c.ifValuesVisible(detail))
 	}
+}
+
+// checkSettingsOnBrokers notes the keys that brokers set, although only the controllers' value counts.
+func (c *cluster) checkSettingsOnBrokers(checks *checkList) {
+	var brokers nodesBy[Override]
+	for _, id := range slices.Sorted(maps.Keys(c.active.IgnoredBrokerKeys)) {
+		for _, key := range c.active.IgnoredBrokerKeys[id] {
+			brokers.add(key, id)
+		}
+	}
+
+	var found finding
+	for _, key := range brokers.keys {
+		detail := fmt.Sprintf("%.100s on %s, but the active controller applies %.100s",
+			key.Given, nameAll(kindBroker, brokers.ids[key]), key.Stored)
+		if configs.AppliesToAutoTopics(key.Setting) {
+			detail += "; a broker's value counts only for the topics that it creates automatically"
+		}
+		found.add(kindSetting, key.Setting, c.ifValuesVisible(detail))
+	}
+	summary := "Brokers set " + nameSettings(found) + ", but the controllers' different value applies."
+	checks.add("SETTING_ON_BROKERS", Note, found, summary, newRemedy(MoveSetting, noNode))
 }
 
 // ifValuesVisible returns a text with the values of settings only if the caller may see those.

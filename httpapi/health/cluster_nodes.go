@@ -8,6 +8,7 @@ package health
 // the image and the other controllers know.
 
 import (
+	"slices"
 	"strings"
 
 	"yakt/controller/image"
@@ -114,6 +115,12 @@ func (c *cluster) classifyBrokers() {
 		if account.Unusable() {
 			c.unusableBrokers[b.ID] = true
 		}
+
+		// The operator has stopped this broker to remove it. Advice to start it would contradict that of its drain.
+		action := brokerMeanings[condition].action
+		if action == Start && c.isEmptied(b.ID) {
+			action = Unregister
+		}
 		*c.hosts.at(b.ID) = replicaHost{
 			registration:     b,
 			serves:           condition.Serves(),
@@ -122,9 +129,19 @@ func (c *cluster) classifyBrokers() {
 			hasNewDirectory:  account.NewDirectory,
 			reportsFailedDir: account.FailedDirs > 0,
 			stalled:          account.Stalled() && !b.Fenced,
-			action:           brokerMeanings[condition].action,
+			action:           action,
 		}
 	}
+}
+
+// isEmptied reports whether an operator's drain has moved all replicas off a broker.
+func (c *cluster) isEmptied(broker int32) bool {
+	if replicas, _ := c.img.NumReplicas(broker); replicas > 0 || c.active.Goals == nil {
+		return false
+	}
+	return slices.ContainsFunc(c.active.Goals.Goals, func(goal report.Goal) bool {
+		return goal.Kind == report.GoalDrain && goal.Policy == "" && goal.Broker != nil && *goal.Broker == broker
+	})
 }
 
 // accountOf returns the active controller's account of a broker, with the condition that this package has decided on.

@@ -193,6 +193,8 @@ type Node struct {
 	BrokersWithOwnDefaultFactor []int32 `json:"brokersWithOwnDefaultFactor,omitempty"`
 	// BrokerOverrides has the brokers whose own min.insync.replicas is higher than the stored one.
 	BrokerOverrides map[int32]Override `json:"brokerOverrides"`
+	// IgnoredBrokerKeys has each broker's keys that count only on the controllers. Stored is the node's own, different value.
+	IgnoredBrokerKeys map[int32][]Override `json:"ignoredBrokerKeys,omitempty"`
 	// BrokerMinISRs compares the min.insync.replicas of the brokers with the stored one. An earlier release has none.
 	BrokerMinISRs map[int32]report.BrokerMinISR `json:"brokerMinIsrs"`
 	// ConfigsNotApplied has the names of the stored configs that some brokers do not apply. Those are nil if the caller may not see them.

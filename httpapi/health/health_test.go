@@ -210,7 +210,8 @@ func TestStatusNamesEachFault(t *testing.T) {
 	}{
 		{func(*world) {}, OK, "", ""},
 		{func(w *world) { w.Members = w.Members[:1] }, OK, "NEXT_CONTROLLER_FAILURE", "[{add-controllers  []}]"},
-		{func(w *world) { w.add(allThree[:1], allThree[:1]) }, OK, "NEXT_BROKER_FAILURE TOPICS_OUTSIDE_GUARANTEE", "[{add-replicas  []}]"},
+		{func(w *world) { w.add(allThree[:1], allThree[:1]) }, OK, "NEXT_BROKER_FAILURE TOPICS_OUTSIDE_GUARANTEE",
+			"[{add-replicas  []} {restore-min-isr  []}]"},
 		{func(w *world) { w.Members = w.Members[:2] }, Warning, "NEXT_CONTROLLER_FAILURE", "[{add-controllers  []}]"},
 		{func(w *world) { w.down(3) }, Warning, "CONTROLLER_DOWN" + nextController, "[{start controller [3]}]"},
 		{func(w *world) { w.down(2, 3) }, Failure, "NO_QUORUM", "[{start controller [2 3]}]"},

@@ -53,6 +53,7 @@ const (
 	SetDefaultFactor Action = "set-default-factor"
 	AlignSettings    Action = "align-settings"
 	StoreSetting     Action = "store-setting"
+	MoveSetting      Action = "move-setting"
 	AuthorizeBrokers Action = "authorize-brokers"
 	SetAuthorizer    Action = "set-authorizer"
 	ProtectBrokers   Action = "protect-brokers"
@@ -60,6 +61,7 @@ const (
 	ReplaceConfigs   Action = "replace-configs"
 	AlignListeners   Action = "align-listeners"
 	RemoveBroker     Action = "remove-broker"
+	Unregister       Action = "unregister"
 	RemoveDummies    Action = "remove-dummies"
 	Uncordon         Action = "uncordon"
 	UpgradeFeatures  Action = "upgrade-features"
@@ -111,6 +113,7 @@ const (
 	RestoreConfigs   Action = "restore-configs"
 	RemoveThrottle   Action = "remove-throttle"
 	ReplicateTopics  Action = "replicate-topics"
+	RestoreMinISR    Action = "restore-min-isr"
 	RaiseMinISR      Action = "raise-min-isr"
 	DisableUnclean   Action = "disable-unclean-elections"
 	GrantRead        Action = "grant-read"
@@ -216,6 +219,8 @@ var sentences = []struct {
 	{StoreSetting, "If the value stored in the cluster is right, correct or remove the line in the properties file. " +
 		"Otherwise change the stored value; see SETTING_OVERRIDDEN in docs/health.md. " +
 		"A higher min.insync.replicas stops acks=all writes to partitions with too few in-sync replicas."},
+	{MoveSetting, "If the brokers' value is the intended one, set it in the properties file of each controller, and restart those " +
+		"one at a time. Otherwise remove it from the brokers' files."},
 	{AuthorizeBrokers, "Add the principal of NODES to super.users of all controllers and brokers. Alternatively, " +
 		"when you add the first cluster ACLs, grant All to every broker and administrator in the same command."},
 	{ReplaceRules, "Create each listed ACL, quota or config again as suggested, which takes effect at once, " +
@@ -227,6 +232,7 @@ var sentences = []struct {
 	{RemoveBroker, "If NODES will not return, decommission the old id: run `yakt drain ID --yes --wait` and then " +
 		"`yakt unregister ID`. The drain needs enough other brokers for all replicas. " +
 		"If the broker will return, change advertised.listeners before its next start."},
+	{Unregister, "A drain has emptied NODES. Once the process has stopped, finish the removal with `yakt unregister ID`."},
 	{RemoveDummies, "Remove NODES with `yakt unregister ID`. If a partition's ISR has only dummy brokers, " +
 		"no real broker can catch up, so the command fails and names the topic. Delete that topic, " +
 		"unless you need its other partitions."},
@@ -287,6 +293,8 @@ var sentences = []struct {
 		"`yakt brokers alter ID --delete KEY`. If there is none, restart one broker at a time."},
 	{ReplicateTopics, "Give each topic at least three replicas, and add brokers first if there are too few. If somebody has set " +
 		"min.insync.replicas above its replication factor, first lower it to that factor, or writes with acks=all would stop during the move."},
+	{RestoreMinISR, "The lower min.insync.replicas keeps writes going during the move. Once the new replicas are in sync, " +
+		"raise it again, but keep it below the replication factor."},
 	{RaiseMinISR, "Raise min.insync.replicas to 2, but only for topics whose partitions all have three replicas in sync. " +
 		"With two, the restart of one broker would stop writes with acks=all."},
 	{DisableUnclean, "Unless availability matters more than the messages, disable unclean leader elections."},
@@ -342,8 +350,9 @@ type remedy struct {
 	// commands has the commands of some actions, one for each topic. They replace the command with placeholders in the
 	// action's sentence, or follow a sentence without one.
 	commands map[Action][]string
-	// lastTopic is the topic for which addReplicasCommand has run last.
+	// lastTopic is the topic for which addReplicasCommand has run last, and numTopics counts those topics.
 	lastTopic *image.Topic
+	numTopics int
 }
 
 // newRemedy returns a remedy of one action, for some nodes of a kind or for noNode.

@@ -11,7 +11,6 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/report"
 	"yakt/httpapi/health/guarantee"
 	"yakt/records"
 	"yakt/records/text/shell"
@@ -125,31 +124,14 @@ func (c *cluster) guaranteeRemedy(census *guaranteeCensus) remedy {
 
 func (c *cluster) addStepsToReplicate(fix *remedy, topics []namedAnswer) {
 	fix.add(ReplicateTopics, noNode)
-	if c.facts.Shadow || c.numServingBrokers() < restartProofReplicas {
+	if _, serving := c.countReplicaTargets(); c.facts.Shadow || serving < restartProofReplicas {
 		return
 	}
 
 	for _, t := range topics {
-		// Brokers lower the minimum to the number of replicas. A new replica would raise it again before it is in sync.
-		factor := int(t.Placement.FewestReplicas)
-		if t.MinISR > factor && !report.HoldsMinISRForMove(c.img, t.topic, factor) {
-			fix.addCommand(ReplicateTopics, c.setConfigsCommand(t.topic, []string{fmt.Sprint(configs.MinISR, "=", factor)}))
-		}
-		if factor < restartProofReplicas {
-			fix.addCommand(ReplicateTopics, shell.Command("replicas", []string{t.topic, fmt.Sprint(restartProofReplicas)}, "--yes"))
-		}
+		topic, _ := c.img.TopicByName(t.topic)
+		c.addCommandsToReplicate(fix, ReplicateTopics, topic, t.MinISR)
 	}
-}
-
-// numServingBrokers counts the real brokers that could take a replica now.
-func (c *cluster) numServingBrokers() (n int) {
-	drained := report.Drained(c.img)
-	for b := range c.img.Brokers() {
-		if b.Active() && !b.Manual() && !b.Cordoned() && !drained[b.ID] && c.hosts.at(b.ID).serves {
-			n++
-		}
-	}
-	return n
 }
 
 func (c *cluster) addStepsToRaiseMinISR(fix *remedy, repairs *guaranteeRepairs) {

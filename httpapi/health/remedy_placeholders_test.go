@@ -93,14 +93,14 @@ func TestRemedyKeepsItsPlaceholdersForAHiddenTopic(t *testing.T) {
 	}
 }
 
-// The controller holds the minimum at 1 while a single replica is copied. Advice by that value would name a factor of 2.
+// The controller holds the minimum at 1 while a single replica is copied. Advice by that value could cut the move short.
 func TestRemedyLeavesAHeldTopicToItsMove(t *testing.T) {
 	w := newWorld(true)
 	w.add(allThree[:1], allThree[:1])
 	w.setMinISR(image.ConfigTopic, "t", 1)
 	remedy := func() string { return remedyOf(t, Status(w.img, w.Facts, seesAll).Checks, "NEXT_BROKER_FAILURE") }
-	if got := remedy(); !strings.Contains(got, "`yakt replicas t 2 --yes`") {
-		t.Errorf("with a minimum of its own: got %q, want a factor of 2", got)
+	if got := remedy(); !strings.Contains(got, "`yakt replicas t 3 --yes`") {
+		t.Errorf("with a minimum of its own: got %q, want a factor of 3", got)
 	}
 
 	w.replay(&records.Config{

@@ -20,7 +20,7 @@ type prerequisite struct {
 
 var (
 	resumeBalancer = prerequisite{
-		neededBy: regexp.MustCompile("`yakt (drain|demote|rebalance|replicas) [^`]*--yes"),
+		neededBy: regexp.MustCompile("`yakt (drain|demote|rebalance|replicas) [^`]*--yes|`yakt goals --wait"),
 		sentence: "The balancer is paused, so the following works only after you have reviewed `yakt goals` " +
 			"and run `yakt goals --resume`.",
 	}

@@ -5,6 +5,7 @@ package health
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
@@ -61,32 +62,79 @@ func (c *cluster) addReplicasCommands(fix *remedy, mostReplicas int) {
 		if p := c.classify(topic, id, stored); factor <= p.replicasNeeded() {
 			c.addReplicasCommand(fix, &p)
 		}
-		return len(fix.commands[AddReplicas]) <= maxCommands
+		return fix.takesMoreTopics()
 	})
 }
 
 // addReplicasCommand adds the command that gives the topic of a partition a spare replica. The command reveals
 // min.insync.replicas, so the caller must be allowed to read the topic's configs.
 func (c *cluster) addReplicasCommand(fix *remedy, p *partition) {
-	if p.topic == fix.lastTopic || len(fix.commands[AddReplicas]) > maxCommands {
+	if p.topic == fix.lastTopic || !fix.takesMoreTopics() {
 		return
 	}
 	fix.lastTopic = p.topic
 	if c.facts.Shadow || !c.visible(p.topic) || !c.sight.Configs(p.topic.Name) {
 		return
 	}
+	fix.numTopics++
 
 	// A held minimum is lower than the real one, and a command by it would cut short the move that is adding replicas.
 	if report.IsHeld(c.img, p.topic) {
 		return
 	}
 
-	// The command sets the factor of all partitions, and must not take a replica from any of them.
-	factor := max(c.configuredMinISR(p), p.replicasNeeded()) + 1
-	for _, other := range p.topic.Partitions() {
-		factor = max(factor, len(other.Replicas)-len(other.Adding))
+	c.addCommandsToReplicate(fix, AddReplicas, p.topic, max(c.configuredMinISR(p), p.replicasNeeded()))
+}
+
+// takesMoreTopics reports whether addReplicasCommand should look at another topic. With too few brokers none gets a command,
+// and the search must still end early.
+func (r *remedy) takesMoreTopics() bool {
+	return len(r.commands[AddReplicas]) <= maxCommands && r.numTopics < MaxListed
+}
+
+// addCommandsToReplicate adds the commands that give a topic enough replicas for both a broker's failure and the guarantee. All
+// checks use it, so that no operator moves the same data twice. It adds nothing if the balancer would refuse that.
+func (c *cluster) addCommandsToReplicate(fix *remedy, action Action, topic *image.Topic, minISR int) {
+	fewest, most := math.MaxInt, 0
+	for _, p := range topic.Partitions() {
+		replicas := len(p.Replicas) - len(p.Adding)
+		fewest, most = min(fewest, replicas), max(most, replicas)
 	}
-	fix.addCommand(AddReplicas, shell.Command("replicas", []string{p.topic.Name, fmt.Sprint(factor)}, "--yes"))
+
+	// Brokers lower the minimum to the number of replicas. A new replica would raise it again before it is in sync.
+	lowersMinISR := minISR > fewest && !report.HoldsMinISRForMove(c.img, topic.Name, fewest)
+
+	// The command sets the factor of all partitions, and must not take a replica from any of them.
+	registered, serving := c.countReplicaTargets()
+	factor := max(min(restartProofReplicas, registered), most)
+	if !lowersMinISR || minISR < registered {
+		factor = max(factor, minISR+1)
+	}
+	if factor > serving || factor == fewest {
+		return
+	}
+
+	if lowersMinISR {
+		fix.addCommand(action, c.setConfigsCommand(topic.Name, []string{fmt.Sprint(configs.MinISR, "=", fewest)}))
+		fix.add(RestoreMinISR, noNode)
+	}
+	fix.addCommand(action, shell.Command("replicas", []string{topic.Name, fmt.Sprint(factor)}, "--yes"))
+}
+
+// countReplicaTargets counts the brokers that may get new replicas, and those of them that could take one now.
+func (c *cluster) countReplicaTargets() (registered, serving int) {
+	drained := report.Drained(c.img)
+	hasRealBrokers := c.hasRealBrokers()
+	for b := range c.img.Brokers() {
+		if drained[b.ID] || b.Cordoned() || (b.Manual() && hasRealBrokers) {
+			continue
+		}
+		registered++
+		if b.Active() && c.hosts.at(b.ID).serves {
+			serving++
+		}
+	}
+	return registered, serving
 }
 
 // configuredMinISR returns the min.insync.replicas that a partition would need with enough replicas, or 0 if that is

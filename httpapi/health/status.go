@@ -166,6 +166,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkConfigsUnchecked(&checks)
 	c.checkSettingsDiffer(&checks)
 	c.checkSettingsOverridden(&checks)
+	c.checkSettingsOnBrokers(&checks)
 	c.checkBrokersWithoutACL(&checks)
 	c.checkIneffectiveRules(&checks)
 	c.checkLegacyConfigs(&checks)

@@ -209,6 +209,7 @@ func (n *Node) addActiveControllerFacts(facts *health.Node) {
 	facts.BrokerMinISRs = n.controller.BrokerMinISRs()
 	facts.BrokerOverrides = brokerOverrides(n.controller.Image(), facts.BrokerMinISRs)
 	facts.ConfigsNotApplied = n.controller.ConfigsNotApplied()
+	facts.IgnoredBrokerKeys = n.ignoredBrokerKeys()
 	facts.BrokerCertificates = n.brokerCertificates.Expiries()
 	facts.Goals = n.controller.GoalProgress()
 	facts.LeaderReturns = n.controller.LeaderReturns()

@@ -54,6 +54,18 @@ func brokerOverrides(img *image.Image, brokers map[int32]report.BrokerMinISR) ma
 	return all
 }
 
+// ignoredBrokerKeys returns the keys that brokers set, although this node's different value applies, by broker id.
+func (n *Node) ignoredBrokerKeys() map[int32][]health.Override {
+	inEffect := n.settings.ControllerValues(n.controller.Image())
+	all := map[int32][]health.Override{}
+	for id, properties := range n.controller.BrokerProperties() {
+		for _, key := range inEffect.IgnoredOnBroker(properties) {
+			all[id] = append(all[id], health.Override(key))
+		}
+	}
+	return all
+}
+
 // onlyFetching returns the brokers from which only fetches arrive, each with the address that it was told.
 func (n *Node) onlyFetching() []health.Fetcher {
 	var all []health.Fetcher
@@ -82,6 +94,7 @@ func (n *Node) visibleFacts(from access.Caller) health.Node {
 		facts.Elections = nil
 		facts.Overridden = nil
 		facts.BrokerOverrides = nil
+		facts.IgnoredBrokerKeys = nil
 		facts.BrokersWithOwnDefaultFactor = nil
 
 		// The findings stay without their values, so that the verdict does not depend on the caller.

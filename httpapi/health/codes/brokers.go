@@ -11,7 +11,7 @@ var brokerCodes = []codeEntry{
 		action: `If it is starting, wait: log recovery after a crash can take long. Otherwise start it with its data, or
 			[decommission it](operate/balancing.md#decommission-a-broker). If it is running and makes no progress, check its log and its
 			network path to the controllers. If it is running and also listed under {BROKER_KNOWS_LOST_RECORDS}, {BROKER_REFUSED} or
-			{BROKER_LOGIN_FAILED}, follow that check instead.`,
+			{BROKER_LOGIN_FAILED}, follow that check instead. If you have drained and stopped it, finish with {yakt unregister ID}.`,
 	},
 	{
 		code: "BROKER_CRASHED", severity: health.Warning, except: exception{health.Failure, "if it leads a partition"},
@@ -101,8 +101,8 @@ var brokerCodes = []codeEntry{
 	},
 	{
 		code: "BROKER_THROTTLES_CONTROLLER", severity: health.Note,
-		meaning: `The controller's user exceeds its quota {request_percentage} on a broker, usually because clients share that user. The
-			broker is then slow for the controller, and may keep unclean recovery from learning the leader epochs of its logs.`,
+		meaning: `The controller's user exceeds its quota {request_percentage} or {consumer_byte_rate} on a broker, usually because clients
+			share that user. The broker is then slow for the controller, and may keep unclean recovery from learning the leader epochs of its logs.`,
 		action: `Give the controller a user of its own in {yakt.broker.client.config}, or raise the quota.`,
 	},
 	{

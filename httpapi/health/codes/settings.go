@@ -66,6 +66,16 @@ var settingCodes = []codeEntry{
 			| the ids in {controller.quorum.voters} | the quorum's voters | [{yakt quorum}](operate/quorum.md) |`,
 	},
 	{
+		code: "SETTING_ON_BROKERS", severity: health.Note,
+		meaning: `A broker's properties file sets a key that counts on the controllers, and the active controller has another value. With
+			{delete.topic.enable=false} only on the brokers, for example, topics can still be deleted. The check covers that key,
+			{unclean.leader.election.enable}, {auto.leader.rebalance.enable} and its interval, {broker.session.timeout.ms},
+			{metadata.max.idle.interval.ms}, the windows of the mutation quota, and the lifetimes of delegation tokens. It also covers
+			{num.partitions} and {default.replication.factor}, which a broker uses only for the topics that it creates automatically.`,
+		action: `If the brokers' value is the intended one, set it on all controllers, and restart them one at a time. Otherwise remove it
+			from the brokers' files; the note clears at their next start.`,
+	},
+	{
 		code: "BROKERS_WITHOUT_ACL", severity: health.Note,
 		meaning: `Brokers are authorized only by {allow.everyone.if.no.acl.found=true}. The first ACL on the cluster resource, even
 			{IdempotentWrite} for an application, would halt every broker without its own permission.`,

@@ -32,21 +32,23 @@ type Configs struct {
 }
 
 // ConfigNames returns the broker configs whose static values matter: those from which topics and groups inherit, the thread counts, the
-// authorizer, and those for automatic topics and for log directories.
+// authorizer, those for automatic topics and for log directories, and those that count only on the controllers.
 func ConfigNames() []string {
 	definitions := slices.Collect(configs.Groups())
 	for _, ofTopics := range configs.EffectiveTopic(configs.Layers{Kafka44: true}) {
 		definitions = append(definitions, ofTopics.Def)
 	}
 
-	names := append(slices.Sorted(maps.Keys(configs.ThreadPools())), authorizerKey, autoCreateKey, defaultFactorKey)
+	names := append(slices.Sorted(maps.Keys(configs.ThreadPools())), authorizerKey, autoCreateKey)
 	names = append(names, metadataDirKey, goals.CordonConfig)
+	names = append(names, configs.ControllerKeys()...)
 	for _, def := range definitions {
 		for _, synonym := range def.Synonyms {
 			names = append(names, synonym.Name)
 		}
 	}
-	return names
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // ReadConfigs reads a broker's answer to DescribeConfigs, which must include synonyms. Static gets no keys outside names.
