@@ -97,7 +97,7 @@ func TestNewClusterIsCoveredAtEachController(t *testing.T) {
 		return nil
 	})
 
-	remedyScene{t, first}.follow("yakt status", guaranteeNote)
+	(&remedyScene{t: t, first: first}).follow("yakt status", guaranteeNote, "")
 	if err := runLine(t, addr, "yakt replicas payments 1 --yes", io.Discard); err == nil {
 		t.Error("the balancer takes a topic below its minimum, and no preview warns of that")
 	}
@@ -106,7 +106,7 @@ func TestNewClusterIsCoveredAtEachController(t *testing.T) {
 func TestEnablingELRKeepsTheBrokersMinISR(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
-	s := startScene(t, "--metadata-version 4.0", "")
+	s := startScene(t, "--metadata-version 4.0")
 	startAnsweringBrokers(t, s.first, 2)
 	s.run("yakt topics create orders -r 3")
 
@@ -126,7 +126,7 @@ func TestSettingsOfAStandbyCountForTheGuarantee(t *testing.T) {
 	} {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
-			s := startScene(t, "--override min.insync.replicas=2", "")
+			s := startScene(t, "--override min.insync.replicas=2")
 			cmdtest.NewCluster(t, 3, s.first)
 			s.run("yakt topics create orders -r 3")
 			awaitOutput(t, s.first.Addr(), "yakt topics describe orders", "GUARANTEE covered.")

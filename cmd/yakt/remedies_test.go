@@ -3,10 +3,14 @@ package main
 // This file follows remedies literally, with the program's parser, and then looks at the cluster.
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -89,29 +93,99 @@ func TestFirstControllerRejoinsByTheRemedyForALostDisk(t *testing.T) {
 	}
 }
 
-func TestDeadBrokerIsDecommissionedByItsRemedyWhileTheBalancerIsPaused(t *testing.T) {
+func TestOverriddenFeatureThatCannotBeRaisedGetsNoCommand(t *testing.T) {
 	tier.Gate(t)
-	settings := cmdtest.Settings(t, "", "-d", t.TempDir(), "--dummy-brokers=3", "--dummy-catch-up=10ms")
-	n, addr := cmdtest.RunNode(t, settings)
-	mustRunLine(t, addr, "yakt topics create orders -p 3 -r 2")
-	mustRunLine(t, addr, "yakt demote 101 --yes")
-	mustRunLine(t, addr, "yakt goals --pause")
+	s := startScene(t, "--metadata-version 3.9")
+	s.restart("--feature eligible.leader.replicas.version=1")
 
-	fence := strings.NewReader(`{"brokerId":103,"fenced":true}`)
-	response, err := (&harness.Yakt{Addr: addr}).Do("PUT", "/broker_registration_change", fence)
-	if err != nil {
-		t.Fatal(err)
+	advice := awaitAdvice(t, s.first.Addr(), "yakt status", "SETTING_OVERRIDDEN", "the cluster stores")
+	if commands := commandsInOutput(advice); len(commands) > 0 {
+		t.Errorf("got the commands %v, which the controller would refuse", commands)
 	}
-	response.Body.Close()
+}
 
-	remedy := awaitAdvice(t, addr, "yakt status", "BROKER_FENCED", "The balancer is paused")
-	for _, command := range commandsInMessage(remedy) {
-		mustRunLine(t, addr, command.line)
+func TestAllChecksAdviseOneFactorForATopic(t *testing.T) {
+	tier.Gate(t)
+	t.Parallel()
+	s := startScene(t, "")
+	startAnsweringBrokers(t, s.first, 1)
+	s.run("yakt topics create clicks -r 1")
+
+	for _, code := range []string{"NEXT_BROKER_FAILURE", "TOPICS_OUTSIDE_GUARANTEE"} {
+		awaitAdvice(t, s.first.Addr(), "yakt status", code, "`yakt replicas clicks 3 --yes ")
+	}
+}
+
+func TestStoppedDrainedBrokerIsOnlyToBeUnregistered(t *testing.T) {
+	tier.Gate(t)
+	t.Parallel()
+	s := startScene(t, dummiesInSync)
+	stopDrainedBroker(s)
+
+	advice := awaitAdvice(t, s.first.Addr(), "yakt status", "BROKER_FENCED", "yakt ")
+	want := []string{"yakt unregister 103 --server " + s.first.Addr()}
+	if !slices.Equal(commandsInOutput(advice), want) || strings.Contains(advice, "Start") {
+		t.Errorf("want only %q, got %s", want, advice)
+	}
+}
+
+func TestKeyThatOnlyBrokersSetIsNamed(t *testing.T) {
+	tier.Gate(t)
+	t.Parallel()
+	const code = "SETTING_ON_BROKERS"
+	s := startScene(t, "--override=num.partitions=6")
+	s.startDescribingBrokers(2, map[string]string{"delete.topic.enable": "false", "num.partitions": "6", "default.replication.factor": "2"})
+
+	advice := awaitAdvice(t, s.first.Addr(), "yakt status", code, "false on brokers 101 and 102, but the active controller applies true")
+	if details := strings.Count(advice, "active controller applies"); details != 1 {
+		t.Errorf("want only the key that differs, got %s", advice)
+	}
+}
+
+func TestPrintedRemedyClearsItsCheck(t *testing.T) {
+	tier.Gate(t)
+	for _, test := range remedyTests {
+		t.Run(strings.TrimSpace(test.code+" "+test.variant), func(t *testing.T) {
+			t.Parallel()
+			s := startScene(t, test.flags)
+			test.raise(s)
+			s.follow(cmp.Or(test.question, "yakt status"), test.code, test.alternative)
+		})
+	}
+}
+
+func TestEachRemedyWithACommandIsRunOrListed(t *testing.T) {
+	tier.Gate(t)
+	runHere := map[string]bool{}
+	for _, test := range remedyTests {
+		runHere[test.code] = true
+	}
+	listed := slices.Concat(slices.Collect(maps.Keys(runHere)), slices.Collect(maps.Keys(remediesRunElsewhere)),
+		slices.Collect(maps.Keys(remediesNotRun)))
+	t.Logf("%d checks are run here, %d elsewhere, and %d by no test", len(runHere), len(remediesRunElsewhere), len(remediesNotRun))
+
+	hasCommand := checksWithCommands(t)
+	for code := range hasCommand {
+		if hasCommand[code] && !slices.Contains(listed, code) {
+			t.Errorf("the remedy of %s prints a command; add it to a table in remedytable_test.go", code)
+		}
+	}
+	for i, code := range listed {
+		if _, exists := hasCommand[code]; !exists || slices.Contains(listed[:i], code) {
+			t.Errorf("%s is no check, or is in two tables", code)
+		}
+	}
+	for code, test := range remediesRunElsewhere {
+		file, name, _ := strings.Cut(test, ": ")
+		if source, _ := os.ReadFile("../../" + file); !strings.Contains(string(source), "func "+name+"(") {
+			t.Errorf("%s: %s has no test %s", code, file, name)
+		}
 	}
 
-	img := n.Controller().Image()
-	_, isRegistered := img.Broker(103)
-	if replicas, _ := img.NumReplicas(103); isRegistered || replicas > 0 {
-		t.Errorf("after %q, broker 103 has %d replicas, and is registered: %t", remedy, replicas, isRegistered)
+	// The search must tell both kinds apart, also by a sentence or a hint that stands elsewhere.
+	for code, want := range map[string]bool{"BROKERS_UNEVEN": true, "CONTROLLER_DOWN": true, "DISK_LOW": false, "BROKER_SLOW": false} {
+		if hasCommand[code] != want {
+			t.Errorf("the search says that %s has a command: %t", code, hasCommand[code])
+		}
 	}
 }
