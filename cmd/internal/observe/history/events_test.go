@@ -128,9 +128,11 @@ func TestSecretsNeverEnter(t *testing.T) {
 			n.configure(kmsg.ConfigResourceTypeBroker, "101", key, value)
 		}
 	}
-	n.do(admin, &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
-		Name: "bob", Mechanism: 1, Iterations: 4096, Salt: []byte("hush-salt"), SaltedPassword: []byte("hush-password"),
-	}}})
+	for range 2 { // A credential that is only repeated gets no event.
+		n.do(admin, &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
+			Name: "bob", Mechanism: 1, Iterations: 4096, Salt: []byte("hush-salt"), SaltedPassword: []byte("hush-password"),
+		}}})
+	}
 	token := n.do(admin, &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: -1}).(*kmsg.CreateDelegationTokenResponse)
 
 	all := n.all(events.Query{Principal: admin.Principal})[1:] // without the registration
