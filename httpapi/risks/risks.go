@@ -8,6 +8,8 @@ package risks
 import (
 	"fmt"
 	"slices"
+
+	"yakt/records/text/printed"
 )
 
 // A Code names a kind of risk. Programs may rely on it, but must expect new ones.
@@ -66,7 +68,7 @@ func firstOfEachCode(all []Risk, limit int) (kept []Risk) {
 
 	for code, count := range counts {
 		if count > limit {
-			kept[lastKept[code]].Message += fmt.Sprintf(" (and %d more of this kind)", count-limit)
+			kept[lastKept[code]].Message += " (" + printed.AndMore(count-limit) + " of this kind)"
 		}
 	}
 	return kept

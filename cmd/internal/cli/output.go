@@ -34,14 +34,6 @@ func List(names []string) string {
 	return joined
 }
 
-// Amount returns a number with a noun in the singular or plural, such as "1 broker" or "2 brokers".
-func Amount[N int | int64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
 // IsDevice reports whether a stream is a terminal, or another device that holds no data.
 func IsDevice(stream io.Writer) bool {
 	if screen, isScreen := stream.(completingWriter); isScreen {

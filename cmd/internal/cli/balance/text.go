@@ -131,7 +131,7 @@ func (p *preview) printNextStep(w io.Writer) {
 		cli.Line(w, "\nThe plan in %s is empty, so do not pass it to kafka-reassign-partitions.", planPath)
 	case planPath != "":
 		cli.Line(w, "\nNothing has changed. "+
-			"The file %s has the reassignment plan for %s.", planPath, cli.Amount(len(p.Assignments), "partition"))
+			"The file %s has the reassignment plan for %s.", planPath, printed.Amount(len(p.Assignments), "partition"))
 	case p.Endless != "":
 		cli.Line(w, "\nNothing has changed.")
 	default:
@@ -205,7 +205,7 @@ func (p *progress) Text(w io.Writer) {
 	}
 	if p.BySteadyISR > 0 && (p.waited || len(goals) > 0) {
 		cli.Line(w, "For %s the balancer has relied on a steady ISR, because the brokers did not report their log end offsets in time. "+
-			"Records with acks=1 may be lost there.", cli.Amount(p.BySteadyISR, "partition"))
+			"Records with acks=1 may be lost there.", printed.Amount(p.BySteadyISR, "partition"))
 	}
 
 	hasSizes := slices.ContainsFunc(p.Brokers, func(b report.BrokerLoad) bool { return b.Now.Bytes > 0 })
@@ -309,7 +309,7 @@ func printPartitions(w io.Writer, title string, all report.NamedPartitions) {
 		return
 	}
 
-	cli.Line(w, "\n%s: %s", title, cli.Amount(all.Count, "partition"))
+	cli.Line(w, "\n%s: %s", title, printed.Amount(all.Count, "partition"))
 	shown := all.First[:min(len(all.First), maxShownPartitions)]
 	for _, p := range shown {
 		cli.Line(w, "    %s-%d: %s", p.Topic, p.Partition, p.Reason)
@@ -317,6 +317,6 @@ func printPartitions(w io.Writer, title string, all report.NamedPartitions) {
 
 	more := all.Count - len(shown)
 	if more > 0 {
-		cli.Line(w, "    and %d more", more)
+		cli.Line(w, "    %s", printed.AndMore(more))
 	}
 }

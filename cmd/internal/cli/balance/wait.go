@@ -19,9 +19,9 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/cmd/internal/connect/peers"
 	"yakt/controller/report"
 	"yakt/httpapi/api"
+	"yakt/records/sleep"
 	"yakt/records/text/escape"
 	"yakt/wire/minrate"
 )
@@ -123,7 +123,7 @@ func waitForGoals(ctx context.Context, cluster *client.Client, screen io.Writer,
 		}
 
 		bar.show(current)
-		peers.Pause(ctx, pollInterval)
+		sleep.For(ctx, pollInterval)
 		current, err = fetchProgress(ctx, cluster, pollPath)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/httpapi/api"
 	"yakt/records/text/escape"
+	"yakt/records/text/printed"
 )
 
 const (
@@ -136,8 +137,8 @@ func (c cancellations) failure(verb string, total int, requestErr error) error {
 		reasons = append(reasons, errors.New(escape.Text(reason)))
 	}
 	if unlisted := c.Failed - len(c.Failures); unlisted > 0 {
-		reasons = append(reasons, fmt.Errorf("and %d more are refused", unlisted))
+		reasons = append(reasons, fmt.Errorf("%s are refused", printed.AndMore(unlisted)))
 	}
 	return fmt.Errorf("%s %d of %s; see `yakt reassign list`\n%w",
-		verb, c.Cancelled, cli.Amount(total, "reassignment"), errors.Join(append(reasons, requestErr)...))
+		verb, c.Cancelled, printed.Amount(total, "reassignment"), errors.Join(append(reasons, requestErr)...))
 }

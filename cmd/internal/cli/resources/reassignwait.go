@@ -13,6 +13,8 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/httpapi/api"
+	"yakt/records/sleep"
+	"yakt/records/text/printed"
 )
 
 // movePollInterval is the time between two looks at the running reassignments.
@@ -52,7 +54,7 @@ func awaitReassignments(ctx context.Context, cluster *client.Client, wanted api.
 	if err := confirmLogDirs(ctx, cluster, wanted); err != nil {
 		return err
 	}
-	cli.Line(screen, "Completed %s.", cli.Amount(len(moves), "reassignment"))
+	cli.Line(screen, "Completed %s.", printed.Amount(len(moves), "reassignment"))
 	return nil
 }
 
@@ -75,14 +77,12 @@ func awaitEndOfMoves(ctx context.Context, cluster *client.Client, wanted api.Rea
 			return nil
 		}
 		if len(left) != shown {
-			cli.Line(screen, "Waiting for %d of %s.", len(left), cli.Amount(len(planned), "reassignment"))
+			cli.Line(screen, "Waiting for %d of %s.", len(left), printed.Amount(len(planned), "reassignment"))
 			shown = len(left)
 		}
 
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, movePollInterval) {
 			return ctx.Err()
-		case <-time.After(movePollInterval):
 		}
 	}
 }

@@ -97,16 +97,6 @@ func Staggered[Peer, Result any](
 	}
 }
 
-// Pause sleeps for a duration, such as the back-off before a retry. It returns false if ctx ends first.
-func Pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // TimedOut reports whether an error comes from a deadline, such as that of a context or of a connection.
 func TimedOut(err error) bool {
 	var timeout interface{ Timeout() bool }
