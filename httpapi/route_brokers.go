@@ -146,7 +146,7 @@ func isOnFailedDisk(img *image.Image, p *image.Partition, broker int32) bool {
 	return registered && !b.HasOnlineDir(dir)
 }
 
-// countReplicas adds the replicas and the leaders of all visible topics to the summaries of their brokers, and notes the
+// countReplicas adds the replicas and the leaders of all visible topics to the summaries of their brokers, and records the
 // failed disks that they show.
 func (v viewer) countReplicas(byID map[int32]*api.BrokerSummary) {
 	// The partitions come topic by topic, so the permission is checked only once for each topic.

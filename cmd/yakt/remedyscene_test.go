@@ -166,9 +166,9 @@ func (s *remedyScene) registerKafka39(id int32) {
 }
 
 // follow pastes the commands of a check's advice in order, except those that contain an alternative. The check must then pass.
-func (s *remedyScene) follow(question, code, alternative string) {
+func (s *remedyScene) follow(request, code, alternative string) {
 	s.t.Helper()
-	advice := awaitAdvice(s.t, s.first.Addr(), question, code, "`yakt ")
+	advice := awaitAdvice(s.t, s.first.Addr(), request, code, "`yakt ")
 	s.t.Log(advice)
 	defer s.simulateBrokers()()
 
@@ -179,7 +179,7 @@ func (s *remedyScene) follow(question, code, alternative string) {
 	}
 
 	harness.Eventually(s.t, time.Minute, code+" passes", func() error {
-		advice, err := adviceOf(s.t, s.first.Addr(), question, code)
+		advice, err := adviceOf(s.t, s.first.Addr(), request, code)
 		if advice != "" {
 			return fmt.Errorf("it still says %q", advice)
 		}

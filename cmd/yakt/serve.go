@@ -87,7 +87,7 @@ func serve(ctx context.Context, settings config.Settings, out *output, beside co
 
 	err := runController(ctx, settings, options, out.stdout, beside)
 	if errors.Is(err, node.ErrHandedBack) {
-		return node.ReportHandBack(ctx, settings, options)
+		return node.ReportRollback(ctx, settings, options)
 	}
 	return err
 }

@@ -187,7 +187,7 @@ func (c *cluster) leadsAtAddressOfOtherLeader(broker int32) bool {
 // earlyFencingKey is the controller's setting that turns early fencing on or off.
 const earlyFencingKey = "yakt.early.fencing.enable"
 
-// checkEarlyFencing notes that a crashed broker would not be fenced before its session ends. Either the active controller's
+// checkEarlyFencing reports that a crashed broker would not be fenced before its session ends. Either the active controller's
 // settings turn that off, or it cannot reach the broker's listeners, and so could not tell that the broker has crashed.
 func (c *cluster) checkEarlyFencing(checks *checkList) {
 	if c.active.Settings[earlyFencingKey] == "false" && c.hasRealBrokers() {
@@ -220,7 +220,7 @@ func (c *cluster) checkMonitoringOff(checks *checkList) {
 	checks.add("BROKER_MONITORING_OFF", Note, found, summary, newRemedy(EnableMonitoring, noNode))
 }
 
-// checkNoBrokers notes that no broker has registered. A node without any metadata cannot know that. After a loss
+// checkNoBrokers reports that no broker has registered. A node without any metadata cannot know that. After a loss
 // of the metadata, a new broker would only put the wrong cluster into use.
 func (c *cluster) checkNoBrokers(checks *checkList) {
 	hasMetadata := c.facts.Offset > 0
@@ -306,7 +306,7 @@ func describeLocation(b *image.Broker) string {
 
 // The next part reports the controlled shutdowns that the policy max.shutdown.delay holds back.
 
-// checkShutdownsDelayed notes the brokers that keep serving although they have asked to shut down.
+// checkShutdownsDelayed reports the brokers that keep serving although they have asked to shut down.
 func (c *cluster) checkShutdownsDelayed(checks *checkList) {
 	var found finding
 	for b := range c.img.Brokers() {
@@ -325,7 +325,7 @@ func (c *cluster) checkShutdownsDelayed(checks *checkList) {
 
 // The next part reports the brokers that answer the controller late. Unlike hung ones, they still serve their clients.
 
-// checkSlowBrokers notes the brokers that are overloaded, and those that throttle the controller.
+// checkSlowBrokers reports the brokers that are overloaded, and those that throttle the controller.
 func (c *cluster) checkSlowBrokers(checks *checkList) {
 	var slow, throttling finding
 	for b := range c.img.Brokers() {

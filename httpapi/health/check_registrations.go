@@ -103,7 +103,7 @@ func (c *cluster) checkDummies(checks *checkList) {
 	checks.add("BROKERS_MIXED", Warning, found, summary, found.remedyForAll(RemoveDummies))
 }
 
-// checkListenersDiffer notes the brokers that lack a listener of the others, or have another protocol under its name.
+// checkListenersDiffer reports the brokers that lack a listener of the others, or have another protocol under its name.
 func (c *cluster) checkListenersDiffer(checks *checkList) {
 	var found finding
 	brokers := c.advertisedBrokers()
@@ -129,7 +129,7 @@ func (c *cluster) checkListenersDiffer(checks *checkList) {
 	checks.add("LISTENERS_DIFFER", Note, found, summary, found.remedyForAll(AlignListeners))
 }
 
-// checkLocalAddresses notes the brokers that advertise the local host on a listener where others have a real address.
+// checkLocalAddresses reports the brokers that advertise the local host on a listener where others have a real address.
 // If all brokers do so, the listener is meant for clients on the same machine.
 func (c *cluster) checkLocalAddresses(checks *checkList) {
 	var found finding
@@ -161,7 +161,7 @@ func addressOf(endpoint records.Endpoint) string {
 	return fmt.Sprintf("%.255s:%d", endpoint.Host, endpoint.Port)
 }
 
-// checkReusedAddresses notes the fenced brokers at whose address a broker with another id runs. That happens when a
+// checkReusedAddresses reports the fenced brokers at whose address a broker with another id runs. That happens when a
 // machine is set up again under a new id. The old id keeps its replicas, and the new broker does not take them over.
 func (c *cluster) checkReusedAddresses(checks *checkList) {
 	runningAt := map[string]int32{}
@@ -192,7 +192,7 @@ func (c *cluster) checkReusedAddresses(checks *checkList) {
 	checks.add("BROKER_ADDRESS_REUSED", Note, found, summary, fix)
 }
 
-// checkCordons notes the brokers that get no new replicas, because all their log directories are cordoned (KIP-1066).
+// checkCordons reports the brokers that get no new replicas, because all their log directories are cordoned (KIP-1066).
 func (c *cluster) checkCordons(checks *checkList) {
 	found := c.findBrokers((*image.Broker).Cordoned)
 
@@ -221,7 +221,7 @@ func (c *cluster) allAreCordoned() bool {
 	return anyRuns
 }
 
-// checkFeaturesBehind notes the features that are below the level of a new cluster with this metadata.version. An
+// checkFeaturesBehind reports the features that are below the level of a new cluster with this metadata.version. An
 // upgrade of metadata.version alone leaves them there, and clients that need one are refused.
 func (c *cluster) checkFeaturesBehind(checks *checkList) {
 	var found finding

@@ -46,7 +46,7 @@ func (g *nodesBy[K]) add(key K, id int32) {
 	g.ids[key] = append(g.ids[key], id)
 }
 
-// checkSettingsDiffer notes the settings that a failover would change. A controller that does not report a key takes no
+// checkSettingsDiffer reports the settings that a failover would change. A controller that does not report a key takes no
 // part in its comparison: it runs another release, or has the value from a secret.
 func (c *cluster) checkSettingsDiffer(checks *checkList) {
 	valuesOf := map[string]*nodesBy[string]{}
@@ -84,7 +84,7 @@ func describeValues(values *nodesBy[string]) string {
 	return strings.Join(parts, "; ")
 }
 
-// checkSettingsOverridden notes the settings of controllers and brokers that have no effect.
+// checkSettingsOverridden reports the settings of controllers and brokers that have no effect.
 func (c *cluster) checkSettingsOverridden(checks *checkList) {
 	var controllers, brokers nodesBy[Override]
 	for id, node := range c.reports() {
@@ -118,7 +118,7 @@ func (c *cluster) addOverrides(found *finding, kind string, nodes nodesBy[Overri
 	}
 }
 
-// checkSettingsOnBrokers notes the keys that brokers set, although only the controllers' value counts.
+// checkSettingsOnBrokers reports the keys that brokers set, although only the controllers' value counts.
 func (c *cluster) checkSettingsOnBrokers(checks *checkList) {
 	var brokers nodesBy[Override]
 	for _, id := range slices.Sorted(maps.Keys(c.active.IgnoredBrokerKeys)) {
@@ -159,7 +159,7 @@ func nameSettings(found finding) string {
 	return series(names, "and")
 }
 
-// checkBrokersWithoutACL notes the brokers that the first ACL on the cluster would lock out. That ACL ends the default for
+// checkBrokersWithoutACL reports the brokers that the first ACL on the cluster would lock out. That ACL ends the default for
 // everybody, whomever it names, and a broker halts when its Fetch is denied.
 func (c *cluster) checkBrokersWithoutACL(checks *checkList) {
 	var found finding

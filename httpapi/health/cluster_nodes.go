@@ -108,7 +108,7 @@ func (c *cluster) classifyBrokers() {
 		if !condition.Known() {
 			c.hasUnknownBroker = true
 		}
-		account := c.accountOf(b.ID)
+		account := c.statusOf(b.ID)
 		if account.LacksMetadata() && !b.Fenced {
 			c.laggingBrokers = append(c.laggingBrokers, b.ID)
 		}
@@ -144,8 +144,8 @@ func (c *cluster) isEmptied(broker int32) bool {
 	})
 }
 
-// accountOf returns the active controller's account of a broker, with the condition that this package has decided on.
-func (c *cluster) accountOf(broker int32) report.Account {
+// statusOf returns the active controller's account of a broker, with the condition that this package has decided on.
+func (c *cluster) statusOf(broker int32) report.Account {
 	account := c.active.Brokers[broker]
 	account.Condition = c.brokerConditions[broker]
 	return account

@@ -125,7 +125,7 @@ type stopHarm struct {
 func (c *cluster) brokerFaults() report.BrokerFaults {
 	accounts := map[int32]report.Account{}
 	for b := range c.img.Brokers() {
-		accounts[b.ID] = c.accountOf(b.ID)
+		accounts[b.ID] = c.statusOf(b.ID)
 	}
 	return report.FaultsOf(accounts, report.Account.CountsAsStopped, c.staticMinISR)
 }

@@ -157,7 +157,7 @@ func (c *cluster) doubtAbout(b *image.Broker, stopping []int32) (condition repor
 	// Without a leader no broker is known to serve, and NO_QUORUM fails already.
 	condition = c.brokerConditions[b.ID]
 	reliedOn := b.Active() && !slices.Contains(stopping, b.ID)
-	return condition, reliedOn && c.accountOf(b.ID).Unconfirmed() && c.hasLeader()
+	return condition, reliedOn && c.statusOf(b.ID).Unconfirmed() && c.hasLeader()
 }
 
 // checkStopNeedsFailover warns if the active controller is to stop while a broker with replicas may not follow the failover.
@@ -173,7 +173,7 @@ func (c *cluster) checkStopNeedsFailover(checks *checkList, stopping []int32) {
 	var found finding
 	var fix remedy
 	for b := range c.img.Brokers() {
-		account := c.accountOf(b.ID)
+		account := c.statusOf(b.ID)
 		if tooOld && !account.Condition.Known() {
 			continue
 		}

@@ -32,7 +32,7 @@ type answerTimes struct {
 	times map[partitionKey]time.Duration
 }
 
-func (a *answerTimes) note(key partitionKey, now time.Duration) {
+func (a *answerTimes) observe(key partitionKey, now time.Duration) {
 	if a.times == nil {
 		a.times = map[partitionKey]time.Duration{}
 	}
@@ -131,7 +131,7 @@ func (w brokerClient) AskConfigs(ctx context.Context, asked *image.Broker, _ []s
 	if err := w.broker(asked.ID).receive(ctx, fromMemory, 0); err != nil {
 		return nil, err
 	}
-	if w.minISRInFiles != 0 && w.refusesQuestions() {
+	if w.minISRInFiles != 0 && w.refusesQueries() {
 		return nil, kerr.ClusterAuthorizationFailed
 	}
 
@@ -279,7 +279,7 @@ func (b *broker) askedReplica(key partitionKey, leaderEpoch int32) (*replica, in
 		r = b.inventReplica(key)
 	}
 	switch {
-	case b.w.refusesQuestions():
+	case b.w.refusesQueries():
 		return nil, kerr.TopicAuthorizationFailed.Code
 	case r == nil && b.follower.stranded != 0: // Its metadata has the partition, on other brokers.
 		return nil, kerr.NotLeaderForPartition.Code
@@ -288,12 +288,12 @@ func (b *broker) askedReplica(key partitionKey, leaderEpoch int32) (*replica, in
 	case r.state.LeaderEpoch > leaderEpoch:
 		return nil, kerr.FencedLeaderEpoch.Code
 	}
-	b.answers.note(key, b.w.now)
+	b.answers.observe(key, b.w.now)
 	return r, 0
 }
 
-// refusesQuestions reports whether the controller lacks the permission to ask brokers about their logs.
-func (w *world) refusesQuestions() bool { return w.moves != nil && w.moves.shy }
+// refusesQueries reports whether the controller lacks the permission to ask brokers about their logs.
+func (w *world) refusesQueries() bool { return w.moves != nil && w.moves.shy }
 
 // inventReplica makes up a log for a broker that stores no records. It returns nil if the broker knows no such replica.
 func (b *broker) inventReplica(key partitionKey) *replica {

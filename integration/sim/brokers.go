@@ -173,11 +173,11 @@ func (b *broker) stop(clean bool, down time.Duration) {
 		b.previousEpoch = b.epoch
 		b.storage.flush()
 	} else {
-		b.noteDamage(stoppedUncleanly, b.storage.replicas...)
+		b.recordDamage(stoppedUncleanly, b.storage.replicas...)
 	}
 	if b.state != brokerDown {
 		b.w.life(b.processID).ended = b.w.now
-		b.noteVanished()
+		b.recordVanished()
 	}
 	if b.id%5 != 0 { // the machine of that broker vanishes, and its connection stays open
 		b.disconnect()

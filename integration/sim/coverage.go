@@ -32,8 +32,8 @@ type promise struct {
 	record    record
 }
 
-// notePromise records that a record is acknowledged now.
-func (w *world) notePromise(key partitionKey, r record) {
+// recordPromise records that a record is acknowledged now.
+func (w *world) recordPromise(key partitionKey, r record) {
 	c := &w.coverage
 	if c.covered == nil || w.now-c.readAt >= coverageInterval {
 		c.facts, c.readAt = w.guaranteeFacts(), w.now
@@ -109,7 +109,7 @@ func (w *world) missingCondition(img *image.Image, t *image.Topic) lossCause {
 		return uncleanElectionsOn
 	case !img.ELREnabled():
 		return elrOff
-	case w.recoveryTimeout == 0 || w.refusesQuestions():
+	case w.recoveryTimeout == 0 || w.refusesQueries():
 		return logsNotAsked
 	case w.startupTimeout > 0:
 		return startupTimedOut

@@ -87,7 +87,7 @@ func (b *broker) disconnect() {
 		return
 	}
 	b.connection = nil
-	b.noteVanished()
+	b.recordVanished()
 	end := func() {
 		c.end()
 		if n := b.w.leader(); n != nil {

@@ -30,7 +30,7 @@ func (w *world) life(process records.UUID) *life {
 	return w.lives[process]
 }
 
-func (b *broker) noteVanished() {
+func (b *broker) recordVanished() {
 	if l := b.w.life(b.processID); l.vanished == 0 {
 		l.vanished = b.w.now
 	}

@@ -231,7 +231,7 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "forget-failed-moves", // a move that was cancelled starts again at once
 		File: "controller/internal/balance/automatic.go",
-		Old:  "r.balancer.policies.Setbacks.NoteFailure(p.at, m.Add, cause, r.cluster.Now)",
+		Old:  "r.balancer.policies.Setbacks.RecordFailure(p.at, m.Add, cause, r.cluster.Now)",
 		New:  "",
 	}, "failed-moves-back-off"},
 	{harness.Defect{

@@ -103,7 +103,7 @@ func (b *broker) changeDisks() {
 	kept := slices.DeleteFunc(slices.Clone(b.storage.replicas), func(r *replica) bool {
 		return !slices.Contains(b.dirs.mounted, r.dir)
 	})
-	b.noteDamage(lostData, without(b.storage.replicas, kept)...)
+	b.recordDamage(lostData, without(b.storage.replicas, kept)...)
 	b.storage.replicas = kept
 }
 
@@ -285,9 +285,9 @@ func (w *world) checkWorthWaiting(key partitionKey, p *image.Partition) {
 	}
 }
 
-// noteGuess notes the records that `yakt elect` gives up if it has to choose among logs whose last epochs are hidden. It tells
+// recordGuess records the records that `yakt elect` gives up if it has to choose among logs whose last epochs are hidden. It tells
 // the operator so, and no empty disk is to blame.
-func (c *changeCheck) noteGuess() {
+func (c *changeCheck) recordGuess() {
 	w, key := c.o.w, c.key()
 	winner := w.broker(c.record.Leader).storage.replica(key)
 	hidesEpoch := func(id int32) bool { return w.broker(id).hidesLastEpoch(key) }

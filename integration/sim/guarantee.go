@@ -55,8 +55,8 @@ type exposure struct {
 	explained map[acknowledged]bool
 }
 
-// noteDamage records what has happened to some replicas of the broker.
-func (b *broker) noteDamage(d damage, replicas ...*replica) {
+// recordDamage records what has happened to some replicas of the broker.
+func (b *broker) recordDamage(d damage, replicas ...*replica) {
 	for _, r := range replicas {
 		all := b.w.pastOf(r.key).damage
 		all[b.id] = max(all[b.id], d)
@@ -214,7 +214,7 @@ func (b *broker) checkGuarantee(key partitionKey, leaderEpoch int32) {
 	case cause == operatorElected || cause == moveCancelled:
 	case past.damaged(stoppedUncleanly) < past.minISR && !past.elrCleared:
 		fail("few-crashes-lose-nothing")
-	case w.recoveryTimeout == 0 || w.refusesQuestions():
+	case w.recoveryTimeout == 0 || w.refusesQueries():
 		cause = logsNotAsked
 	case cause == "":
 		fail("surviving-records-are-found")

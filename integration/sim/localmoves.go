@@ -125,7 +125,7 @@ func (b *broker) resumeCopy(r *replica, p *image.Partition) {
 
 	b.w.count("copies taken at a start")
 	if r.future.end < len(r.log) && r.minISR == 1 {
-		b.noteDamage(lostData, r) // No controller can prevent that. With a higher minimum, another replica must have the records.
+		b.recordDamage(lostData, r) // No controller can prevent that. With a higher minimum, another replica must have the records.
 	}
 	r.log = r.log[:r.future.end]
 	r.flushed = min(r.flushed, len(r.log))
@@ -314,7 +314,7 @@ func (b *broker) failDirectory(dir records.UUID) {
 			r.future = nil
 		}
 		if r.dir == dir {
-			b.noteDamage(lostData, r)
+			b.recordDamage(lostData, r)
 			b.storage.replicas = without(b.storage.replicas, []*replica{r})
 		}
 	}

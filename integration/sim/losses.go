@@ -24,7 +24,7 @@ type partitionPast struct {
 	wait        electionWait
 	changes     []string
 	strays      []*replica     // those on brokers that a restored backup does not name
-	guessedAway []acknowledged // see noteGuess
+	guessedAway []acknowledged // see recordGuess
 	warned      int32          // the history warns about the records of all leader epochs below this one
 }
 

@@ -104,7 +104,7 @@ func (b *broker) losePower(down time.Duration) {
 	b.storage.dropPageCache()
 	wasShutDown := b.state == brokerDown && b.previousEpoch >= 0
 	if !wasShutDown {
-		b.noteDamage(lostData, b.storage.replicas...)
+		b.recordDamage(lostData, b.storage.replicas...)
 	}
 	b.stop(wasShutDown, down)
 }

@@ -106,7 +106,7 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 	}
 	if o.w.ledger != nil && !before.HasLeader() && r.Leader >= 0 {
 		c.checkNoWorseLog(now)
-		c.noteGuess()
+		c.recordGuess()
 		c.endWait()
 	}
 	if o.w.ledger != nil && before.HasLeader() && r.Leader == records.NoLeader {

@@ -87,7 +87,7 @@ func (w *world) runPolicies() {
 	victim := w.drawBroker()
 	for _, trouble := range w.drawTroubles(victim) {
 		trouble()
-		w.noteFault(0)
+		w.recordFault(0)
 		w.runFor(w.upToOneOf(time.Second, 20*time.Second, policycheck.RepairAfter+20*time.Second))
 	}
 	missing := w.within(30*time.Minute, func() string {
@@ -233,7 +233,7 @@ func (b *broker) keepFiles(r *replica) {
 	}
 }
 
-// applyRetention saws at each log in each round, and notes who serves.
+// applyRetention saws at each log in each round, and records who serves.
 func (w *world) applyRetention() {
 	for _, b := range w.brokers {
 		if !b.serves() {

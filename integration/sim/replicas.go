@@ -156,7 +156,7 @@ func (w *world) replicateRecords() {
 				b.storage.flush()
 			}
 		}
-		b.noteAvailability()
+		b.recordAvailability()
 		b.checkMark()
 	}
 	w.watchOfflinePartitions()
@@ -312,7 +312,7 @@ func (b *broker) lead(r *replica, number int) {
 		}
 		for ; r.highWatermark < end; r.highWatermark++ {
 			b.w.ledger.acknowledge(r.key, r.highWatermark, r.log[r.highWatermark])
-			b.w.notePromise(r.key, r.log[r.highWatermark])
+			b.w.recordPromise(r.key, r.log[r.highWatermark])
 		}
 	}
 	if takes := len(r.state.ISR) >= r.minISR || b.w.moves != nil; takes && b.getsRecord(r) {

@@ -56,8 +56,8 @@ func (w *world) drawTroubles(victim *broker) []func() {
 
 func (w *world) drawBroker() *broker { return w.brokers[w.plot.IntN(len(w.brokers))] }
 
-// noteFault records a fault that takes some time to have its whole effect.
-func (w *world) noteFault(takes time.Duration) {
+// recordFault records a fault that takes some time to have its whole effect.
+func (w *world) recordFault(takes time.Duration) {
 	w.policies.lastFault = max(w.policies.lastFault, w.now+takes)
 }
 
@@ -101,7 +101,7 @@ func (w *world) strandReplacements(dead *broker, count int) {
 		hasJustJoined := w.policies.checker.IsMoving(fmt.Sprint(t.Name, "-", id)) && p.InISR(newest.id) && p.Leader != newest.id
 		if hasJustJoined && p.HasReplica(dead.id) && len(p.ISR) == 2 && newest.reaches(w.broker(p.Leader)) {
 			newest.cannotFetchFrom = append(newest.cannotFetchFrom, p.Leader)
-			w.noteFault(2 * lagTime)
+			w.recordFault(2 * lagTime)
 			w.count("new replicas cut off")
 			w.tell("broker %d gets no more records from broker %d", newest.id, p.Leader)
 			count--
@@ -120,7 +120,7 @@ func (w *world) cutPowerOfRack(of *broker) {
 		if w.rackOf(b.id) == w.rackOf(of.id) {
 			down := 2*policycheck.RepairAfter + w.upToOneOf(2*policycheck.RepairAfter)
 			b.losePower(down)
-			w.noteFault(down)
+			w.recordFault(down)
 		}
 	}
 }
@@ -196,7 +196,7 @@ func (w *world) addTopic() {
 	name := w.nextTopic(len(w.brokers), 2, keep)
 	w.tell("the topic %s is created", name)
 	w.sendCreation(newTopic(name))
-	w.noteFault(time.Duration(keep)*round + w.pace.session)
+	w.recordFault(time.Duration(keep)*round + w.pace.session)
 }
 
 func (w *world) deleteLargeTopic() {

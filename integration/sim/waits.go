@@ -41,8 +41,8 @@ type electionWait struct {
 	partitionEpoch int32
 }
 
-// noteAvailability records whether the broker could tell a controller about its logs. It runs in each round.
-func (b *broker) noteAvailability() {
+// recordAvailability records whether the broker could tell a controller about its logs. It runs in each round.
+func (b *broker) recordAvailability() {
 	if !b.listens() || b.rejectsLogins() || b.fenced || b.starved || b.w.now < b.cutUntil {
 		b.lastUnavailable = b.w.now
 	}

@@ -81,7 +81,7 @@ func await(ctx context.Context, targets []target, processes []*process, check ch
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
 	reportedAt := time.Now()
-	var obstacle error
+	var blocker error
 	for pending := targets; ; {
 		for _, p := range processes {
 			if p.hasExited() {
@@ -93,8 +93,8 @@ func await(ctx context.Context, targets []target, processes []*process, check ch
 		for _, t := range pending {
 			if err := t.run(ctx, check); err != nil {
 				failed = append(failed, t)
-				if ctx.Err() == nil || obstacle == nil { // The end of ctx would hide the real obstacle.
-					obstacle = fmt.Errorf("%s: %w", t.name, err)
+				if ctx.Err() == nil || blocker == nil { // The end of ctx would hide the real obstacle.
+					blocker = fmt.Errorf("%s: %w", t.name, err)
 				}
 			}
 		}
@@ -108,13 +108,13 @@ func await(ctx context.Context, targets []target, processes []*process, check ch
 		}
 
 		if time.Since(reportedAt) >= reportInterval {
-			report(fmt.Sprintf("Still waiting for %v.", obstacle))
+			report(fmt.Sprintf("Still waiting for %v.", blocker))
 			reportedAt = time.Now()
 		}
 		select {
 		case <-poll.C:
 		case <-ctx.Done():
-			return fmt.Errorf("%w while waiting for %w", context.Cause(ctx), obstacle)
+			return fmt.Errorf("%w while waiting for %w", context.Cause(ctx), blocker)
 		}
 	}
 }

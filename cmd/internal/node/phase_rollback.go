@@ -2,7 +2,7 @@ package node
 
 // This file has what a node does when its quorum hands the metadata log back to Apache's controllers. The quorum
 // commits a last entry, and each node records that in its data directory. The node then closes, and its process goes on
-// with ReportHandBack, also after each restart. That opens the ports once more, without a log, to finish the
+// with ReportRollback, also after each restart. That opens the ports once more, without a log, to finish the
 // rollback and to tell operators and peers the result.
 
 import (
@@ -25,7 +25,7 @@ import (
 )
 
 // ErrHandedBack means that the quorum has handed back to Apache's controllers. Start and Wait
-// return it. The process then continues with ReportHandBack.
+// return it. The process then continues with ReportRollback.
 var ErrHandedBack = errors.New("the quorum has rolled back to Apache's controllers")
 
 // awaitRollback waits until the quorum has handed back, or ctx ends. After a rollback it stops the node from
@@ -55,10 +55,10 @@ func clearOrRefuseRollback(settings config.Settings) error {
 	return err
 }
 
-// ReportHandBack finishes the rollback of a node, and then only reports it, until ctx ends. It closes all
+// ReportRollback finishes the rollback of a node, and then only reports it, until ctx ends. It closes all
 // connections of Kafka's protocol, so brokers and Apache's controllers look elsewhere. Its addresses
 // belong to Apache's controller as soon as that starts on its directory.
-func ReportHandBack(ctx context.Context, settings config.Settings, options Options) error {
+func ReportRollback(ctx context.Context, settings config.Settings, options Options) error {
 	n := newNode(settings, options)
 	stored, err := rollback.Begun(settings)
 	if stored == nil {

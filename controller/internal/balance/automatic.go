@@ -48,8 +48,8 @@ func (r *round) decidePolicyWait(source int32) (_ action, waits bool) {
 	return waitWithAll(awaitingBroker, wait.reason), true
 }
 
-// noteStuck notes whether an automatic move gets on. problem says why it is slow, if it is.
-func (r *round) noteStuck(p partition, m goals.Move, progress *moveProgress, problem string) {
+// recordStuck records whether an automatic move gets on. problem says why it is slow, if it is.
+func (r *round) recordStuck(p partition, m goals.Move, progress *moveProgress, problem string) {
 	isStuck := problem != "" && !progress.lastPace.catchesUp
 	if problem != "" && r.crawls(p, m, progress.lastPace) {
 		collections.Put(&r.stuck, m.Remove, problem)
@@ -104,7 +104,7 @@ func (r *round) whyPolicyGivesUp(p partition, m goals.Move, progress *moveProgre
 
 // noteFailure tells the policies that a move is cancelled, and has the next round plan their moves again.
 func (r *round) noteFailure(p partition, m goals.Move, cause string) {
-	r.balancer.policies.Setbacks.NoteFailure(p.at, m.Add, cause, r.cluster.Now)
+	r.balancer.policies.Setbacks.RecordFailure(p.at, m.Add, cause, r.cluster.Now)
 	r.balancer.scannedAt = time.Time{}
 }
 

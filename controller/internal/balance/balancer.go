@@ -139,7 +139,7 @@ func New(img *image.Image, now time.Time, lagTime time.Duration) *Balancer {
 
 // PrepareNote is that of the term's handover.ISRHistory.
 func (b *Balancer) PrepareNote(before Cluster, recs []records.Record, fromLeader bool) (note func()) {
-	return b.isrHistory.PrepareNote(before, recs, fromLeader)
+	return b.isrHistory.PrepareObservation(before, recs, fromLeader)
 }
 
 // Round returns the next step towards the goals, or nil if there is nothing to write. look returns the present cluster.
@@ -205,8 +205,8 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 	return &r.step
 }
 
-// noteFallback remembers a handover that is written on a steady ISR, so that the operator learns of it.
-func (b *Balancer) noteFallback(h *handover.Handover) {
+// recordFallback remembers a handover that is written on a steady ISR, so that the operator learns of it.
+func (b *Balancer) recordFallback(h *handover.Handover) {
 	if h.State == handover.Presumed {
 		collections.Put(&b.bySteadyISR, h.Key(), true)
 	}

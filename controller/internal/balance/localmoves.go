@@ -96,7 +96,7 @@ type localBroker struct {
 func (r *round) workOnDisks(collector *brokerinfo.Collector) {
 	b := r.balancer
 	l := &localRound{round: r, memory: &b.local, collector: collector}
-	l.noteThrottle()
+	l.recordThrottle()
 	l.superviseLocalMoves()
 
 	if !r.paused {
@@ -117,7 +117,7 @@ func (r *round) workOnDisks(collector *brokerinfo.Collector) {
 	}
 }
 
-func (l *localRound) noteThrottle() {
+func (l *localRound) recordThrottle() {
 	switch {
 	case l.state.LocalThrottle.Ours == "":
 		l.memory.throttledSince = time.Time{}
@@ -271,10 +271,10 @@ func (l *localRound) requestCopy(b *localBroker, p partition, m goals.LocalMove)
 	switch refusal := b.listing.Refusals[p.at]; refusal {
 	case nil:
 	case kerr.ClusterAuthorizationFailed:
-		l.noteLocalFailure(p, m, l.cluster.AlterDeniedReason(b.id))
+		l.recordLocalFailure(p, m, l.cluster.AlterDeniedReason(b.id))
 		return false
 	default:
-		l.noteLocalFailure(p, m, fmt.Sprintf("Broker %d has refused to move the replica between its disks, with %s; see its log.",
+		l.recordLocalFailure(p, m, fmt.Sprintf("Broker %d has refused to move the replica between its disks, with %s; see its log.",
 			b.id, refusal.Message))
 		return false
 	}
@@ -308,10 +308,10 @@ func (l *localRound) shouldCancel(b *localBroker, p partition, m goals.LocalMove
 
 	switch {
 	case workplan.RoomIn(l.state, b.listing.Sizes, b.id, target, limit) < 0:
-		l.noteLocalFailure(p, m, workplan.NoRoomReason(m.Target(), limit))
+		l.recordLocalFailure(p, m, workplan.NoRoomReason(m.Target(), limit))
 		return true
 	case m.Automatic && hasPassed(fallingBehindTimeout, pace.advancedAt, l.cluster.Now):
-		l.noteLocalFailure(p, m, pace.whyStalled(b.id, l.cluster.Now))
+		l.recordLocalFailure(p, m, pace.whyStalled(b.id, l.cluster.Now))
 		return true
 	}
 
@@ -319,8 +319,8 @@ func (l *localRound) shouldCancel(b *localBroker, p partition, m goals.LocalMove
 	return !workplan.IsLocalMoveWanted(l.state, p.topic, p.at, m) && l.cluster.WhyLocalMovesAreRisky(b.id) == ""
 }
 
-// noteLocalFailure makes plans avoid a move for a while, and has the next round plan again.
-func (l *localRound) noteLocalFailure(p partition, m goals.LocalMove, reason string) {
+// recordLocalFailure makes plans avoid a move for a while, and has the next round plan again.
+func (l *localRound) recordLocalFailure(p partition, m goals.LocalMove, reason string) {
 	replica := goals.Replica{PartitionKey: p.at, Broker: m.Broker}
 	collections.Put(&l.memory.failures, replica, localFailure{reason: reason, at: l.cluster.Now})
 	l.balancer.scannedAt = time.Time{}

@@ -22,7 +22,7 @@ type localPace struct {
 	grewAt      time.Time
 }
 
-// observe notes the latest listing of a broker. moves has the stored ones of all brokers.
+// observe records the latest listing of a broker. moves has the stored ones of all brokers.
 func (p *localPace) observe(b *localBroker, moves map[image.PartitionKey]goals.LocalMove, now time.Time) {
 	const notBegun = 1 << 62
 

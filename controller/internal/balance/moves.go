@@ -85,7 +85,7 @@ func (r *round) superviseCopying(p partition, m goals.Move, reserved map[int32]b
 		progress.needsFullRate = true
 	}
 	if m.Automatic {
-		r.noteStuck(p, m, progress, found.problem)
+		r.recordStuck(p, m, progress, found.problem)
 	}
 
 	r.storeAndTakeSlots(p, m)
@@ -126,7 +126,7 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 	failure := r.whyMoveFails(p, m, progress, problem, targetIsReserved)
 	if failure != "" && !unwanted && mayHaveSecondCopy {
 		// This lets a repair copy the partition to another broker meanwhile (interruption.go).
-		r.balancer.policies.Setbacks.NoteFailure(p.at, m.Add, failure, r.cluster.Now)
+		r.balancer.policies.Setbacks.RecordFailure(p.at, m.Add, failure, r.cluster.Now)
 		return block(r.whyReplicaStays(p, m, failure))
 	}
 	if (unwanted || failure != "") && r.cluster.Serves(p.Leader) {
@@ -155,7 +155,7 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 func (r *round) whyReplicaStays(p partition, m goals.Move, failure string) string {
 	reason := fmt.Sprintf("%s The replica stays while too few others are in sync, because it may have acknowledged records "+
 		"that they lack; to remove it anyway, move all replicas off that broker with `yakt drain %d --yes`.", failure, m.Add)
-	if obstacle := r.balancer.automatic.ObstacleAt(p.at); obstacle != "" {
+	if obstacle := r.balancer.automatic.BlockerAt(p.at); obstacle != "" {
 		reason += " The repair cannot try another broker. " + obstacle
 	}
 	return reason

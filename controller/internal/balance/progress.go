@@ -49,14 +49,14 @@ func (r *round) finalProgress() report.Progress {
 		progress.Reason = strings.Join(b.plan.RackWarnings, " ")
 	}
 
-	hasObstacle := progress.Blocked.Count > 0 || progress.Reason != ""
-	progress.State = r.goalState(hasObstacle)
+	hasBlocker := progress.Blocked.Count > 0 || progress.Reason != ""
+	progress.State = r.goalState(hasBlocker)
 	return progress
 }
 
-// goalState sums up a round in one state. hasObstacle says that the progress names a blocked partition or has a reason.
+// goalState sums up a round in one state. hasBlocker says that the progress names a blocked partition or has a reason.
 // The first case that applies decides.
-func (r *round) goalState(hasObstacle bool) report.GoalState {
+func (r *round) goalState(hasBlocker bool) report.GoalState {
 	moves := r.moveCounts
 	tasks := r.taskCounts
 	storedMoves := max(r.state.NumMoves(), r.step.After.NumMoves())
@@ -78,7 +78,7 @@ func (r *round) goalState(hasObstacle bool) report.GoalState {
 	case r.balancer.workedSincePlan || awaitsBrokers || !r.step.After.SameGoals(r.state):
 		// Only a later round can tell what is left.
 		return report.GoalsPlanning
-	case hasObstacle:
+	case hasBlocker:
 		return report.GoalsBlocked
 	case r.scan.NeedsPlan(r.state) || len(r.scan.WrongLeader)+r.state.NumMoves() > 0:
 		return report.GoalsPlanning

@@ -49,9 +49,9 @@ func (r *LeaderReturner) nextBatch(c *Cluster, collector *brokerinfo.Collector, 
 			r.handovers.Finish(h.Key())
 		case h.Slow:
 			b.responseTime = max(b.responseTime, h.ResponseTime)
-			b.obstacle = cmp.Or(h.Reason, b.obstacle)
+			b.blocker = cmp.Or(h.Reason, b.blocker)
 		case !h.MayBeWritten() && h.EndsTurn():
-			b.obstacle = h.Reason
+			b.blocker = h.Reason
 			r.handovers.EndTurn(h.Key())
 		}
 	}
@@ -91,11 +91,11 @@ func (b *returningBroker) handoverOf(c *Cluster, at image.PartitionKey) *handove
 	troubled := troubledReplica(c, p)
 	switch {
 	case !c.IsServingCopy(p, b.id):
-		b.obstacle = "Some of its replicas are out of sync or offline."
+		b.blocker = "Some of its replicas are out of sync or offline."
 	case !c.Accounts[p.Leader].CanHandOver():
-		b.obstacle = fmt.Sprintf("Broker %d leads some of them, and is not known to be healthy.", p.Leader)
+		b.blocker = fmt.Sprintf("Broker %d leads some of them, and is not known to be healthy.", p.Leader)
 	case b.phase == returningEarly && troubled != goals.None:
-		b.obstacle = fmt.Sprintf("Broker %d has replicas of some of them, and is not known to be healthy.", troubled)
+		b.blocker = fmt.Sprintf("Broker %d has replicas of some of them, and is not known to be healthy.", troubled)
 		b.progressAt = c.Now // The early return is kept for them.
 	default:
 		h := handover.New(c, at, b.id, p.Replicas)

@@ -96,8 +96,8 @@ type returningBroker struct {
 	dueSince time.Time
 	// progressAt is when its return last began, gained a leader, or had to wait as a whole.
 	progressAt time.Time
-	// obstacle says why a partition has lost its turn since the last gain. It may be empty.
-	obstacle string
+	// blocker says why a partition has lost its turn since the last gain. It may be empty.
+	blocker string
 }
 
 func (b *returningBroker) isReturning() bool {
@@ -189,7 +189,7 @@ func (r *LeaderReturner) Round(c Cluster, collector *brokerinfo.Collector) func(
 		}
 		_, preferred := c.Image.NumReplicas(id)
 		returns = append(returns, report.LeaderReturn{
-			Broker: id, Away: b.away, Preferred: preferred, Wait: cmp.Or(wait, b.obstacle), Overdue: b.isOverdue(&c),
+			Broker: id, Away: b.away, Preferred: preferred, Wait: cmp.Or(wait, b.blocker), Overdue: b.isOverdue(&c),
 		})
 	}
 	r.report.Store(&returns)
@@ -240,7 +240,7 @@ func (r *LeaderReturner) survey(c *Cluster, timerFires bool) {
 func (b *returningBroker) recordAway(away []image.PartitionKey, now time.Time) {
 	if len(away) < b.away || len(away) == 0 {
 		b.progressAt = now
-		b.obstacle = ""
+		b.blocker = ""
 	}
 	if len(away) == 0 {
 		b.readiness = readiness{} // It has had nothing to catch up with.
@@ -376,8 +376,8 @@ func (r *LeaderReturner) whyNotYet(b *returningBroker, stopping int32, now time.
 	case b.phase == awaitingTimer:
 		left := r.interval - now.Sub(r.firedAt)
 		wait := fmt.Sprintf("The next periodic election is in %s.", printed.Roughly(int64(left.Seconds())+1))
-		if b.obstacle != "" {
-			wait = b.obstacle + " " + wait
+		if b.blocker != "" {
+			wait = b.blocker + " " + wait
 		}
 		return wait
 	case !hasSettled:

@@ -230,7 +230,7 @@ func (r *round) checkHandovers(collector *brokerinfo.Collector) {
 		hasRoom := !h.Slow || len(r.step.Changes) < maxChanges
 		if h.MayBeWritten() && hasRoom {
 			r.step.Changes = append(r.step.Changes, h.Change)
-			b.noteFallback(h)
+			b.recordFallback(h)
 			b.handovers.Finish(h.Key())
 			continue
 		}

@@ -85,8 +85,8 @@ func (all *sightings) lasting(now time.Time) []report.BrokerAhead {
 // BrokersAhead returns the brokers that keep fetching from a position which this node's log does not have.
 func (s *Server) BrokersAhead() []report.BrokerAhead { return s.ahead.lasting(s.clock()) }
 
-// noteIfAhead takes a Fetch that was not served, and records its broker if that has records which this node lacks.
-func (s *Server) noteIfAhead(from access.Caller, req *kmsg.FetchRequest) {
+// recordIfAhead takes a Fetch that was not served, and records its broker if that has records which this node lacks.
+func (s *Server) recordIfAhead(from access.Caller, req *kmsg.FetchRequest) {
 	asked := OnlyPartition(req)
 	if !IsKafkaNode(from) || asked == nil || asked.FetchOffset <= 0 {
 		return
@@ -110,7 +110,7 @@ func (s *Server) noteIfAhead(from access.Caller, req *kmsg.FetchRequest) {
 // evidence while the cluster holds nothing. In any other cluster, a client without rights must not cause an alarm.
 func (s *Server) RecordDenied(from access.Caller, req kmsg.Request) {
 	if fetch, isFetch := req.(*kmsg.FetchRequest); isFetch && s.holdsNothing() {
-		s.noteIfAhead(from, fetch)
+		s.recordIfAhead(from, fetch)
 	}
 }
 

@@ -43,7 +43,7 @@ func (s *Server) Fetch(
 	}
 	resp.ErrorCode = checkFetch(req, s.clusterID)
 	if resp.ErrorCode == kerr.InconsistentClusterID.Code {
-		s.noteIfAhead(from, req)
+		s.recordIfAhead(from, req)
 	}
 	if resp.ErrorCode != 0 {
 		return resp, false
@@ -65,19 +65,19 @@ func (s *Server) Fetch(
 		}
 	}
 
-	s.noteOwnLog(replica, from, asked)
+	s.recordOwnLog(replica, from, asked)
 	at := place{offset: asked.FetchOffset}
-	limit := s.sizes.noteRequest(replica, at, s.clock())
+	limit := s.sizes.recordRequest(replica, at, s.clock())
 	partitions := s.awaitResponse(ctx, from, req, min(max(int(req.MaxBytes), 1), limit))
 	out := &partitions[0]
-	s.sizes.noteResponse(replica, at, len(out.RecordBatches), s.clock())
+	s.sizes.recordResponse(replica, at, len(out.RecordBatches), s.clock())
 
 	if isServed(out) {
-		s.notePosition(replica, asked.ReplicaDirectoryID, asked.FetchOffset)
-		s.waiting.noteServed(replica, s.clock())
+		s.recordPosition(replica, asked.ReplicaDirectoryID, asked.FetchOffset)
+		s.waiting.recordServed(replica, s.clock())
 		s.ahead.forget(replica)
 	} else {
-		s.noteIfAhead(from, req)
+		s.recordIfAhead(from, req)
 	}
 
 	endpoint, known := s.node.VoterEndpoint(out.CurrentLeader.LeaderID, from)
@@ -107,7 +107,7 @@ func (s *Server) awaitResponse(
 		var allowed turn
 		mustTruncate := out.DivergingEpoch.EndOffset >= 0
 		if isServed(out) && !mustTruncate {
-			allowed = s.noteProgress(replica, out.CurrentLeader.LeaderEpoch, asked.FetchOffset, out.HighWatermark, waited)
+			allowed = s.recordProgress(replica, out.CurrentLeader.LeaderEpoch, asked.FetchOffset, out.HighWatermark, waited)
 		}
 
 		hasNewRecords := asked.FetchOffset < out.HighWatermark
@@ -187,7 +187,7 @@ func (s *Server) prepareResponse(
 		case leader != s.nodeID && s.mayKnowAnotherLeader(asked, epoch):
 			// A broker halts if it hears of a second leader in one epoch, so this response names none.
 			out.CurrentLeader.LeaderID = -1
-		case asked.CurrentLeaderEpoch > epoch && s.noteLaterEpoch(replica, from, epoch):
+		case asked.CurrentLeaderEpoch > epoch && s.recordLaterEpoch(replica, from, epoch):
 			// This node still has its majority, so the broker knows the later epoch from another history.
 			s.keepWaiting(replica, from, asked, position{})
 		}

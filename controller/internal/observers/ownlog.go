@@ -18,9 +18,9 @@ type ownLogs struct {
 	kept map[int32]bool
 }
 
-// noteOwnLog takes the position of any Fetch. A broker that replays the log from its start passes through the same positions
+// recordOwnLog takes the position of any Fetch. A broker that replays the log from its start passes through the same positions
 // as one that has kept its log, so a verdict against a broker is final.
-func (s *Server) noteOwnLog(replica int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition) {
+func (s *Server) recordOwnLog(replica int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition) {
 	img := s.node.Image()
 	startsAfresh := asked.FetchOffset == 0
 	if !startsAfresh && img.ContinuationAfter(asked.LastFetchedEpoch) == nil {

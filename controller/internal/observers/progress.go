@@ -102,9 +102,9 @@ func newCatchUp() *catchUp {
 	}
 }
 
-// noteProgress records the Fetch of an observer whose log ends at end, and does not differ from this one. It returns how
+// recordProgress records the Fetch of an observer whose log ends at end, and does not differ from this one. It returns how
 // much of the log the observer may have now. waited is true if that Fetch was noted before.
-func (s *Server) noteProgress(id, epoch int32, end, highWatermark int64, waited bool) turn {
+func (s *Server) recordProgress(id, epoch int32, end, highWatermark int64, waited bool) turn {
 	b, registered := s.node.Image().Broker(id)
 	switch {
 	case !registered:
@@ -115,7 +115,7 @@ func (s *Server) noteProgress(id, epoch int32, end, highWatermark int64, waited 
 	return s.catchUp.recordFetch(id, epoch, end, highWatermark, waited, s.clock())
 }
 
-// recordFetch does the work of noteProgress for an unfenced broker.
+// recordFetch does the work of recordProgress for an unfenced broker.
 func (c *catchUp) recordFetch(id, epoch int32, end, highWatermark int64, waited bool, now time.Time) turn {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -48,8 +48,8 @@ func (s *Server) Count() int {
 	return len(s.observers)
 }
 
-// notePosition keeps the position of an observer. The offset is -1 if its records are not in this log.
-func (s *Server) notePosition(id int32, directory records.UUID, offset int64) {
+// recordPosition keeps the position of an observer. The offset is -1 if its records are not in this log.
+func (s *Server) recordPosition(id int32, directory records.UUID, offset int64) {
 	if id < 0 { // A consumer is not listed.
 		return
 	}

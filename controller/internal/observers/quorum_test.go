@@ -10,7 +10,7 @@ import (
 
 func TestPositionFromAnEarlierTermIsNotListed(t *testing.T) {
 	s, _ := start(t)
-	s.notePosition(11, records.UUID{1}, 1)
+	s.recordPosition(11, records.UUID{1}, 1)
 	for epoch, want := range map[int32]int{1: 1, 3: 0} {
 		out := kmsg.DescribeQuorumResponseTopicPartition{LeaderEpoch: epoch}
 		s.addObservers(&out, s.clock())

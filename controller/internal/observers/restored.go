@@ -108,9 +108,9 @@ func (s *Server) sharedLimit(lastEpoch int32, continuation *records.Continuation
 	return start, continuation == nil && oldest.Epoch-lastEpoch >= records.RestoredGap
 }
 
-// noteLaterEpoch records that an observer knows a later epoch than this node's, which is epoch. It reports whether that
+// recordLaterEpoch records that an observer knows a later epoch than this node's, which is epoch. It reports whether that
 // later epoch can only be of another history.
-func (s *Server) noteLaterEpoch(replica int32, from access.Caller, epoch int32) (otherHistory bool) {
+func (s *Server) recordLaterEpoch(replica int32, from access.Caller, epoch int32) (otherHistory bool) {
 	if !s.mayBeBroker(replica, from) || !s.node.Active() {
 		return false
 	}

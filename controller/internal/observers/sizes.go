@@ -69,8 +69,8 @@ type responseSizes struct {
 	latest map[int32]largeResponse
 }
 
-// noteRequest judges the previous response to an observer by its next request, and returns the limit for that request.
-func (s *responseSizes) noteRequest(replica int32, asked place, now time.Time) (limit int) {
+// recordRequest judges the previous response to an observer by its next request, and returns the limit for that request.
+func (s *responseSizes) recordRequest(replica int32, asked place, now time.Time) (limit int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -103,8 +103,8 @@ func (s *responseSizes) noteRequest(replica int32, asked place, now time.Time) (
 	return last.limit
 }
 
-// noteResponse records the bytes of records, or of a snapshot, that an observer is about to get.
-func (s *responseSizes) noteResponse(replica int32, from place, bytes int, now time.Time) {
+// recordResponse records the bytes of records, or of a snapshot, that an observer is about to get.
+func (s *responseSizes) recordResponse(replica int32, from place, bytes int, now time.Time) {
 	// Consumers have no id that tells them apart.
 	if replica < 0 || bytes <= minResponseLimit/2 {
 		return

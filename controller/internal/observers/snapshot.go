@@ -49,9 +49,9 @@ func (s *Server) FetchSnapshot(
 	out.ErrorCode = s.checkSnapshotRequest(req.Topics[0].Topic, asked, epoch, leader)
 	if out.ErrorCode == 0 {
 		at := place{offset: asked.SnapshotID.EndOffset, inSnapshot: true, position: asked.Position}
-		limit := s.sizes.noteRequest(req.ReplicaID, at, s.clock())
+		limit := s.sizes.recordRequest(req.ReplicaID, at, s.clock())
 		out.ErrorCode = s.readSnapshot(asked, min(max(int(req.MaxBytes), 1), limit), &out)
-		s.sizes.noteResponse(req.ReplicaID, at, len(out.Bytes), s.clock())
+		s.sizes.recordResponse(req.ReplicaID, at, len(out.Bytes), s.clock())
 	}
 
 	// Version 1 adds the leader's endpoint. Apache's brokers stop if they learn of a leader without one, so the response

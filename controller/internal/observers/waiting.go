@@ -89,8 +89,8 @@ func (w *waiting) save() {
 	w.store(positions)
 }
 
-// noteServed records a Fetch that was served, which ends the wait of its broker.
-func (w *waiting) noteServed(id int32, now time.Time) {
+// recordServed records a Fetch that was served, which ends the wait of its broker.
+func (w *waiting) recordServed(id int32, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
@@ -180,7 +180,7 @@ func (w *waiting) lookup(id int32, now time.Time) (_ position, waits bool) {
 // keepWaiting records an observer that is not served, and logs the remedy. The position is zero
 // unless the observer is certain to be in another history.
 func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition, at position) {
-	s.notePosition(id, asked.ReplicaDirectoryID, -1) // Its offset means nothing in this log.
+	s.recordPosition(id, asked.ReplicaDirectoryID, -1) // Its offset means nothing in this log.
 
 	_, registered := s.node.Image().Broker(id)
 	isNew := s.waiting.recordWaiting(id, registered, at, s.clock())

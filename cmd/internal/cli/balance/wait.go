@@ -128,7 +128,7 @@ func waitForGoals(ctx context.Context, cluster *client.Client, screen io.Writer,
 	}
 }
 
-// confirmReached checks that the goals for which the command has waited are really reached, and notes that in p.
+// confirmReached checks that the goals for which the command has waited are really reached, and records that in p.
 //
 // The controller also reports the state "reached" if it has no goals. A goal may be gone because its work is done, but
 // also because somebody has undone it. So the command asks for a preview of each goal that is gone. Otherwise --wait

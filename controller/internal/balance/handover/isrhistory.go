@@ -52,10 +52,10 @@ func NewISRHistory(img *image.Image, now time.Time, lagTime time.Duration) *ISRH
 // SettleTime returns how long a partition has to stay unchanged until its ISR can be trusted.
 func (h *ISRHistory) SettleTime() time.Duration { return h.settleTime }
 
-// PrepareNote returns a function that tells the history the records that follow the image of a cluster. That function
+// PrepareObservation returns a function that tells the history the records that follow the image of a cluster. That function
 // does not read the image, so the writer can call it after it has replayed the records. fromLeader says that they result
 // from an AlterPartition request, with which a partition's leader changes its ISR.
-func (h *ISRHistory) PrepareNote(before workplan.Cluster, recs []records.Record, fromLeader bool) (note func()) {
+func (h *ISRHistory) PrepareObservation(before workplan.Cluster, recs []records.Record, fromLeader bool) (note func()) {
 	healthy := h.healthyEndings(&before, recs)
 	now := before.Now
 	return func() { h.observe(recs, fromLeader, healthy, now) }

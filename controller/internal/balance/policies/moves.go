@@ -31,13 +31,13 @@ type Work struct {
 	// Local has the moves of reliefs between the directories of a broker.
 	Local []workplan.LocalTask
 	// Obstacles has the partitions that a repair cannot move. A relief takes other partitions instead.
-	Obstacles []Obstacle
+	Obstacles []Blocker
 	// WaitReason says why nothing could be planned. It is empty otherwise.
 	WaitReason string
 }
 
-// Obstacle is a partition whose replica cannot leave a broker.
-type Obstacle struct {
+// Blocker is a partition whose replica cannot leave a broker.
+type Blocker struct {
 	image.PartitionKey
 	Source int32
 	// Reason names no topic, so that anybody who may see the brokers may read it.
@@ -52,7 +52,7 @@ const (
 
 // ReasonNaming returns the reason for a reader who may see the partition's topic. It has the command that lifts an exemption,
 // unless a pattern covers the topic: a pattern could give other topics away, and the name would not undo it.
-func (o Obstacle) ReasonNaming(topic string, s goals.State) string {
+func (o Blocker) ReasonNaming(topic string, s goals.State) string {
 	isCoveringPattern := func(exemption string) bool { return exemption != topic && goals.Matches(exemption, topic) }
 	if o.Reason != exemptReason || slices.ContainsFunc(s.Exemptions, isCoveringPattern) {
 		return NameTopic(o.Reason, topic)
@@ -60,22 +60,22 @@ func (o Obstacle) ReasonNaming(topic string, s goals.State) string {
 	return fmt.Sprintf("%srun `%s`.", exemptPrefix, shell.Command("policy exempt", []string{topic}, "--undo"))
 }
 
-// obstaclesOf counts the partitions that cannot leave a broker, and returns the reason of the first.
-func (w Work) obstaclesOf(broker int32) (count int, example string) {
-	for _, obstacle := range slices.Backward(w.Obstacles) {
-		if obstacle.Source == broker {
+// blockersOf counts the partitions that cannot leave a broker, and returns the reason of the first.
+func (w Work) blockersOf(broker int32) (count int, example string) {
+	for _, blocker := range slices.Backward(w.Obstacles) {
+		if blocker.Source == broker {
 			count++
-			example = obstacle.Reason
+			example = blocker.Reason
 		}
 	}
 	return count, example
 }
 
-// ObstacleAt returns the reason why a repair cannot move a partition, or "".
-func (w Work) ObstacleAt(at image.PartitionKey) string {
-	for _, obstacle := range w.Obstacles {
-		if obstacle.PartitionKey == at {
-			return obstacle.Reason
+// BlockerAt returns the reason why a repair cannot move a partition, or "".
+func (w Work) BlockerAt(at image.PartitionKey) string {
+	for _, blocker := range w.Obstacles {
+		if blocker.PartitionKey == at {
+			return blocker.Reason
 		}
 	}
 	return ""

@@ -121,7 +121,7 @@ func (e *Engine) Decide(facts Facts) Decision {
 	c := facts.Cluster
 	p := pass{Facts: facts, engine: e, state: goals.Read(c.Image)}
 	e.forgetOutdated(c, p.state)
-	e.noteReplicaCounts(c)
+	e.recordReplicaCounts(c)
 	e.advanceCountdowns(c, p.state)
 
 	p.endRepairs()

@@ -74,8 +74,8 @@ func (h diskHistory) knowsDepartures() bool {
 	return h.seenAt.Sub(h.unknownDepartureAt).Abs() >= DeletionDelay
 }
 
-// noteReplicaCounts records which brokers have fewer replicas than in the last pass.
-func (e *Engine) noteReplicaCounts(c *workplan.Cluster) {
+// recordReplicaCounts records which brokers have fewer replicas than in the last pass.
+func (e *Engine) recordReplicaCounts(c *workplan.Cluster) {
 	for b := range c.Image.Brokers() {
 		count, _ := c.Image.NumReplicas(b.ID)
 		previous := e.replicaCounts[b.ID]

@@ -265,7 +265,7 @@ func (p *pass) usageToRelieve(disk *contents, expected projection) (usage int64,
 	return expected.lasting, wait
 }
 
-// timeWaited notes what the relief of a disk waits for, and returns for how long it has done so.
+// timeWaited records what the relief of a disk waits for, and returns for how long it has done so.
 func (e *Engine) timeWaited(disk diskID, kind waitKind, now time.Time) time.Duration {
 	history := e.histories[disk]
 	if history.wait != kind {
@@ -310,7 +310,7 @@ func (p *pass) judgeLastRelief(disk *contents) report.Intent {
 		return intent // A topic that has come and gone since may take the space.
 	}
 
-	futile := e.Setbacks.noteFutile(disk.broker, last, now)
+	futile := e.Setbacks.recordFutile(disk.broker, last, now)
 	if now.Sub(futile.noticedAt).Abs() >= min(futile.backoff, maxFutileWait) {
 		return intent
 	}
@@ -329,16 +329,16 @@ func (p *pass) whyNothingMoves(disk *contents, result reliefResult) string {
 	if p.engine.Setbacks.futileReliefs[disk.broker].backsOff(p.Cluster.Now) {
 		return p.futileReason()
 	}
-	obstacle := result.mainObstacle()
-	if obstacle == "" || disk.staying <= negligibleBytes(disk.dir) {
+	blocker := result.mainBlocker()
+	if blocker == "" || disk.staying <= negligibleBytes(disk.dir) {
 		return "The disk is filled by files other than the broker's replicas; free some space."
 	}
 	if result.skipsShared {
-		obstacle += " Brokers that report the same free space as the full broker get none of its replicas, " +
+		blocker += " Brokers that report the same free space as the full broker get none of its replicas, " +
 			"because they may share its file system."
 	}
 	return fmt.Sprintf("The replicas on the full disk cannot move. The main reason, which blocks %s of them: %s",
-		printed.Bytes(result.stayingFor[obstacle]), obstacle)
+		printed.Bytes(result.stayingFor[blocker]), blocker)
 }
 
 // beginRelief sets the goal that takes some bytes off a disk.
@@ -359,6 +359,6 @@ func (p *pass) beginRelief(v *workplan.Scan, disk *contents, bytes int64, result
 		Targets: slices.Sorted(maps.Keys(result.targets)),
 	})
 
-	// endReliefs notes this time while a relief runs, but a small one may be over before the next pass.
+	// endReliefs records this time while a relief runs, but a small one may be over before the next pass.
 	collections.Put(&p.engine.lastRelief, disk.broker, p.Cluster.Now)
 }

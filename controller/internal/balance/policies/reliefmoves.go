@@ -132,8 +132,8 @@ type reliefResult struct {
 	skipsShared bool
 }
 
-// mainObstacle returns the reason that keeps the most bytes in place, or "".
-func (r reliefResult) mainObstacle() (main string) {
+// mainBlocker returns the reason that keeps the most bytes in place, or "".
+func (r reliefResult) mainBlocker() (main string) {
 	for _, reason := range slices.Sorted(maps.Keys(r.stayingFor)) {
 		if r.stayingFor[reason] > r.stayingFor[main] {
 			main = reason

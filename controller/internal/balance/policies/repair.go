@@ -115,7 +115,7 @@ func (p *pass) whyRepairIsUnfinished(broker int32) string {
 	if reason := p.Stuck[broker]; reason != "" {
 		return stuckPrefix + reason
 	}
-	if count, example := p.Work.obstaclesOf(broker); count > 0 {
+	if count, example := p.Work.blockersOf(broker); count > 0 {
 		return fmt.Sprintf("Some of the broker's partitions cannot move (%d in total); `yakt goals` lists them. For example: %s",
 			count, example)
 	}
@@ -142,7 +142,7 @@ func (p *pass) previewRepair(intent report.Intent, isDue bool) report.Intent {
 	}
 
 	// A countdown must not promise a repair that can do nothing.
-	if count, example := placer.work.obstaclesOf(broker); count > 0 && len(placer.work.Tasks) == 0 {
+	if count, example := placer.work.blockersOf(broker); count > 0 && len(placer.work.Tasks) == 0 {
 		return heldBack(intent, "None of the broker's partitions can move. "+example)
 	}
 	return intent

@@ -63,8 +63,8 @@ type futileRelief struct {
 // backsOff reports whether the targets may not get replicas yet. It is false for the zero value.
 func (f futileRelief) backsOff(now time.Time) bool { return now.Sub(f.noticedAt).Abs() < f.backoff }
 
-// NoteFailure records that the move of a partition to a target is given up for a cause. It may be told so several times.
-func (s *Setbacks) NoteFailure(at image.PartitionKey, target int32, cause string, now time.Time) {
+// RecordFailure records that the move of a partition to a target is given up for a cause. It may be told so several times.
+func (s *Setbacks) RecordFailure(at image.PartitionKey, target int32, cause string, now time.Time) {
 	if s.whyBacksOff(at, target, now) != "" {
 		return
 	}
@@ -100,9 +100,9 @@ func (s *Setbacks) FailedTargets() map[int32]bool {
 	return targets
 }
 
-// noteFutile records that a relief of a broker has freed too little space, and returns what is remembered of it. It may be
+// recordFutile records that a relief of a broker has freed too little space, and returns what is remembered of it. It may be
 // told so several times.
-func (s *Setbacks) noteFutile(broker int32, relief goals.Relief, now time.Time) futileRelief {
+func (s *Setbacks) recordFutile(broker int32, relief goals.Relief, now time.Time) futileRelief {
 	earlier := s.futileReliefs[broker]
 	if s.isFutile(broker, relief) {
 		return earlier
@@ -120,7 +120,7 @@ func (s *Setbacks) noteFutile(broker int32, relief goals.Relief, now time.Time) 
 	return futile
 }
 
-// isFutile reports whether noteFutile has been told of a relief.
+// isFutile reports whether recordFutile has been told of a relief.
 func (s *Setbacks) isFutile(broker int32, relief goals.Relief) bool {
 	known, ok := s.futileReliefs[broker]
 	return ok && known.space == relief.Space

@@ -115,8 +115,8 @@ func (c *Cluster) WhyUnlisted(sizes *brokerinfo.Sizes, broker int32) string {
 	return fmt.Sprintf("Broker %d has not said which replicas are on its disks: %s.", broker, sizes.WhyNoRoom(broker))
 }
 
-// noteDrainedDisks adds a partition to the drained disks that have a replica of it, and reports whether there are any.
-func (c *Cluster) noteDrainedDisks(s goals.State, v *Scan, at image.PartitionKey, p *image.Partition) (found bool) {
+// recordDrainedDisks adds a partition to the drained disks that have a replica of it, and reports whether there are any.
+func (c *Cluster) recordDrainedDisks(s goals.State, v *Scan, at image.PartitionKey, p *image.Partition) (found bool) {
 	for _, d := range v.Disks {
 		assigned, hasReplica := p.Directory(d.Broker)
 		if !hasReplica || d.Gone {

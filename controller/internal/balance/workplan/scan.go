@@ -102,20 +102,20 @@ func (c *Cluster) Scan(s goals.State, sizes *brokerinfo.Sizes) *Scan {
 		at := image.PartitionKey{Topic: t.ID, ID: id}
 		move, isOurs := BegunMove(s, at, p)
 
-		onDrainedBroker := v.noteUndrained(s.Drain, p)
-		onDrainedDisk := c.noteDrainedDisks(s, v, at, p)
+		onDrainedBroker := v.recordUndrained(s.Drain, p)
+		onDrainedDisk := c.recordDrainedDisks(s, v, at, p)
 		mustChange := onDrainedBroker || onDrainedDisk || s.Factors[t.ID] != 0
 		if mustChange || isRebalanced(t) {
 			v.largest = max(v.largest, sizes.SpaceNeeded(at))
 		}
 
-		v.noteReplicasBehind(at, p)
+		v.recordReplicasBehind(at, p)
 		if broker, found := c.MissingCopy(p, move.Add); found && p.HasLeader() {
 			v.UnderReplicated++
 			v.MissingBroker = broker
 		}
 		if automatic && len(p.ISR) < len(p.Replicas) {
-			v.noteUnregistered(c, p)
+			v.recordUnregistered(c, p)
 		}
 
 		if c.HasWrongLeader(s, p, isRebalanced(t)) {
@@ -124,7 +124,7 @@ func (c *Cluster) Scan(s goals.State, sizes *brokerinfo.Sizes) *Scan {
 		}
 
 		if p.Reassigning() && !isOurs {
-			v.noteForeignReassignment(t, id, mustChange)
+			v.recordForeignReassignment(t, id, mustChange)
 			return true
 		}
 		// A move that is only announced has no replica yet, but its room must not be given to another.
@@ -147,8 +147,8 @@ func (v *Scan) IncomingFromOthers(broker int32) int64 {
 	return v.Incoming[broker] - v.localIncoming[broker]
 }
 
-// noteUndrained notes the brokers of a partition that are to be drained, and reports whether there are any.
-func (v *Scan) noteUndrained(drain map[int32]bool, p *image.Partition) (found bool) {
+// recordUndrained records the brokers of a partition that are to be drained, and reports whether there are any.
+func (v *Scan) recordUndrained(drain map[int32]bool, p *image.Partition) (found bool) {
 	for _, broker := range p.Replicas {
 		if drain[broker] {
 			v.Undrained[broker] = true
@@ -158,9 +158,9 @@ func (v *Scan) noteUndrained(drain map[int32]bool, p *image.Partition) (found bo
 	return found
 }
 
-// noteReplicasBehind adds to Incoming what those replicas of a partition lacked that were not in sync when the sizes
+// recordReplicasBehind adds to Incoming what those replicas of a partition lacked that were not in sync when the sizes
 // were collected.
-func (v *Scan) noteReplicasBehind(at image.PartitionKey, p *image.Partition) {
+func (v *Scan) recordReplicasBehind(at image.PartitionKey, p *image.Partition) {
 	if !v.Sizes.Collected() {
 		return
 	}
@@ -172,8 +172,8 @@ func (v *Scan) noteReplicasBehind(at image.PartitionKey, p *image.Partition) {
 	}
 }
 
-// noteUnregistered adds the brokers of a partition that are not registered to Unregistered, each once.
-func (v *Scan) noteUnregistered(c *Cluster, p *image.Partition) {
+// recordUnregistered adds the brokers of a partition that are not registered to Unregistered, each once.
+func (v *Scan) recordUnregistered(c *Cluster, p *image.Partition) {
 	for _, broker := range collections.Without(p.Replicas, v.Unregistered...) {
 		if _, registered := c.Accounts[broker]; !registered {
 			v.Unregistered = append(v.Unregistered, broker)
@@ -181,9 +181,9 @@ func (v *Scan) noteUnregistered(c *Cluster, p *image.Partition) {
 	}
 }
 
-// noteForeignReassignment counts a reassignment of somebody else. The balancer leaves its partition alone, so a goal
+// recordForeignReassignment counts a reassignment of somebody else. The balancer leaves its partition alone, so a goal
 // that has to change the partition is blocked.
-func (v *Scan) noteForeignReassignment(t *image.Topic, id int32, mustChange bool) {
+func (v *Scan) recordForeignReassignment(t *image.Topic, id int32, mustChange bool) {
 	v.ForeignReassignments++
 	if mustChange {
 		v.BlockedTopics[t.ID] = true

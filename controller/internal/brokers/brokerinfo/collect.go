@@ -192,7 +192,7 @@ func (c *Collector) collect(running, earlier *collection) {
 	c.latest = running
 }
 
-// addOutcome notes the answer of a broker, or its error.
+// addOutcome records the answer of a broker, or its error.
 func (c *collection) addOutcome(broker int32, resp *kmsg.DescribeLogDirsResponse, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -238,7 +238,7 @@ func (c *Collector) askMoveOffsets(img *image.Image, now time.Time) map[image.Pa
 	return all
 }
 
-// addAnswer notes the answer of a broker. It fails if that does not show how much room the broker has.
+// addAnswer records the answer of a broker. It fails if that does not show how much room the broker has.
 func (s *Sizes) addAnswer(broker int32, resp *kmsg.DescribeLogDirsResponse) error {
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return err
@@ -254,7 +254,7 @@ func (s *Sizes) addAnswer(broker int32, resp *kmsg.DescribeLogDirsResponse) erro
 	return nil
 }
 
-// addReplica notes the size of a replica of a partition.
+// addReplica records the size of a replica of a partition.
 func (s *Sizes) addReplica(t *image.Topic, at image.PartitionKey, p *image.Partition, report replicaReport) {
 	topic := s.topics[t.ID]
 	if topic == nil {

@@ -74,7 +74,7 @@ type knownDirs struct {
 	dirs  []Directory
 }
 
-// addDirectories notes the log directories in the answer of a broker, with their replicas.
+// addDirectories records the log directories in the answer of a broker, with their replicas.
 func (s *Sizes) addDirectories(b *image.Broker, answers []kmsg.DescribeLogDirsResponseDir) {
 	if len(answers) > maxDirs {
 		answers = answers[:maxDirs]
@@ -142,7 +142,7 @@ func (s *Sizes) readDirectory(answer *kmsg.DescribeLogDirsResponseDir) Directory
 	return d
 }
 
-// addReplicas notes the replicas in the directory at an index, and counts them. It believes a broker only about the replicas that
+// addReplicas records the replicas in the directory at an index, and counts them. It believes a broker only about the replicas that
 // the metadata gives it. The directory gets the id that the metadata has for them, if they agree on one.
 func (s *Sizes) addReplicas(
 	b *image.Broker, d *Directory, index uint8, topics []kmsg.DescribeLogDirsResponseDirTopic, moving map[image.PartitionKey]bool,

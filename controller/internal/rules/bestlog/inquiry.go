@@ -118,8 +118,8 @@ func (e *Evidence) AnswerOf(b *image.Broker, partitionEpoch int32) *Answer {
 	return &silence
 }
 
-// Marks says for each record of an operation, up to its last election without a clean claim, whether all logs were compared.
-type Marks []byte
+// Flags says for each record of an operation, up to its last election without a clean claim, whether all logs were compared.
+type Flags []byte
 
 // The marks are a stored format; cmd/internal/observe/history/authors.go reads them.
 const (
@@ -129,7 +129,7 @@ const (
 )
 
 // Add records whether all logs were compared for the election in a record. Records must come in their order.
-func (all *Marks) Add(record int, complete bool) {
+func (all *Flags) Add(record int, complete bool) {
 	for len(*all) < record {
 		*all = append(*all, flagOther)
 	}
@@ -144,7 +144,7 @@ func (all *Marks) Add(record int, complete bool) {
 type Comparisons struct {
 	// Logs describes them for some elections, by the index of their records.
 	Logs  map[int]string
-	Marks Marks
+	Marks Flags
 }
 
 // The descriptions travel in the raft entry, and one operation may hold 10,000 elections. So it has room for some only, and

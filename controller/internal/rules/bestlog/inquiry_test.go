@@ -25,7 +25,7 @@ func TestAnswerCountsOnlyForItsProcessAndItsStateOfThePartition(t *testing.T) {
 }
 
 func TestMarksHaveThePositionsOfTheirRecords(t *testing.T) {
-	var marks Marks
+	var marks Flags
 	marks.Add(0, true)
 	marks.Add(3, false)
 	marks.Add(4, true)
