@@ -46,6 +46,7 @@ var waits = []wait{
 	{"The registration of a broker", limited, "controller/plan", "TestUnreviewedPartitionDoesNotChange"},
 	{"Trust in a broker", unlimited, "controller", "TestNewActiveControllerKnowsNoBrokerUntilItFollows"},
 	{"[Queries]", unlimited, "controller", "TestLostResponsesSuspendQueriesUntilAnOperatorResumesThem"},
+	{"The [cordon]", unlimited, "controller", "TestCordonNeverOutlivesItsDirectory"},
 
 	{"[Early fencing]", limited, liveness, "TestPartialFencingIsReportedOnceAndEndsWithTheSession"},
 	{"An unclean election after", limited, "controller", "TestUncleanElectionsWaitForTheSession"},
@@ -71,6 +72,8 @@ var waits = []wait{
 	{"The same while a broker does not answer", unlimited, balance, "TestWithheldRequestHoldsAHandoverAlthoughTheISRIsSteady"},
 	{"The same while the brokers' offsets", unlimited, balance, "TestWaitForAnISRThatKeepsChangingBlocksItsGoalUntilTheBrokerIsStopped"},
 	{"A move, for one of", unlimited, balance, "TestRebalanceWaitsForABrokerThatRestarts"},
+	{"A move within a broker", unlimited, balance, "TestLocalMoveWaitsForTheOtherReplicas"},
+	{"The end of the drain of a disk", unlimited, balance, "TestRestartingBrokerKeepsItsReplicas"},
 	{"A rebalance that needs", limited, balance, "TestRebalanceWaitsForTheSpaceOfADeletedTopic"},
 	{"The end of a move", unlimited, balance, "TestRateThatIsTooLowIsReportedWithOneThatWorks"},
 	{"The removal of a failed new replica", unlimited, balance, "TestRepairTriesAFewBrokersAndThenNamesARemedyThatWorks"},
