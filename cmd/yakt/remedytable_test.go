@@ -252,6 +252,8 @@ var remediesNotRun = map[string]string{
 	"BROKER_DEMOTED":  keepsFault,
 	"LEADERS_OVERDUE": keepsFault,
 
+	"BROKER_DISK_FAILED":       typedElsewhere + "TestDiskGuide",
+	"BROKER_DISK_FILLING":      typedElsewhere + "TestDiskGuide",
 	"BROKER_QUERIES_SUSPENDED": typedElsewhere + "TestSuspensionOfTheReleaseContinues",
 	"CONTROLLER_FILES_LOST":    typedElsewhere + "TestOnlyVoterOutlivesItsFiles",
 	"CONTROLLER_MOVED":         typedElsewhere + "TestStatusSaysHowToAdmitAMove",
@@ -260,8 +262,6 @@ var remediesNotRun = map[string]string{
 
 	"BROKER_CONFIGS_NOT_APPLIED": "its command has a placeholder for a key that only the broker's log names",
 	"BROKER_CUT_OFF":             "it needs a broker that reaches only the standbys",
-	"BROKER_DISK_FAILED":         "the check lasts until a person has repaired the disk",
-	"BROKER_DISK_FILLING":        "it needs a real broker whose disk empties as replicas leave",
 	"CONTROLLER_JOINING":         "it needs a member that never finishes its copy; CONTROLLER_DOWN has the same command",
 	"CONTROLLER_SET_ASIDE":       "its command is only for a voter that was mistaken for a copy",
 	"CONTROLLER_STUCK":           "it needs a disk that hangs under the active controller, and the transfer does not repair that disk",
