@@ -6,7 +6,6 @@ package controller
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,9 +19,6 @@ import (
 	"yakt/controller/plan"
 	"yakt/controller/report"
 )
-
-// firstGoalsLevel is the level of goals.Feature with which a release knows goals at all.
-const firstGoalsLevel = 1
 
 // ChangeGoals returns the preview of a change of the balancer's goals, and stores the change if it
 // says so. It checks the caller's permissions. An error means that ctx ended first.
@@ -141,7 +137,7 @@ func (c *Controller) checkMayChangeGoals(from access.Caller, change report.GoalC
 		}
 	}
 
-	// A pause and an undo work whatever release the voters run.
+	// A pause and an undo always work.
 	resumes := change.Pause != nil && !*change.Pause
 	startsWork := change.Adds() || resumes
 	drainsDir := slices.ContainsFunc(change.Add, func(g report.Goal) bool { return g.Kind == report.GoalDrainDir })
@@ -149,7 +145,7 @@ func (c *Controller) checkMayChangeGoals(from access.Caller, change report.GoalC
 		return c.checkVotersKnow(cluster.Image, "the drain of a log directory", goals.DisksLevel)
 	}
 	if change.Store && startsWork {
-		return c.checkVotersKnow(cluster.Image, "goals", firstGoalsLevel)
+		return c.checkReservedID(cluster.Image, "goals")
 	}
 	return nil
 }
@@ -164,29 +160,31 @@ func (c *Controller) authorizeGoals(img *image.Image, from access.Caller, op acc
 	return plan.Denied(denial)
 }
 
-// checkVotersKnow refuses goals or policies while a voter might become the active controller and ignore
-// them. It would leave throttles for ever, or delete a protected topic. It also refuses them while a real node has the id
-// under which they are stored. what is their name in the message, and level is the level of goals.Feature that they need.
-func (c *Controller) checkVotersKnow(img *image.Image, what string, level int16) *plan.Refusal {
-	refuse := func(format string, id int32) *plan.Refusal {
-		return &plan.Refusal{Err: kerr.PolicyViolation, Message: fmt.Sprintf(format, id, what)}
-	}
-
+// checkReservedID refuses goals or policies while a real node has the id under which they are stored. what is their name in the message.
+func (c *Controller) checkReservedID(img *image.Image, what string) *plan.Refusal {
 	_, brokerHasID := img.Broker(ownstate.BrokerID)
-	if brokerHasID || c.quorum.IsController(ownstate.BrokerID) {
-		return refuse("A node has the id %d, which YAKt reserves to store %s; give that node another node.id.", ownstate.BrokerID)
-	}
-
-	older := c.quorum.VotersBelow(img, goals.Feature, level)
-	if len(older) == 0 {
+	if !brokerHasID && !c.quorum.IsController(ownstate.BrokerID) {
 		return nil
 	}
-	if !img.MetadataVersion().HasControllerRegistration() {
-		return refuse("Below metadata.version 3.7, controller %d cannot report whether its release supports %s; "+
-			"upgrade metadata.version with `yakt features set`.", older[0])
+	const format = "A node has the id %d, which YAKt reserves to store %s; give that node another node.id."
+	return &plan.Refusal{Err: kerr.PolicyViolation, Message: fmt.Sprintf(format, ownstate.BrokerID, what)}
+}
+
+// checkVotersKnow is checkReservedID for a goal that the previous release lacks. It also refuses that while a voter might become the
+// active controller and ignore it. level is the level of goals.Feature that the goal needs.
+func (c *Controller) checkVotersKnow(img *image.Image, what string, level int16) *plan.Refusal {
+	older := c.quorum.VotersBelow(img, goals.Feature, level)
+	if len(older) == 0 {
+		return c.checkReservedID(img, what)
 	}
-	return refuse("Controller %d is not known to run a YAKt release that supports %s; "+
-		"start it with the active controller's release and try again, or run `yakt quorum remove %[1]d` if it is gone.", older[0])
+
+	format := "Controller %d is not known to run a YAKt release that supports %s; " +
+		"start it with the active controller's release and try again, or run `yakt quorum remove %[1]d` if it is gone."
+	if !img.MetadataVersion().HasControllerRegistration() {
+		format = "Below metadata.version 3.7, controller %d cannot report whether its release supports %s; " +
+			"upgrade metadata.version with `yakt features set`."
+	}
+	return &plan.Refusal{Err: kerr.PolicyViolation, Message: fmt.Sprintf(format, older[0], what)}
 }
 
 // ChangePolicies changes the cluster's policies, and checks the caller's permissions. It calls respond exactly
@@ -195,25 +193,9 @@ func (c *Controller) ChangePolicies(
 	ctx context.Context, from access.Caller, change plan.PolicyChange, respond func(*plan.Refusal),
 ) {
 	// The plan returns this refusal only if the change sets a policy, so that one can always be turned off.
-	what, level := newestPartOf(change)
-	votersRefusal := c.checkVotersKnow(c.Image(), what, level)
-	decide := func(v *plan.View) plan.Result { return plan.ChangePolicies(v, change, votersRefusal) }
+	idIsTaken := c.checkReservedID(c.Image(), "policies")
+	decide := func(v *plan.View) plan.Result { return plan.ChangePolicies(v, change, idIsTaken) }
 	c.storeOperatorChange(ctx, from, "ChangePolicies", decide, func(refusal *plan.Refusal, _ int64) { respond(refusal) })
-}
-
-// newestPartOf returns the highest level of goals.Feature that a change needs, and the name of the part that needs it.
-func newestPartOf(change plan.PolicyChange) (what string, level int16) {
-	what, level = "policies", goals.PoliciesLevel
-	if len(change.Exempt) > 0 {
-		what, level = "exemptions", goals.ExemptionsLevel
-	}
-	for _, name := range slices.Sorted(maps.Keys(change.Set)) {
-		policy, value, err := goals.ParsePolicy(name, change.Set[name])
-		if err == nil && value != 0 && policy.Level() > level {
-			what, level = name, policy.Level()
-		}
-	}
-	return what, level
 }
 
 // TryPolicies returns what the policies would do under some assumptions, and changes nothing. It costs as much as the
@@ -277,17 +259,12 @@ func (c *Controller) Watched() *report.Watch {
 		return nil
 	}
 	img := c.Image()
-	watch := balancer.Watched(img, c.quorum.VotersBelow(img, goals.Feature, goals.PoliciesLevel))
+	watch := balancer.Watched(img)
 	if policy := c.demoting.term.Load(); policy != nil {
 		watch.Sick = policy.SickBrokers(img)
 	}
-
-	older := c.quorum.VotersBelow(img, goals.Feature, goals.ExemptionsLevel)
-	if len(older) > 0 && goals.Read(img).Exemptions != nil {
-		watch.WithoutExemptions = slices.DeleteFunc(older, func(id int32) bool { return slices.Contains(watch.Outdated, id) })
-	}
-	if goals.ReadPolicies(img).Level() >= goals.AvailabilityLevel {
-		watch.WithoutAvailabilityPolicies = c.quorum.VotersBelow(img, goals.Feature, goals.AvailabilityLevel)
+	if goals.HasPolicies(img) && img.MetadataVersion().HasControllerRegistration() {
+		watch.Outdated = c.quorum.VotersBelow(img, goals.Feature, goals.PoliciesLevel)
 	}
 	return watch
 }

@@ -166,7 +166,6 @@ func (c *Controller) cluster() balance.Cluster {
 		Now:              c.clock(),
 		MinISR:           int(c.settings.MinISR),
 		Configs:          c.balancing.collector.Configs,
-		Outdated:         c.quorum.VotersBelow(img, goals.Feature, goals.PoliciesLevel),
 		WithoutDiskGoals: c.quorum.VotersBelow(img, goals.Feature, goals.DisksLevel),
 		AbsentVoters:     c.quorum.AbsentVoters(),
 		DummiesCatchUp:   c.dummyHost.catchUp != nil,

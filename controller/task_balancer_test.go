@@ -77,88 +77,26 @@ func TestNewTermCancelsTheMovesOfAnEarlierOne(t *testing.T) {
 	}
 }
 
-func TestGoalsWaitUntilEveryVoterKnowsThem(t *testing.T) {
-	c, l := start(t)
-	registerManually(t, c, 11, 11)
-	l.setOthers(fakeMember{voter: fakeVoter(2, "inside-2"), votes: true})
-	awaitVoters(t, c, l, "1: CONTROLLER, 2: CONTROLLER")
-	registration := registrationOf(2)
-	handle[*kmsg.ControllerRegistrationResponse](t, c, registration)
-	if refusal := changeGoals(t, c, script, draining(11)); refusal == nil || !strings.Contains(refusal.Message, "Controller 2") {
-		t.Fatalf("with an older release in the quorum: %v", refusal)
-	}
-	registration.Features = []kmsg.ControllerRegistrationRequestFeature{{Name: report.GoalsFeature, MaxSupportedVersion: 1}}
-	handle[*kmsg.ControllerRegistrationResponse](t, c, registration)
-	if refusal := changeGoals(t, c, script, draining(11)); refusal != nil {
-		t.Fatal(refusal)
-	}
-	handle[*kmsg.ControllerRegistrationResponse](t, c, registrationOf(2))
-	for _, pause := range []bool{true, false} {
-		if refusal := changeGoals(t, c, script, report.GoalChange{Pause: &pause, Store: true}); (refusal == nil) != pause {
-			t.Errorf("with the older release again, pause=%v: %v", pause, refusal)
-		}
-	}
-}
-
-func TestExemptionsWaitUntilEveryVoterKnowsThem(t *testing.T) {
+func TestOnlyAVoterBelowThePreviousReleaseIsReportedForItsPolicies(t *testing.T) {
 	c, l := start(t)
 	l.setOthers(fakeMember{voter: fakeVoter(2, "inside-2"), votes: true})
 	awaitVoters(t, c, l, "1: CONTROLLER, 2: CONTROLLER")
-	register := func(level int16) { registerVoter2(t, c, level) }
-	change := func(change plan.PolicyChange) *plan.Refusal { return changePolicies(t, c, change) }
-	exempt := plan.PolicyChange{Exempt: []string{"orders"}}
 
-	register(goals.PoliciesLevel)
-	if refusal := change(plan.PolicyChange{Set: map[string]string{"repair.after": "30m"}}); refusal != nil {
+	const ofPreviousRelease = 5
+	registerVoter2(t, c, ofPreviousRelease-1)
+	if outdated := c.Watched().Outdated; len(outdated) > 0 {
+		t.Errorf("without any policy, the voters %v are reported", outdated)
+	}
+	if refusal := changePolicies(t, c, plan.PolicyChange{Set: map[string]string{"demote.after": "20s"}}); refusal != nil {
 		t.Fatal(refusal)
 	}
-	if refusal := change(exempt); refusal == nil || !strings.Contains(refusal.Message, "Controller 2") {
-		t.Fatalf("with an older release in the quorum: %v", refusal)
+	if outdated := c.Watched().Outdated; !slices.Equal(outdated, []int32{2}) {
+		t.Errorf("with a policy, the voters %v are reported", outdated)
 	}
 
-	register(goals.ExemptionsLevel)
-	if refusal := change(exempt); refusal != nil || len(c.Watched().WithoutExemptions) > 0 {
-		t.Fatalf("after the upgrade: %v, %+v", refusal, c.Watched())
-	}
-
-	register(goals.PoliciesLevel)
-	if watch := c.Watched(); len(watch.WithoutExemptions) != 1 {
-		t.Errorf("after a downgrade, the watch is %+v", watch)
-	}
-	if refusal := change(plan.PolicyChange{Unexempt: exempt.Exempt}); refusal != nil {
-		t.Errorf("the exemption cannot be lifted: %v", refusal)
-	}
-}
-
-func TestAvailabilityPoliciesWaitUntilEveryVoterKnowsThem(t *testing.T) {
-	for _, name := range []string{"demote.after", "max.shutdown.delay"} {
-		t.Run(name, func(t *testing.T) {
-			c, l := start(t)
-			l.setOthers(fakeMember{voter: fakeVoter(2, "inside-2"), votes: true})
-			awaitVoters(t, c, l, "1: CONTROLLER, 2: CONTROLLER")
-			set := func(values map[string]string) *plan.Refusal {
-				return changePolicies(t, c, plan.PolicyChange{Set: values})
-			}
-
-			registerVoter2(t, c, goals.ExemptionsLevel)
-			if refusal := set(map[string]string{name: "20s"}); refusal == nil || !strings.Contains(refusal.Message, "supports "+name) {
-				t.Fatalf("with an older release in the quorum: %v", refusal)
-			}
-
-			registerVoter2(t, c, goals.AvailabilityLevel)
-			if refusal := set(map[string]string{name: "20s"}); refusal != nil || len(c.Watched().WithoutAvailabilityPolicies) > 0 {
-				t.Fatalf("after the upgrade: %v, %+v", refusal, c.Watched())
-			}
-
-			registerVoter2(t, c, goals.ExemptionsLevel)
-			if watch := c.Watched(); len(watch.WithoutAvailabilityPolicies) != 1 {
-				t.Errorf("after a downgrade, the watch is %+v", watch)
-			}
-			refusal := set(map[string]string{name: "off", "repair.after": "30m"})
-			if refusal != nil || len(c.Watched().WithoutAvailabilityPolicies) > 0 {
-				t.Errorf("after turning it off: %v, %+v", refusal, c.Watched())
-			}
-		})
+	registerVoter2(t, c, ofPreviousRelease)
+	if outdated := c.Watched().Outdated; len(outdated) > 0 {
+		t.Errorf("with the previous release, the voters %v are reported", outdated)
 	}
 }
 

@@ -41,7 +41,7 @@ const (
 
 // ChangePolicies changes some policies, all or nothing. A caller may repeat it.
 //
-// unenforceable is nil, unless some voter could not enforce a policy after a failover. Then it is the refusal for a
+// unenforceable is nil, unless a real node has the id under which policies are stored. Then it is the refusal for a
 // change that sets one. It is always possible to remove a policy, and to begin or end a hold, which keeps automatic
 // moves from starting.
 func ChangePolicies(v *View, c PolicyChange, unenforceable *Refusal) Result {

@@ -231,9 +231,5 @@ type Finding struct {
 // GoalsFeature is the name of a feature in the registration of each controller that knows goals.
 const GoalsFeature = goals.Feature
 
-// GoalsLevel is the first version of GoalsFeature that knows goals and policies.
-const GoalsLevel = goals.PoliciesLevel
-
-// LatestGoalsLevel returns the version of GoalsFeature in this release. It is a function, because an exported constant must
-// keep its value in later releases.
-func LatestGoalsLevel() int16 { return goals.Level }
+// GoalsLevel is the version of GoalsFeature in this release.
+const GoalsLevel = goals.Level

@@ -120,10 +120,6 @@ type Watch struct {
 	Sick []SickBroker `json:"sick,omitempty"`
 	// Outdated has the voters that would not enforce the stored policies as the active controller.
 	Outdated []int32 `json:"outdated"`
-	// WithoutExemptions has the other voters that do not know the stored exemptions, and so would pause automatic moves.
-	WithoutExemptions []int32 `json:"withoutExemptions"`
-	// WithoutAvailabilityPolicies has the voters that know neither demote.after nor max.shutdown.delay, while one of them is on.
-	WithoutAvailabilityPolicies []int32 `json:"withoutAvailabilityPolicies"`
 }
 
 // SickBroker is a broker that the policy demote.after has demoted, or against which it has evidence.

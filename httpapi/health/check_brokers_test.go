@@ -29,9 +29,9 @@ func TestDelayedBrokerServesButNoStopReliesOnIt(t *testing.T) {
 	}
 }
 
-func TestVoterThatWouldNotDelayShutdownsIsAWarning(t *testing.T) {
+func TestVoterThatLacksAPolicyIsAWarning(t *testing.T) {
 	w := newWorld(true)
-	w.Members[0].Node.Watch = &report.Watch{WithoutAvailabilityPolicies: []int32{2}}
+	w.Members[0].Node.Watch = &report.Watch{Outdated: []int32{2}}
 	if checks := w.Status(w.img).Checks; !slices.ContainsFunc(checks, func(c Check) bool { return c.Code == "POLICIES_UNKNOWN" }) {
 		t.Errorf("the checks are %+v", checks)
 	}

@@ -85,15 +85,7 @@ func checkDisksUnchecked(checks *checkList, watch *report.Watch) {
 func checkPoliciesUnknown(checks *checkList, watch *report.Watch) {
 	var found finding
 	for _, id := range watch.Outdated {
-		found.addNode(kindController, id, "if it becomes active, it will not enforce deletion protection or the policies' limits")
-	}
-	for _, id := range watch.WithoutExemptions {
-		found.addNode(kindController, id, "it does not support exempt topics, so all automatic moves pause if it becomes active")
-	}
-	for _, id := range watch.WithoutAvailabilityPolicies {
-		if !slices.Contains(watch.Outdated, id) && !slices.Contains(watch.WithoutExemptions, id) {
-			found.addNode(kindController, id, "if it becomes active, it will ignore demote.after and max.shutdown.delay")
-		}
+		found.addNode(kindController, id, "if it becomes active, it will ignore the policies that it does not know")
 	}
 
 	summary := found.subjectWith("runs", "run") + " a release that does not support all stored policies."

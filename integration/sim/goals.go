@@ -89,7 +89,7 @@ func (op *operator) registerVoters(n *node) {
 		req := &kmsg.ControllerRegistrationRequest{
 			ControllerID: voter.id,
 			Listeners:    []kmsg.ControllerRegistrationRequestListener{{Name: "CONTROLLER", Host: "node", Port: 9093}},
-			Features:     []kmsg.ControllerRegistrationRequestFeature{{Name: report.GoalsFeature, MaxSupportedVersion: report.LatestGoalsLevel()}},
+			Features:     []kmsg.ControllerRegistrationRequestFeature{{Name: report.GoalsFeature, MaxSupportedVersion: report.GoalsLevel}},
 		}
 		if err := n.ctl.Submit(operatorCaller, req, func(kmsg.Response) {}); err != nil {
 			panic(err)

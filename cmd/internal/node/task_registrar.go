@@ -78,7 +78,7 @@ func registrationOf(settings *config.Settings) (*kmsg.ControllerRegistrationRequ
 	yaktFeatures := []records.FeatureRange{
 		{Name: rollback.Feature, Max: 1},
 		{Name: controller.DummyHostFeature, Max: 1},
-		{Name: report.GoalsFeature, Max: report.LatestGoalsLevel()},
+		{Name: report.GoalsFeature, Max: report.GoalsLevel},
 	}
 	for _, feature := range append(records.SupportedFeatures(), yaktFeatures...) {
 		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{

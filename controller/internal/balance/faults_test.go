@@ -326,8 +326,6 @@ func TestRebalanceChangesOnlyItsScope(t *testing.T) {
 		w.wantReplicas(15, 15, 9, 9)
 		w.wantPartition("pinned", 2, 1, 2)
 		w.wantRefusal(add(report.Goal{Kind: report.GoalRebalance, Except: "orders,pined"}), kerr.UnknownTopicOrPartition, `"pined"`)
-		w.outdated = []int32{7}
-		w.wantRefusal(add(scope), kerr.PolicyViolation, "yakt quorum remove 7")
 	}
 }
 

@@ -171,7 +171,7 @@ func addGoal(c *Cluster, s *goals.State, g report.Goal) *plan.Refusal {
 	case report.GoalRebalance:
 		s.Rebalance = true
 		s.Scope = scopeOf(g)
-		return checkScope(c, s.Scope)
+		return checkScope(s.Scope)
 	default:
 		return addFactor(c, s, g.Topic, g.Replicas)
 	}
@@ -236,16 +236,12 @@ func scopePatterns(scope goals.Scope) (patterns []string) {
 	return patterns
 }
 
-// checkScope refuses the scope of a rebalance if it is too long, or if a voter would not know it.
-func checkScope(c *Cluster, scope goals.Scope) *plan.Refusal {
+// checkScope refuses the scope of a rebalance if it is too long.
+func checkScope(scope goals.Scope) *plan.Refusal {
 	patterns := scopePatterns(scope)
 	fitsInConfig := len(scope.Topics)+len(scope.Except) < configs.MaxValue
 	if len(patterns) > maxScopePatterns || !fitsInConfig {
 		return refuse(kerr.InvalidRequest, "A rebalance takes at most %d names or patterns; use * for several topics.", maxScopePatterns)
-	}
-	if len(patterns) > 0 && len(c.Outdated) > 0 {
-		return refuse(kerr.PolicyViolation, "Controller %d is not known to run a YAKt release that can limit a rebalance to some topics; "+
-			"upgrade it, or run `yakt quorum remove %[1]d` if it is permanently gone.", c.Outdated[0])
 	}
 	return nil
 }

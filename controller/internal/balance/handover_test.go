@@ -270,19 +270,6 @@ func TestUndoTakesBackOrFinishesAMoveThatWaits(t *testing.T) {
 	}
 }
 
-func TestMovesWaitForVotersThatWouldMisreadThem(t *testing.T) {
-	w := newWorld(t, brokers(3)...)
-	w.topic("orders", mib, []int32{1, 2})
-	w.outdated = []int32{7}
-	notes := strings.Join(w.store(add(drain(1))).Notes, " ")
-	if w.untilState(report.GoalsBlocked); !strings.Contains(notes, "controller 7") ||
-		!strings.Contains(w.progress().Reason, "controller 7") || report.Throttling(w.img) {
-		t.Errorf("the notes are %q, and the progress is %+v", notes, w.progress())
-	}
-	w.outdated = nil
-	w.finish()
-}
-
 func TestMoveInOneStepStillFinishes(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", 100*mib, []int32{1, 2})

@@ -37,7 +37,7 @@ func (w *world) restore() {
 	w.failOver(&records.Continuation{LastEpoch: w.img.Epoch(), Epoch: w.img.Epoch() + 1})
 }
 
-func (w *world) watched() *report.Watch { return w.balancer.Watched(w.img, w.outdated) }
+func (w *world) watched() *report.Watch { return w.balancer.Watched(w.img) }
 
 // wantRest fails if any replica begins to move within some time, or if no policy then waits for a reason.
 func (w *world) wantRest(d time.Duration, reason string) {
@@ -144,7 +144,6 @@ func TestRepairHoldsBackAndSaysWhy(t *testing.T) {
 			func(w *world) { w.store(add(drain(5))) },
 		},
 		"2 voters":                     {func(w *world) { w.absentVoters = 2 }, func(w *world) { w.absentVoters = 1 }},
-		"controller 9":                 {func(w *world) { w.outdated = []int32{9} }, func(w *world) { w.outdated = nil }},
 		"need the brokers' disk usage": {func(w *world) { w.mute = []int32{4} }, func(w *world) { w.mute = nil }},
 		"has room":                     {func(w *world) { w.disks[4] = []int64{800 * mib} }, func(w *world) { w.disks[4] = []int64{1 << 40} }},
 		"yakt policy hold off":         {func(w *world) { w.set("hold=1h") }, func(w *world) { w.set("hold=off") }},

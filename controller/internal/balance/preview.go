@@ -207,9 +207,6 @@ func (v *previewer) anyDiskIsAtItsLimit() bool {
 
 // notesOnWaits says why the work will not start at once.
 func (v *previewer) notesOnWaits(preview *report.Preview) (notes []string) {
-	if len(v.cluster.Outdated) > 0 && preview.Moves > 0 {
-		notes = append(notes, v.cluster.OutdatedVoterNote())
-	}
 	if v.state.Paused(v.cluster.Image) {
 		notes = append(notes, "The goals are paused. No move starts and new goals are refused until you run `yakt goals --resume`.")
 	}

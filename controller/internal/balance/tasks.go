@@ -321,11 +321,6 @@ func noSizesReason(sizes *brokerinfo.Sizes) string {
 
 // whyAllWait returns a reason for an operator's move to wait that applies to all moves of its kind, or "".
 func (r *round) whyAllWait(p partition, m goals.Move) string {
-	// A voter with an older release would misread a move in two steps if it became the active controller.
-	if m.FinalReplicas != nil && len(r.cluster.Outdated) > 0 {
-		return r.cluster.OutdatedVoterNote()
-	}
-
 	// While any partition lacks a replica in sync, a move may copy only if it gives such a partition that replica.
 	copies := m.Add != goals.None && p.HasLeader()
 	if r.scan.UnderReplicated > 0 && copies && !r.restoresCopy(p, m) {

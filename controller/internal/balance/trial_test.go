@@ -149,28 +149,23 @@ func TestExemptionStopsAMoveThatIsAnnounced(t *testing.T) {
 	w.wantRest(5*time.Minute, "is exempt")
 }
 
-// An earlier release runs automatic moves only if it finds the key policy.confirmed.
-func TestEarlierReleaseFindsThePoliciesPausedWhileTopicsAreExempt(t *testing.T) {
+func TestConfirmationUnderItsEarlierKeyCountsUntilAPause(t *testing.T) {
 	w := repairable(t)
-	const key = goals.Feature + "." + goals.PolicyConfirmed
-	want := func(foundByEarlier, paused bool) {
+	wantPaused := func(when string, paused bool) {
 		t.Helper()
-		_, found := w.img.Config(image.ConfigBroker, ownstate.Resource, key)
-		if s := goals.Read(w.img); found != foundByEarlier || s.PoliciesPaused(w.img) != paused {
-			t.Errorf("the key is stored: %v; the state is %+v", found, s)
+		if s := goals.Read(w.img); s.PoliciesPaused(w.img) != paused {
+			t.Errorf("%s, the state is %+v", when, s)
 		}
 	}
-
 	w.exempt(plan.PolicyChange{Exempt: []string{"orders"}})
-	want(false, false)
-
-	// An operator has resumed the policies under the earlier release. That must not outlast a pause.
-	w.write(&records.Config{ResourceType: image.ConfigBroker, ResourceName: ownstate.Resource, Name: key, Value: new(fmt.Sprint(w.img.Epoch()))})
 	w.store(report.GoalChange{Pause: new(true)})
-	want(false, true)
-	w.store(report.GoalChange{Pause: new(false)})
-	want(false, false)
 
-	w.exempt(plan.PolicyChange{Unexempt: []string{"orders"}})
-	want(true, false)
+	const key = goals.Feature + "." + goals.PolicyConfirmedExempting
+	w.write(&records.Config{ResourceType: image.ConfigBroker, ResourceName: ownstate.Resource, Name: key, Value: new(fmt.Sprint(w.img.Epoch()))})
+	wantPaused("after the previous release has resumed the policies", false)
+
+	w.store(report.GoalChange{Pause: new(true)})
+	wantPaused("after a pause", true)
+	w.store(report.GoalChange{Pause: new(false)})
+	wantPaused("after this release has resumed them", false)
 }

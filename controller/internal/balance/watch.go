@@ -45,17 +45,14 @@ func (b *Balancer) Watch(c Cluster, collector *brokerinfo.Collector) *goals.Step
 	return &goals.Step{Before: before, After: decision.Goals}
 }
 
-// Watched returns what Watch has seen of the disks, and what the policies are about to do. outdated is Cluster.Outdated.
-func (b *Balancer) Watched(img *image.Image, outdated []int32) *report.Watch {
+// Watched returns what Watch has seen of the disks, and what the policies are about to do.
+func (b *Balancer) Watched(img *image.Image) *report.Watch {
 	watch := &report.Watch{Threshold: goals.ReadPolicies(img).Threshold()}
 	watch.Disks, watch.Unchecked = b.disks.Report(watch.Threshold)
 	watch.FailedDirs = b.disks.FailedDirs()
 
 	if intents := b.intents.Load(); intents != nil {
 		watch.Intents = *intents
-	}
-	if len(outdated) > 0 && goals.HasPolicies(img) {
-		watch.Outdated = outdated
 	}
 	return watch
 }

@@ -59,7 +59,6 @@ type world struct {
 	shy        []int32                      // brokers that refuse ListOffsets
 	outOfDate  []int32                      // brokers that do not know the leader epochs in ListOffsets
 	autoReturn bool                         // preferred leaders are elected in each step
-	outdated   []int32                      // voters
 	arrivals   map[image.PartitionKey]int   // replicas that have been copied whole
 	failedDisk []int32                      // brokers that report a failed log directory
 	mute       []int32                      // brokers that do not tell their sizes
@@ -231,7 +230,7 @@ func (w *world) reassign(topic string, id int32, replicas ...int32) {
 }
 
 func (w *world) cluster() Cluster {
-	c := Cluster{Image: w.img, Now: w.now, Accounts: map[int32]report.Account{}, MinISR: int(w.settings.MinISR), Outdated: w.outdated}
+	c := Cluster{Image: w.img, Now: w.now, Accounts: map[int32]report.Account{}, MinISR: int(w.settings.MinISR)}
 	c.Configs = w.collector.Configs
 	c.AbsentVoters, c.WithoutDiskGoals = w.absentVoters, w.withoutDiskGoals
 	for b := range w.img.Brokers() {

@@ -198,8 +198,7 @@ var policyCodes = []codeEntry{
 	{
 		code: "POLICIES_UNKNOWN", severity: health.Warning,
 		meaning: `A voter has not registered with a release that supports the stored policies. As the active controller, it would
-			ignore the policies that it does not know, such as topic protection or {max.shutdown.delay}. If it supports policies but not
-			[exemptions](operate/policies.md#exempt-topics), it would pause all automatic moves.`,
-		action: `Upgrade the voter, or turn off those policies or exemptions.`,
+			ignore the policies that it does not know, such as topic protection or {max.shutdown.delay}.`,
+		action: `Upgrade the voter, or turn off those policies.`,
 	},
 }

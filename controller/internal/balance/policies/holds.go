@@ -73,11 +73,8 @@ func whySizesAreUnfit(v *workplan.Scan) string {
 	return fmt.Sprintf("Automatic moves need the brokers' disk usage, but %s.", v.Sizes.WhyIncomplete())
 }
 
-// whyQuorumIsUnfit checks that each voter could continue the goal after a failover, and that few are missing.
+// whyQuorumIsUnfit checks that few voters are missing.
 func whyQuorumIsUnfit(c *workplan.Cluster) string {
-	if len(c.Outdated) > 0 {
-		return c.OutdatedVoterNote()
-	}
 	if c.AbsentVoters > maxAbsentVoters {
 		return fmt.Sprintf("Automatic moves wait while %d voters of the quorum are not following the active controller; see `yakt status`.",
 			c.AbsentVoters)

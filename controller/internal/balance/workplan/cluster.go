@@ -18,7 +18,6 @@
 package workplan
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -42,8 +41,6 @@ type Cluster struct {
 	MinISR int
 	// Configs has the brokers' static configs. It is nil if this controller asks for none.
 	Configs *brokerinfo.ConfigCache
-	// Outdated has the voters that have not registered with goals.PoliciesLevel or a later one.
-	Outdated []int32
 	// WithoutDiskGoals has the voters that have not registered with goals.DisksLevel or a later one.
 	WithoutDiskGoals []int32
 	// AbsentVoters counts the voters that have not lately had the whole log.
@@ -87,12 +84,6 @@ func (c *Cluster) DirectoryOnline(p *image.Partition, broker int32) bool {
 // SizesQuery returns the query for the sizes of the live brokers.
 func (c *Cluster) SizesQuery(maxAge time.Duration, wait bool) brokerinfo.SizesQuery {
 	return brokerinfo.SizesQuery{Image: c.Image, Now: c.Now, Live: c.Live, MaxAge: maxAge, Wait: wait}
-}
-
-// OutdatedVoterNote says that moves wait for the upgrade of a voter. Outdated must not be empty.
-func (c *Cluster) OutdatedVoterNote() string {
-	return fmt.Sprintf("Some moves wait until controller %d is known to run the active controller's YAKt release, "+
-		"because an older release would misread them; upgrade it, or run `yakt quorum remove %[1]d` if it is permanently gone.", c.Outdated[0])
 }
 
 // Partition returns a partition and its topic. Both are nil if the partition is gone.

@@ -277,7 +277,7 @@ func (s State) encode() map[string]string {
 		s.encodeSettings(configs)
 	}
 	if s.Policies.Automatic() && s.PolicyConfirmed != 0 {
-		configs[s.policyConfirmedKey()] = fmt.Sprint(s.PolicyConfirmed)
+		configs[PolicyConfirmed] = fmt.Sprint(s.PolicyConfirmed)
 	}
 
 	for at, m := range s.Moves {

@@ -1,10 +1,6 @@
 package goals
 
 // This file stores the topics that no policy may move.
-//
-// A release below ExemptionsLevel would skip these keys, and move those topics. Exemptions are refused while a voter runs
-// one, but a voter may be downgraded or added later. So while there are exemptions, the confirmation of the policies is
-// stored under a key that such a release does not know either. It then takes the policies for paused.
 
 import (
 	"slices"
@@ -16,7 +12,7 @@ import (
 const (
 	// exemptPrefix begins the whole key of an exemption. The name or pattern follows it.
 	exemptPrefix = prefix + policyPrefix + "exempt."
-	// PolicyConfirmedExempting takes the place of PolicyConfirmed while there are exemptions.
+	// PolicyConfirmedExempting is where earlier releases store PolicyConfirmed while there are exemptions. It is only read.
 	PolicyConfirmedExempting = PolicyConfirmed + ".exempting"
 )
 
@@ -34,12 +30,4 @@ func (s State) IsExempt(topic string) bool {
 // IsPolicyConfirmation reports whether a whole key is one of those that store State.PolicyConfirmed.
 func IsPolicyConfirmation(key string) bool {
 	return key == prefix+PolicyConfirmed || key == prefix+PolicyConfirmedExempting
-}
-
-// policyConfirmedKey returns the key of PolicyConfirmed in this state, after the prefix of all keys.
-func (s State) policyConfirmedKey() string {
-	if len(s.Exemptions) > 0 {
-		return PolicyConfirmedExempting
-	}
-	return PolicyConfirmed
 }

@@ -55,8 +55,7 @@ package goals
 //     have had their elections.
 //   - policy.demotions.BROKER: the number of its recent demotions that have ended.
 //   - policy.confirmed: like "confirmed", for the policies that move replicas or leaders.
-//   - policy.confirmed.exempting: takes the place of policy.confirmed while there are exemptions, so that a release without
-//     exemptions finds the policies paused.
+//   - policy.confirmed.exempting: the same, as earlier releases store it while there are exemptions.
 //   - policy.shutdown.BROKER: a delayed shutdown. The parts are the broker epoch; the milliseconds that the broker has waited;
 //     when that was measured, in milliseconds since 1970; a broker that it waits for. It applies only to that broker epoch.
 //

@@ -31,15 +31,10 @@ import (
 const (
 	// Feature is in the registration of each controller that knows goals.
 	Feature = "yakt.balance"
-	// Level is the version of Feature in this release. A release with level 1 would misread Move.FinalReplicas, and
-	// knows no Scope.
+	// Level is the version of Feature in this release.
 	Level = 6
-	// PoliciesLevel is the first level that knows policies.
-	PoliciesLevel = 3
-	// ExemptionsLevel is the first level that knows State.Exemptions.
-	ExemptionsLevel = 4
-	// AvailabilityLevel is the first level that knows the policies DemoteAfter and MaxShutdownDelay.
-	AvailabilityLevel = 5
+	// PoliciesLevel is the first level that knows all policies. Raise it with a new one.
+	PoliciesLevel = 5
 	// DisksLevel is the first level that knows the goals for log directories, and local moves.
 	DisksLevel = 6
 	// None stands for no broker.

@@ -100,14 +100,6 @@ var policyKeys = func() (keys [numPolicies]string) {
 
 func (p Policy) String() string { return definitions[p].name }
 
-// Level returns the first level of Feature that knows the policy.
-func (p Policy) Level() int16 {
-	if p == DemoteAfter || p == MaxShutdownDelay {
-		return AvailabilityLevel
-	}
-	return PoliciesLevel
-}
-
 // Text returns a value of the policy as people write it.
 func (p Policy) Text(value int64) string { return definitions[p].unit.format(value) }
 
@@ -195,17 +187,6 @@ func HasPolicies(img *image.Image) bool {
 
 // Automatic reports whether a policy is on that moves replicas or leaders.
 func (p Policies) Automatic() bool { return p[RepairAfter]+p[RelieveAbove]+p[DemoteAfter] > 0 }
-
-// Level returns the first level of Feature that knows all policies that are on.
-func (p Policies) Level() int16 {
-	level := int16(PoliciesLevel)
-	for policy, value := range p {
-		if value != 0 {
-			level = max(level, Policy(policy).Level())
-		}
-	}
-	return level
-}
 
 // Threshold returns the percentage from which on a disk counts as filling up.
 func (p Policies) Threshold() int {
