@@ -73,7 +73,8 @@ func (c *StartReassignments) Run(ctx context.Context, screen io.Writer) (cli.Res
 		}
 		return nil
 	}
-	ch := change{validate: func() (response, error) { return previewWith(preview.Risks), withRollbackFile(rollbackFile.check) }}
+	judged := response{fields: responseFields{Warnings: preview.Warnings, Validation: preview.Validation}}
+	ch := change{validate: func() (response, error) { return judged, withRollbackFile(rollbackFile.check) }}
 	for _, move := range moves {
 		ch.actions = append(ch.actions, move.action())
 	}
