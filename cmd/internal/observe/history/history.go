@@ -10,7 +10,7 @@
 //	store.go       the list of segments, and its limits
 //	thin.go        makes room by dropping old changes of ISRs and leaders
 //	load.go        reads the files of the segments, and save.go writes them
-//	segment.go     one segment, with its formats in frames.go, codec.go and filter.go
+//	segment.go     one segment, with its formats in frames.go, codec.go and bloom.go
 //	read.go        answers queries, with scan.go, fold.go and turns.go
 //	fill.go        fetches the events that this node lacks from other nodes, and export.go sends them
 //

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -156,7 +157,8 @@ func TestSummaryKeepsThePathsOfABrokerThatNoLongerAnswers(t *testing.T) {
 		}
 
 		c.spoil = func(context.Context, int32, *kmsg.DescribeLogDirsResponse) error { return errors.New("no answer") }
-		time.Sleep(summaryMaxAge) // in virtual time
+		time.Sleep(summaryMaxAge)
+		synctest.Wait()
 		summary = c.summary(nil)
 		if _, reported := summary.Replica(second, 1); reported || len(summary.LogDirs) > 0 || summary.Paths[dirB] != "/b" {
 			c.t.Errorf("the summary is %+v", summary)
