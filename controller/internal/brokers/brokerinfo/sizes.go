@@ -291,7 +291,7 @@ func (s *Sizes) DescribeFullest(broker int32) string {
 
 	text := fmt.Sprintf(" The log directory %.200q of broker %d is %d %% full.", fullest.Path, broker, fullest.Percent())
 	if len(dirs) > 1 {
-		text += " The broker may put a new replica in any of its log directories, so relieve the full one with `yakt rebalance`, " +
+		text += " The broker may put a new replica in any of its log directories, so preview its relief with `yakt rebalance`, " +
 			"or add it to the broker's cordoned.log.dirs."
 	}
 	return text
