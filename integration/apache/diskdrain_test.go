@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -252,7 +253,7 @@ func TestDiskGuide(t *testing.T) {
 	maps.Copy(g.producer.has, filled)
 
 	before := len(replicasIn(t, second))
-	shrinkTo(t, second, 4*before*100/88+1)
+	shrinkTo(t, second, 88)
 	g.awaitStatus(t, "BROKER_DISK_FILLING")
 	g.follow(t, "A disk is full")
 	if after := len(replicasIn(t, second)); after >= before || after+len(replicasIn(t, first)) != 4 {
@@ -281,9 +282,14 @@ func TestDiskGuide(t *testing.T) {
 	g.finish(t)
 }
 
-// shrinkTo gives the file system of a log directory a size in MiB.
-func shrinkTo(t *testing.T, dir string, size int) {
-	if out, err := exec.Command("mount", "-o", fmt.Sprintf("remount,size=%dm", size), filepath.Dir(dir)).CombinedOutput(); err != nil {
+// shrinkTo makes the file system of a log directory so small that its files take some percent of it.
+func shrinkTo(t *testing.T, dir string, percent uint64) {
+	var usage syscall.Statfs_t
+	if err := syscall.Statfs(dir, &usage); err != nil {
+		t.Fatal(err)
+	}
+	size := (usage.Blocks - usage.Bfree) * uint64(usage.Bsize) * 100 / percent
+	if out, err := exec.Command("mount", "-o", fmt.Sprint("remount,size=", size), filepath.Dir(dir)).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 }
