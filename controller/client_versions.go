@@ -67,26 +67,27 @@ func (c *Controller) askerOf(from access.Caller) brokerapis.Asker {
 	return brokerapis.Asker{Image: img, Place: c.placeFor(from), MayDescribe: mayDescribe, OnRefusal: onRefusal}
 }
 
-// listsController reports whether a caller that asks for the brokers is told of the active controller too. It may wait for
-// a moment.
+// listsController reports whether a caller that asks for the brokers is told of the active controller too.
 //
-// Brokers never list a controller. librdkafka drops a node that the next response lacks, together with its requests there.
-// So a client that can ask a broker must get the same nodes here.
+// Brokers never list a controller, and a client counts each node as a broker: a health check would pass while all brokers are
+// dead. So once a real broker has registered, only a setting adds the controller. Until then it is listed unless a dummy can
+// serve the caller, because clients send their requests only to listed nodes.
 func (c *Controller) listsController(from access.Caller) bool {
 	if c.operatorListsController(from) {
 		return true
 	}
-	if c.listController == ListNever {
+	img := c.Image()
+	if _, hasReal := dummies.FirstReal(img); hasReal || c.listController == ListNever {
 		return false
 	}
 
 	// This runs for each Metadata request, so the context has only what chooses a broker's listener.
 	own := c.quorum.ListenerOf(from)
 	q := query.Context{
-		Caller: from, Image: c.Image(), Listener: own.Name, SecurityProtocol: own.Protocol, ClientListeners: c.clientListeners,
+		Caller: from, Image: img, Listener: own.Name, SecurityProtocol: own.Protocol, ClientListeners: c.clientListeners,
 		OwnEndpoints: c.ownEndpoints, BrokerLists: &c.brokerLists,
 	}
-	return !q.BrokerCanServe() || c.brokerPorts.AllClosed(q.Image)
+	return !q.BrokerCanServe()
 }
 
 // operatorListsController reports whether a setting says that a caller needs the active controller, and can reach it.
@@ -113,37 +114,34 @@ func isInNetworks(host string, networks []netip.Prefix) bool {
 // choose their connections by it. It may wait for a moment. "Which nodes a client sees" in docs/reference/configuration.md has
 // the same cases as a table.
 //
-// An admin client that cannot use a broker needs the controller. A producer or a consumer has no use for it, and can be lost
-// if it sees nothing else: several libraries replace their bootstrap address by the listed nodes, and behind a forwarded port
-// the controller's own address leads nowhere. If they see no node at all, they keep that address and ask again.
+// Only an admin client needs the controller. A producer or a consumer that waits for real brokers can be lost if it sees nothing
+// else: several libraries replace their bootstrap address by the listed nodes, and behind a forwarded port the controller's
+// own address leads nowhere. If they see no node at all, they keep that address and ask again.
 func (c *Controller) listsControllerInMetadata(ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) bool {
-	img := c.Image()
-	_, hasReal := dummies.FirstReal(img)
-	isStuck := func() bool {
-		return hasReal && c.listController != ListNever && c.visitors.KeepsComingBack(ctx, from, req)
-	}
-	if !c.listsController(from) && !isStuck() {
-		return false
-	}
-
-	// A cluster without any broker is taken to wait for real ones, unless the operator asks for the controller.
-	isByOperator := c.operatorListsController(from)
-	expectsReal := hasReal || (img.NumBrokers() == 0 && !isByOperator)
-
 	switch {
-	case !expectsReal:
+	case !c.listsController(from):
+		return false
+
+	case !c.expectsRealBrokers(from):
 		return true
 
 	case c.visitors.IsJavaAskingForTopics(ctx, from, req), c.visitors.IsLibrdkafkaConsumer(ctx, from):
-		// These are spared whatever the reason for the listing is, and even if that is a mistake.
 		return false
 
-	case isByOperator, !isOutage(img):
+	case c.operatorListsController(from):
 		return true
 	}
 
-	// The response has no node without the controller. So an admin client that is taken for a producer at first asks again.
+	// No broker has registered yet. An admin client that is taken for a producer gets no node, and asks again.
 	return !c.visitors.MayBeNewProducer(ctx, from)
+}
+
+// expectsRealBrokers reports whether a caller may be a producer or a consumer of real brokers. A cluster without any broker is
+// taken to wait for real ones, unless the operator asks for the controller.
+func (c *Controller) expectsRealBrokers(from access.Caller) bool {
+	img := c.Image()
+	_, hasReal := dummies.FirstReal(img)
+	return hasReal || (img.NumBrokers() == 0 && !c.operatorListsController(from))
 }
 
 // isOutage reports whether no broker is unfenced. That includes the time before the first broker has registered.
@@ -158,10 +156,7 @@ func isOutage(img *image.Image) bool {
 
 // mayWaitForListing reports whether listsControllerInMetadata may have to wait.
 func mayWaitForListing(c *Controller, ctx context.Context, from access.Caller) bool {
-	img := c.Image()
-	_, hasReal := dummies.FirstReal(img)
-	mayExpectReal := hasReal || img.NumBrokers() == 0
-	return (hasReal && !c.brokerPorts.Known(img)) || (mayExpectReal && c.visitors.IsLibrdkafka(ctx, from))
+	return c.visitors.IsLibrdkafka(ctx, from) && c.expectsRealBrokers(from) && c.listsController(from)
 }
 
 // describeConfigs serves DescribeConfigs v1–4. Topics and groups inherit from the files of the real brokers, if there are any.
@@ -170,8 +165,7 @@ func describeConfigs(
 ) (answer, error) {
 	// A tool with --bootstrap-controller gets this node's own defaults, as it does from Apache's controller.
 	_, hasReal := dummies.FirstReal(c.Image())
-	isListed := func() bool { return c.listsController(from) }
-	ofBrokers := hasReal && !c.visitors.UsesControllersOnly(ctx, from, isListed)
+	ofBrokers := hasReal && !c.visitors.UsesControllersOnly(ctx, from, c.operatorListsController(from))
 
 	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {
 		if ofBrokers {

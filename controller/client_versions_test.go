@@ -32,10 +32,14 @@ type visitor struct {
 }
 
 func visit(t *testing.T, c *Controller, host, clientID, software string) *visitor {
+	return visitWithVersion(t, c, host, clientID, software, "2.16.2")
+}
+
+func visitWithVersion(t *testing.T, c *Controller, host, clientID, software, version string) *visitor {
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
 	v := &visitor{t: t, c: c, ctx: ctx, from: access.Caller{Principal: access.Anonymous, Host: host, ClientID: clientID}}
-	resp := v.ask(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software, ClientSoftwareVersion: "1"})
+	resp := v.ask(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software, ClientSoftwareVersion: version})
 	v.apis = resp.(*kmsg.ApiVersionsResponse).ApiKeys
 	return v
 }
@@ -115,26 +119,47 @@ func fenceBroker(t *testing.T, c *Controller) {
 
 const elsewhere = "192.0.2.7"
 
-func TestControllerIsListedOnlyWhileNoBrokerServes(t *testing.T) {
-	c := startWithOrders(t, func(*Config) {})
-	client := visit(t, c, elsewhere, "app", "kgo")
-	client.expectNodes("with a broker", 101, 101)
-	fenceBroker(t, c)
-	client.expectNodes("with all brokers down", 1, 1)
-}
-
-func refuseProbe(_ context.Context, _ string, done func(string, error)) {
-	done("", syscall.ECONNREFUSED)
-}
-
-func TestControllerIsListedWhileNoBrokerHasAnOpenPort(t *testing.T) {
-	for name, probe := range map[string]func(context.Context, string, func(string, error)){
-		"refused": refuseProbe,
-		"silent":  func(context.Context, string, func(string, error)) {},
-	} {
-		c := startWithOrders(t, func(cfg *Config) { cfg.ProbeForClients = probe })
-		visit(t, c, elsewhere, "app", "kgo").expectNodes(name, 1, 1, 101)
+// expectDescribed checks the nodes in DescribeCluster.
+func (v *visitor) expectDescribed(when string, want ...int32) {
+	v.t.Helper()
+	var got []int32
+	for _, b := range v.ask(&kmsg.DescribeClusterRequest{}).(*kmsg.DescribeClusterResponse).Brokers {
+		got = append(got, b.NodeID)
 	}
+	if !slices.Equal(got, want) {
+		v.t.Errorf("%s: DescribeCluster has the nodes %v, want %v", when, got, want)
+	}
+}
+
+func TestControllerIsListedOnlyUntilARealBrokerRegisters(t *testing.T) {
+	c, _ := start(t)
+	client := visit(t, c, elsewhere, "app", "kgo")
+	client.expectNodes("without a broker", 1, 1)
+	client.expectDescribed("without a broker", 1)
+
+	epoch := register(t, c, 101).BrokerEpoch
+	client.expectNodes("while the broker starts", -1)
+
+	heartbeatWith(t, c, epoch, false)
+	client.expectNodes("with a broker", 101, 101)
+	client.expectDescribed("with a broker", 101)
+
+	fenceBroker(t, c)
+	client.expectNodes("with all brokers down", -1)
+	client.expectDescribed("with all brokers down")
+}
+
+func TestClientThatKeepsAskingSeesOnlyTheBrokers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startWithOrders(t, func(cfg *Config) { cfg.Clock = time.Now })
+		for _, software := range []string{"kgo", clients.Java} {
+			client := visit(t, c, elsewhere, "app", software)
+			for range 5 {
+				client.expectListed(askNodes(), software, 101)
+				time.Sleep(500 * time.Millisecond) // in virtual time
+			}
+		}
+	})
 }
 
 func TestRemoteClientOfAnyLibrarySeesOnlyTheBrokers(t *testing.T) {
@@ -163,9 +188,8 @@ func TestControllerIsListedForTheGivenNetworks(t *testing.T) {
 		}
 
 		fenceBroker(t, c)
-		if listing != ListNever {
-			visit(t, c, "192.0.2.16", "app", "sarama").expectNodes("another network, with all brokers down", 1, 1)
-		}
+		visit(t, c, "192.0.2.7", "app", "sarama").expectNodes("with all brokers down", 1, 1)
+		visit(t, c, "192.0.2.16", "app", "sarama").expectNodes("another network, with all brokers down", -1)
 	}
 }
 
@@ -186,21 +210,6 @@ func TestConsumerOfLibrdkafkaIsNeverToldOfTheController(t *testing.T) {
 	}
 }
 
-func TestProducerOfJavaIsNotToldOfTheControllerWhileAllBrokersAreDown(t *testing.T) {
-	onlyNodes := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{}}
-	oneTopic := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("orders")}}}
-	const noController = -1
-
-	c := startWithOrders(t, func(*Config) {})
-	fenceBroker(t, c)
-	visit(t, c, elsewhere, "app", clients.Java).expectNodesIn(oneTopic, "a producer", noController)
-	visit(t, c, elsewhere, "app", clients.Java).expectNodes("a consumer with a pattern", noController)
-	admin := visit(t, c, elsewhere, "app", clients.Java)
-	admin.ask(onlyNodes)
-	admin.expectNodesIn(onlyNodes, "an admin client that asks again", 1, 1)
-	visit(t, c, elsewhere, "app", "kgo").expectNodesIn(oneTopic, "another library, whose one client does both", 1, 1)
-}
-
 func TestLibrdkafkaGetsNoTopicsWithoutANode(t *testing.T) {
 	for _, tc := range []struct {
 		name                  string
@@ -211,9 +220,9 @@ func TestLibrdkafkaGetsNoTopicsWithoutANode(t *testing.T) {
 	}{
 		{name: "a consumer with a broker", software: "librdkafka", isConsumer: true, wantNodes: 1, wantTopics: 1},
 		{name: "a consumer without a broker", software: "librdkafka", isConsumer: true, isFenced: true},
-		{name: "a producer that sees the controller", software: "librdkafka", isFenced: true, wantNodes: 1, wantTopics: 1},
-		{name: "a producer that does not", software: "librdkafka", isFenced: true, listing: ListNever},
-		{name: "another library", software: "kgo", isFenced: true, listing: ListNever, wantTopics: 1},
+		{name: "a producer that sees the controller", software: "librdkafka", isFenced: true, listing: ListAlways, wantNodes: 1, wantTopics: 1},
+		{name: "a producer that does not", software: "librdkafka", isFenced: true},
+		{name: "another library", software: "kgo", isFenced: true, wantTopics: 1},
 	} {
 		c := startWithOrders(t, func(cfg *Config) { cfg.ListController = tc.listing })
 		if tc.isFenced {

@@ -82,9 +82,6 @@ type Config struct {
 	// or with an error, which is syscall.ECONNREFUSED for a refusal. With nil, a crashed broker is
 	// fenced only at the end of its session.
 	ProbeBroker func(ctx context.Context, addr string, done func(reached string, err error))
-	// ProbeForClients is like ProbeBroker. It shows whether any broker has an open port, without which clients are told of
-	// the active controller. With nil, the metadata alone decides whether a broker can serve them.
-	ProbeForClients func(ctx context.Context, addr string, done func(reached string, err error))
 	// PingRegistered checks whether a broker runs that may be unable to reach this controller. It calls answered
 	// later if the broker answers at one of its listeners; a proxy or another broker must not count. proved says
 	// that the answer has shown the broker's identity. It must not block. With nil, each broker is fenced after
@@ -120,7 +117,7 @@ type Config struct {
 type Listing int
 
 const (
-	// ListIfNeeded tells only a client that is known to have no usable broker.
+	// ListIfNeeded tells a client only while no real broker is registered, and no dummy can serve it.
 	ListIfNeeded Listing = iota
 	// ListAlways tells all clients.
 	ListAlways

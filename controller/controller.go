@@ -80,8 +80,6 @@ type Controller struct {
 	referrals *referrals.Referrals
 	// visitors knows what each client has asked lately.
 	visitors clients.Visitors
-	// brokerPorts knows whether a client on this machine can connect to any broker.
-	brokerPorts clients.Ports
 	// querying has the gate through which all queries to brokers pass.
 	querying querying
 	// brokerConfigs has what the brokers have reported about their configs.
@@ -152,8 +150,6 @@ func New(cfg Config) *Controller {
 		clock:             cfg.Clock,
 		settings:          &cfg.Settings,
 		propertyDefaults:  cfg.PropertyDefaults,
-		visitors:          clients.Visitors{Clock: cfg.Clock},
-		brokerPorts:       clients.Ports{Probe: cfg.ProbeForClients, Clock: cfg.Clock},
 		brokerConfigs:     newBrokerConfigs(&cfg, gate),
 		querying:          querying{gate: gate},
 		demoting:          demoting{watchesLinks: !cfg.NoPeriodicQueries},

@@ -45,8 +45,9 @@ func TestNodesInAnOutage(t *testing.T) {
 		software string
 		earlier  []kmsg.Request
 		request  *kmsg.MetadataRequest
-		// The nodes that the client must see by default, and with a setting that lists the controller for it.
-		byDefault, withSetting []int32
+		// The nodes that the client must see by default before the first broker, and in an outage with a setting that lists the
+		// controller for it.
+		atFirst, withSetting []int32
 	}{
 		"Java's first request": {clients.Java, nil, askNodes(), nil, controller},
 		"Java's admin client":  {clients.Java, []kmsg.Request{askNodes()}, askNodes(), controller, controller},
@@ -85,7 +86,7 @@ func TestNodesInAnOutage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				network := []netip.Prefix{netip.MustParsePrefix(elsewhere + "/32")}
-				expectWith(t, func(*Config) {}, "by default", tc.byDefault, tc.byDefault)
+				expectWith(t, func(*Config) {}, "by default", tc.atFirst, nil)
 				expectWith(t, func(cfg *Config) { cfg.ListController = ListNever }, "never listed", nil, nil)
 				expectWith(t, func(cfg *Config) { cfg.ListController = ListAlways }, "always listed", controller, tc.withSetting)
 				expectWith(t, func(cfg *Config) { cfg.ListControllerFor = network }, "in a network", controller, tc.withSetting)
@@ -94,7 +95,7 @@ func TestNodesInAnOutage(t *testing.T) {
 	}
 }
 
-func TestDefaultClientIDShowsAProducer(t *testing.T) {
+func TestDefaultClientIDShowsAProducerBeforeTheFirstBroker(t *testing.T) {
 	c, _ := start(t)
 	for _, tc := range []struct {
 		clientID, software string
@@ -112,30 +113,23 @@ func TestDefaultClientIDShowsAProducer(t *testing.T) {
 	}
 }
 
-func TestFirstRequestOfJavaGetsTheControllerIfAnUnfencedBrokerIsOfNoUse(t *testing.T) {
-	c := startWithOrders(t, func(cfg *Config) { cfg.ProbeForClients = refuseProbe })
-	register(t, c, 102)
-	visit(t, c, elsewhere, "app", clients.Java).expectListed(askNodes(), "with a closed port", 1, 101)
-}
-
 // The consumer's next connection begins with Metadata, whose response makes it leave the controller before it joins its group.
 func TestLibrdkafkaConsumerMustReconnectAfterAnOutage(t *testing.T) {
-	oldMetadata := &kmsg.MetadataRequest{Version: 4}
 	for name, tc := range map[string]struct {
-		software      string
-		inOutage      []kmsg.Request
-		mustReconnect bool
+		software, version string
+		inOutage          []kmsg.Request
+		mustReconnect     bool
 	}{
-		"it asked for the nodes":       {"librdkafka", []kmsg.Request{askNodes()}, true},
-		"it asked for its coordinator": {"librdkafka", []kmsg.Request{askCoordinator(), askCoordinator()}, true},
-		"it asked nothing":             {"librdkafka", nil, false},
-		"an old release":               {"librdkafka", []kmsg.Request{oldMetadata, askCoordinator()}, false},
-		"another library":              {"kgo", []kmsg.Request{askNodes(), askCoordinator()}, false},
+		"it asked for the nodes":       {"librdkafka", "2.10.0", []kmsg.Request{askNodes()}, true},
+		"it asked for its coordinator": {"librdkafka", "2.10.0", []kmsg.Request{askCoordinator(), askCoordinator()}, true},
+		"it asked nothing":             {"librdkafka", "2.10.0", nil, false},
+		"an old release":               {"librdkafka", "2.8.0", []kmsg.Request{askNodes(), askCoordinator()}, false},
+		"another library":              {"kgo", "2.10.0", []kmsg.Request{askNodes(), askCoordinator()}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, _ := start(t)
-				consumer := visit(t, c, elsewhere, "app", tc.software)
+				consumer := visitWithVersion(t, c, elsewhere, "app", tc.software, tc.version)
 				for _, req := range tc.inOutage {
 					consumer.ask(req)
 				}

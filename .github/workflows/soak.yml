@@ -62,6 +62,9 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11" # the last one with a wheel of librdkafka 2.0
       - uses: mamba-org/setup-micromamba@v2
       - name: Run the part as root
         timeout-minutes: 150

@@ -58,13 +58,17 @@ func (q *Context) leadsToBroker(e records.Endpoint) bool {
 	return !dummies.IsLoopback(e.Host) || dummies.IsLoopback(q.Caller.Host)
 }
 
-// canServe reports whether the caller can use a broker at an endpoint, as far as the registration shows. The operator's choice
-// of a listener counts more than its address, because a client outside of Docker seems to be on another machine.
+// canServe reports whether the caller can use a broker at an endpoint. An unfenced real broker always counts. A dummy counts only if
+// a controller answers the caller at that endpoint. The operator's choice of a listener counts more than its address, because a
+// client outside of Docker seems to be on another machine.
 func (q *Context) canServe(b *image.Broker, e records.Endpoint) bool {
-	if b.Fenced || (b.Manual() && !dummies.IsHosted(b)) {
+	if b.Fenced {
 		return false
 	}
-	return q.hasClientsProtocol(e) && (q.leadsToBroker(e) || q.isForClients(e) || (b.Manual() && q.advertisesLoopback()))
+	if !b.Manual() {
+		return true
+	}
+	return dummies.IsHosted(b) && q.hasClientsProtocol(e) && (q.leadsToBroker(e) || q.isForClients(e) || q.advertisesLoopback())
 }
 
 // advertisesLoopback reports whether this node gives the caller a loopback address as its own, as behind a port that Docker

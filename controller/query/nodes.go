@@ -2,7 +2,7 @@ package query
 
 // This file chooses the brokers and controllers that a response lists. endpoints.go chooses among a broker's listeners.
 // Unlike Apache's controllers, YAKt also answers ordinary clients. It lists the active controller beside the brokers only
-// for a client that cannot use any of those (docs/design/clients.md#clients-see-what-a-broker-would-show-them).
+// in a cluster without real brokers, or if a setting says so (docs/design/clients.md#clients-see-what-a-broker-would-show-them).
 
 import (
 	"cmp"

@@ -24,7 +24,7 @@ import (
 func TestKafkaReadsACheckpoint(t *testing.T) {
 	tier.Soak(t, "tools")
 	classpath(t, Current) // may skip the test, so call it before starting any process
-	y := harness.StartYakt(t, "--config", propertiesFile(t, "metadata.log.max.record.bytes.between.snapshots=1000"))
+	y := harness.StartYakt(t, harness.ListController, "--config", propertiesFile(t, "metadata.log.max.record.bytes.between.snapshots=1000"))
 	harness.StartFakeBroker(t, y, 101)
 	harness.StartFakeBroker(t, y, 102)
 	client, err := kgo.NewClient(kgo.SeedBrokers(y.Addr))

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 )
 
@@ -33,19 +34,15 @@ var (
 // impossible has patterns of the checks that no answer of YAKt lets a client pass, unless an admin client on the direct route fails or
 // waits instead. "Clients in an outage" in docs/reference/configuration.md tells users of them.
 var impossible = []string{
-	// These send the same requests as an admin client on the direct route, which needs the controller as its only node. They do
-	// not return to their bootstrap address.
+	// These send the same requests as an admin client on the direct route, which needs the controller as the only node of a new
+	// cluster. They do not return to their bootstrap address.
 	"StartedBeforeTheFirstBroker/Afterwards/kafka-python/Consumer/Forwarded",
 	"StartedBeforeTheFirstBroker/Afterwards/kafka-python/IdleProducer/Forwarded",
 	"StartedBeforeTheFirstBroker/Afterwards/kafka-python/Admin/Forwarded",
 	"StartedBeforeTheFirstBroker/Afterwards/java-3.9/Admin/Forwarded",
-	"StartedDuringTheOutage/Afterwards/kafka-python/Consumer/Forwarded",
-	"StartedDuringTheOutage/Afterwards/kafka-python/IdleProducer/Forwarded",
-	"StartedDuringTheOutage/Afterwards/kafka-python/Admin/Forwarded",
-	"StartedDuringTheOutage/Afterwards/java-3.9/Admin/Forwarded",
 
-	// Sarama returns there only while it retries a refresh that has found no leader, so it passes only after a short outage.
-	"Started*/Afterwards/sarama/Admin*/Forwarded",
+	// Sarama returns there only while it retries a refresh, so it passes only if the broker starts quickly.
+	"StartedBeforeTheFirstBroker/Afterwards/sarama/Admin*/Forwarded",
 
 	// These know only the broker, and do not ask YAKt again.
 	"StartedBeforeTheOutage/WithoutBrokers/java-3.9/Admin/Direct",
@@ -76,19 +73,35 @@ func (c cell) check(t *testing.T, expect func(*testing.T)) {
 
 // TestClientsRideOutAnOutage starts each role of each library on each route: before the first broker, before an outage of all
 // brokers, and during it. Each client must work once the broker serves. Admin clients that reach the controller must also work
-// while no broker does.
-//
-// All cells share a cluster and run at once. A subtest only reads the reports of its cell.
+// before the first broker.
 func TestClientsRideOutAnOutage(t *testing.T) {
 	tier.Soak(t, "bootstrap")
+	runOutageMatrix(t, false)
+}
+
+// TestAdminClientsWorkInAnOutageIfTheControllerIsListed is the same with --list-controller, for the clients that reach the
+// controller. Admin clients must then work during the outage too.
+func TestAdminClientsWorkInAnOutageIfTheControllerIsListed(t *testing.T) {
+	tier.Soak(t, "bootstrap")
+	runOutageMatrix(t, true)
+}
+
+// runOutageMatrix runs all cells at once, in one cluster. A subtest only reads the reports of its cell.
+func runOutageMatrix(t *testing.T, listsController bool) {
 	needJava(t)
-	cluster := startOutageCluster(t, startOutageNetwork(t))
+	var flags []string
+	if listsController {
+		flags = []string{harness.ListController}
+	}
+	cluster := startOutageCluster(t, startOutageNetwork(t), flags...)
 	forwardedPort := startRelayAt(t, outsideAddr(t, cluster.network), cluster.controller.Addr).addr
 	near, far := map[string]*clientHost{}, map[string]*clientHost{}
 	for library, command := range hostCommands {
 		program := command(t)
 		near[library] = cluster.startHost(t, library, program, nearHost)
-		far[library] = cluster.startHost(t, library, program, farHost)
+		if !listsController {
+			far[library] = cluster.startHost(t, library, program, farHost)
+		}
 	}
 
 	startCells := func(when string) (cells []cell) {
@@ -98,9 +111,11 @@ func TestClientsRideOutAnOutage(t *testing.T) {
 					id := strings.Join([]string{when, library, role, route}, "-")
 					cells = append(cells, cell{host.startClient(t, id, role, bootstrap), library, role, route})
 				}
-				start(atTheBroker, near[library], cluster.broker.Addr)
 				start(direct, near[library], cluster.controller.Addr)
-				start(atForwardedPort, far[library], forwardedPort)
+				if !listsController {
+					start(atTheBroker, near[library], cluster.broker.Addr)
+					start(atForwardedPort, far[library], forwardedPort)
+				}
 			}
 		}
 		for _, c := range cells {
@@ -122,8 +137,10 @@ func TestClientsRideOutAnOutage(t *testing.T) {
 	cluster.killBroker(t)
 	during := startCells("during")
 	forgetReports(before)
-	t.Run("StartedDuringTheOutage/WithoutBrokers", func(t *testing.T) { expectAdminsToWork(t, during, true) })
-	t.Run("StartedBeforeTheOutage/WithoutBrokers", func(t *testing.T) { expectAdminsToWork(t, before, false) })
+	if listsController {
+		t.Run("StartedDuringTheOutage/WithoutBrokers", func(t *testing.T) { expectAdminsToWork(t, during, true) })
+		t.Run("StartedBeforeTheOutage/WithoutBrokers", func(t *testing.T) { expectAdminsToWork(t, before, false) })
+	}
 
 	forgetReports(before)
 	forgetReports(during)

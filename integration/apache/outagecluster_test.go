@@ -29,9 +29,11 @@ var hostDir = filepath.Join(applicationDir, "outage")
 var hostCommands = map[string]func(*testing.T) *exec.Cmd{
 	"java-3.9": func(t *testing.T) *exec.Cmd { return javaHost(t, kafka39) },
 	"java-4.4": func(t *testing.T) *exec.Cmd { return javaHost(t, Current) },
-	"librdkafka": func(t *testing.T) *exec.Cmd {
-		return exec.Command(pythonWithLibrdkafka(t), "-B", filepath.Join(hostDir, "with_librdkafka.py"))
-	},
+	// librdkafka sends another version of Metadata from 2.3 on, and drops nodes after 2.8.
+	"librdkafka-2.0": librdkafkaHost("2.0.2"),
+	"librdkafka-2.3": librdkafkaHost("2.3.0"),
+	"librdkafka-2.8": librdkafkaHost("2.8.0"),
+	"librdkafka":     librdkafkaHost(librdkafkaVersion),
 	"kafka-python": func(t *testing.T) *exec.Cmd {
 		python := pythonWith(t, "kafka", "kafka-python=="+kafkaPythonVersion)
 		return exec.Command(python, "-B", filepath.Join(hostDir, "with_kafka_python.py"))
@@ -44,6 +46,13 @@ var hostCommands = map[string]func(*testing.T) *exec.Cmd{
 	"franz-go": func(t *testing.T) *exec.Cmd { return exec.Command(buildGoProgram(t, "./outage"), "franz-go") },
 	"sarama":   func(t *testing.T) *exec.Cmd { return exec.Command(buildGoProgram(t, "./outage"), "sarama") },
 	"kafka-go": func(t *testing.T) *exec.Cmd { return exec.Command(buildGoProgram(t, "./outage"), "kafka-go") },
+}
+
+func librdkafkaHost(version string) func(*testing.T) *exec.Cmd {
+	return func(t *testing.T) *exec.Cmd {
+		python := pythonWith(t, "confluent_kafka", "confluent-kafka=="+version)
+		return exec.Command(python, "-B", filepath.Join(hostDir, "with_librdkafka.py"))
+	}
 }
 
 func javaHost(t *testing.T, version string) *exec.Cmd {

@@ -32,9 +32,9 @@ func admin(t *testing.T, y *harness.Yakt) (*kadm.Client, context.Context) {
 	return kadm.NewClient(client), ctx
 }
 
-func TestMetadataNamesControllerAndBrokers(t *testing.T) {
+func TestFlagListsTheControllerBesideTheBrokers(t *testing.T) {
 	t.Parallel()
-	y := harness.StartYakt(t)
+	y := harness.StartYakt(t, harness.ListController)
 	harness.StartFakeBroker(t, y, 101)
 	client, ctx := admin(t, y)
 	m, err := client.Metadata(ctx)
@@ -74,7 +74,7 @@ func TestFlagHidesTheControllerFromClients(t *testing.T) {
 
 func TestTopicIsCreatedAndDeleted(t *testing.T) {
 	t.Parallel()
-	y := harness.StartYakt(t)
+	y := harness.StartYakt(t, harness.ListController)
 	for _, id := range []int32{101, 102, 103} {
 		harness.StartFakeBroker(t, y, id)
 	}
@@ -153,7 +153,7 @@ func TestNewClusterAnswersWithoutBrokers(t *testing.T) {
 func TestTopicsOutliveTheirBrokers(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
-	y := harness.StartYakt(t)
+	y := harness.StartYakt(t, harness.ListController)
 	broker := harness.StartFakeBroker(t, y, 101)
 	client, ctx := admin(t, y)
 	for _, name := range []string{"kept", "removed"} {
@@ -163,7 +163,7 @@ func TestTopicsOutliveTheirBrokers(t *testing.T) {
 	}
 	broker.Stop()
 	y.Kill()
-	y.Args = []string{"--config", propertiesFile(t, "broker.session.timeout.ms=1000")}
+	y.Args = append(y.Args, "--config", propertiesFile(t, "broker.session.timeout.ms=1000"))
 	y.Start(t)
 	harness.Eventually(t, clientTimeout, "the silent broker fenced", func() error {
 		m, err := y.Metadata()
@@ -195,7 +195,7 @@ func TestTopicsOutliveTheirBrokers(t *testing.T) {
 
 func TestObserverFollowsTheLogThroughARestart(t *testing.T) {
 	t.Parallel()
-	y := harness.StartYakt(t)
+	y := harness.StartYakt(t, harness.ListController)
 	observer := harness.StartObserver(t, y, 900)
 	harness.StartFakeBroker(t, y, 101)
 	client, ctx := admin(t, y)

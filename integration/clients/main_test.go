@@ -2,7 +2,7 @@
 //
 //	clients_test.go        topics and metadata through kgo and kadm
 //	dummies_test.go        the brokers of --dummy-brokers
-//	reach_test.go          a client that reaches only the controller
+//	reach_test.go          which nodes a client sees, and a client that reaches only the controller
 //	acls_test.go           ACLs through kadm
 //	secure_test.go         clients with credentials, at a secure quorum
 //	firstusers_test.go     the users of a new cluster

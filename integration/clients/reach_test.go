@@ -2,6 +2,7 @@ package clients
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"syscall"
@@ -11,19 +12,40 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
-	"yakt/integration/harness/tier"
 )
 
-func TestClientThatReachesNoBrokerStillCreatesTopics(t *testing.T) {
-	tier.Gate(t)
+// The fake broker's port is closed, as after a crash that the controller has not noticed yet.
+func TestClientNeverCountsTheControllerAsABroker(t *testing.T) {
 	t.Parallel()
 	y := harness.StartYakt(t)
-	port, err := net.Listen("tcp", "127.0.0.1:0") // YAKt reaches the broker.
-	if err != nil {
-		t.Fatal(err)
+	broker := harness.StartFakeBroker(t, y, 101)
+	listed := func() []int32 {
+		m, err := kadm.NewClient(connect(t, y)).BrokerMetadata(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return m.Brokers.NodeIDs()
 	}
-	defer port.Close()
-	harness.StartFakeBrokerAt(t, y, 101, port.Addr().String())
+	if got := listed(); !slices.Equal(got, []int32{101}) {
+		t.Errorf("got the nodes %v, want only the broker", got)
+	}
+
+	broker.ShutDown()
+	harness.Eventually(t, clientTimeout, "the broker is fenced", func() error {
+		if y.MustMetadata(t).Unfenced(101) {
+			return errors.New("it is unfenced")
+		}
+		return nil
+	})
+	if got := listed(); len(got) > 0 {
+		t.Errorf("without a running broker, got the nodes %v", got)
+	}
+}
+
+func TestClientOfAListedNetworkCreatesTopicsWithoutReachingABroker(t *testing.T) {
+	t.Parallel()
+	y := harness.StartYakt(t, "--override", "yakt.list.controller.networks=127.0.0.0/8")
+	harness.StartFakeBroker(t, y, 101)
 
 	onlyYakt := kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if addr != y.Addr {
@@ -32,11 +54,6 @@ func TestClientThatReachesNoBrokerStillCreatesTopics(t *testing.T) {
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	})
 	client := kadm.NewClient(connect(t, y, onlyYakt))
-
-	first, err := client.BrokerMetadata(t.Context())
-	if err != nil || !slices.Equal(first.Brokers.NodeIDs(), []int32{101}) || first.Controller != 101 {
-		t.Fatalf("at first the client is told %+v and %v, want only the broker", first, err)
-	}
 	if _, err := client.CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
 		t.Fatal(err)
 	}

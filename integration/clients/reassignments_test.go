@@ -15,7 +15,7 @@ import (
 // therefore lasts until it is cancelled.
 func TestAdminReassignsAndElectsLeaders(t *testing.T) {
 	t.Parallel()
-	y := harness.StartYakt(t)
+	y := harness.StartYakt(t, harness.ListController)
 	for _, id := range []int32{101, 102, 103} {
 		harness.StartFakeBroker(t, y, id)
 	}

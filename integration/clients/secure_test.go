@@ -20,7 +20,7 @@ func TestSecureControllersKnowTheirClients(t *testing.T) {
 	for _, method := range harness.SecureMethods {
 		t.Run(method, func(t *testing.T) {
 			s := harness.NewSecured(t, method)
-			q := s.StartQuorum(t)
+			q := s.StartQuorum(t, harness.ListController)
 			harness.StartFakeBroker(t, q.Nodes[0], 101)
 			as := func(login harness.Login, node int) *harness.Yakt {
 				return &harness.Yakt{Addr: q.Nodes[node].Addr, Login: login}

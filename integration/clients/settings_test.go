@@ -19,7 +19,7 @@ import (
 // withProperties starts a controller with a properties file.
 func withProperties(t *testing.T, lines ...string) *harness.Yakt {
 	t.Helper()
-	return harness.StartYakt(t, "--config", propertiesFile(t, lines...))
+	return harness.StartYakt(t, harness.ListController, "--config", propertiesFile(t, lines...))
 }
 
 func TestNumPartitionsAndReplicationFactorAreDefaults(t *testing.T) {

@@ -107,7 +107,7 @@ func TestKafkaShowsChangesOverHTTP(t *testing.T) {
 
 func TestHTTPShowsChangesOverKafka(t *testing.T) {
 	t.Parallel()
-	y := harness.StartYakt(t)
+	y := harness.StartYakt(t, harness.ListController)
 	broker := harness.StartFakeBroker(t, y, 101)
 	client, ctx := admin(t, y)
 	retention := map[string]*string{"retention.ms": kadm.StringPtr("1000")}

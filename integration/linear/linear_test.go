@@ -35,10 +35,11 @@ const soakLength = 20 * time.Minute
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
-// properties make sessions shorter and checkpoints more frequent than the defaults.
+// properties make sessions shorter and checkpoints more frequent than the defaults. Clients find the leader in Metadata.
 var properties = fmt.Sprintf(`process.roles=controller
 broker.session.timeout.ms=%d
 metadata.log.max.record.bytes.between.snapshots=100000
+yakt.list.controller.networks=0.0.0.0/0
 `, sessionTimeout.Milliseconds())
 
 // TestHistoriesAreLinearizable runs clients and a nemesis for a while. One controller without

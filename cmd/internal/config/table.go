@@ -162,7 +162,7 @@ func listenerSection(s *Settings) section {
 			DefaultNote: "only the probes, on 127.0.0.1, if clients need certificates",
 			Meaning:     "Separate address for /livez, /readyz and /metrics, without authentication."},
 		{Flag: "--list-controller=BOOL", Value: listing(&s.ListController),
-			DefaultNote: "only for a client that cannot use any broker",
+			DefaultNote: "only until a real broker registers",
 			Meaning:     "List the active controller in Metadata responses."},
 		{Key: "yakt.list.controller.networks", Common: true, Value: optional(list(&s.ListControllerFor, "networks", parseNetwork)),
 			Meaning: "Always [list it](configuration.md#admin-hosts-that-cannot-reach-the-brokers) for clients in these networks, " +

@@ -57,7 +57,6 @@ func (n *Node) controllerConfig(
 		CutOff:            func() bool { return n.log.MayBeCutOff() },
 		Lease:             leaseFor(settings.LeaderTimeout),
 		AskBroker:         askBroker,
-		ProbeForClients:   probeBroker,
 		PingRegistered:    n.brokerClient.Ping,
 		Brokers:           n.brokerClient,
 		NoPeriodicQueries: !settings.BrokerMonitoring,

@@ -1,12 +1,6 @@
-// Package clients has what a controller needs beside the metadata to show a client what a broker would show it.
-//
-//	visitors.go  what kind of client is on each connection
-//	stuck.go     whether a client has shown that it cannot reach the brokers
-//	ports.go     whether the brokers' ports are open
+// Package clients records what kind of client is on each connection. Kafka's protocol has no field for a client's role, so its
+// first requests have to show that.
 package clients
-
-// This file records what each client has asked. Kafka's protocol has no field for what a client is up to, so its first
-// requests have to show that.
 
 import (
 	"context"
@@ -21,26 +15,18 @@ import (
 	"yakt/records/sleep"
 )
 
-// Java is the name of Apache's clients in ApiVersions.
-const Java = "apache-kafka-java"
-
 const (
 	// coordinatorWait is how long a consumer of librdkafka may take to ask for its coordinator on a new connection. It does not
 	// wait for the answer to its first Metadata, so this has nothing to do with the network. A busy machine needs 20 ms.
 	coordinatorWait = 200 * time.Millisecond
-	// droppingMetadataVersion is the version of Metadata in librdkafka 2.10, the first release that drops nodes. Releases with an
-	// earlier version must keep their connection, because kcat exits when it loses its only one.
-	droppingMetadataVersion = 12
 	// maxClients limits the clients that are remembered. Beyond it, all are forgotten.
 	maxClients = 10_000
 	// maxClientID is how much of a client id is remembered.
 	maxClientID = 200
 )
 
-// Visitors follows the requests of clients. Any goroutine may use it, once Clock is set. Each ctx ends with its connection.
+// Visitors follows the requests of clients. Any goroutine may use it. Each ctx ends with its connection.
 type Visitors struct {
-	Clock func() time.Time
-
 	// mu guards the maps, and all that they point to.
 	mu sync.Mutex
 	// connections has the open connections by the Done channel of their context.
@@ -50,23 +36,16 @@ type Visitors struct {
 
 // connection is what the requests on one connection have shown.
 type connection struct {
-	isJava       bool
-	isLibrdkafka bool
+	library
 
 	askedForBrokers     bool
 	askedForCoordinator bool
 	askedForProducerID  bool
-	// metadataRequests counts those requests, and metadataVersion is that of the latest.
-	metadataRequests int
-	metadataVersion  int16
+	metadataRequests    int
 	// sawOutage says that it got a response while no broker was unfenced.
 	sawOutage bool
 	// awaitedCoordinator says that a response has waited for coordinatorWait already.
 	awaitedCoordinator bool
-
-	retries retries
-	// stuckAt is when the client on this connection was last found to be stuck. It is zero if never.
-	stuckAt time.Time
 }
 
 // clientKey identifies a client across connections. Many processes share one, since each library has a default client id.
@@ -76,26 +55,18 @@ type clientKey struct{ host, clientID string }
 type client struct {
 	// wantsControllers says that its last request for nodes was for the controllers.
 	wantsControllers bool
-	// stuckAt is the latest stuckAt of its connections. It never decides which nodes a client sees.
-	stuckAt time.Time
 }
 
 // Note takes each request as it arrives.
 func (v *Visitors) Note(ctx context.Context, from access.Caller, req kmsg.Request) {
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
-		v.with(ctx, from, func(conn *connection, _ *client) {
-			conn.isJava = req.ClientSoftwareName == Java
-			// Wrappers have names of their own. Most add librdkafka's version to theirs, or keep its default client id.
-			names := req.ClientSoftwareName + req.ClientSoftwareVersion + from.ClientID
-			conn.isLibrdkafka = strings.Contains(names, "rdkafka") || strings.HasPrefix(names, "confluent-kafka")
-		})
+		v.with(ctx, from, func(conn *connection, _ *client) { conn.library = libraryOf(req, from.ClientID) })
 
 	case *kmsg.MetadataRequest:
 		v.with(ctx, from, func(conn *connection, c *client) {
 			conn.askedForBrokers = true
 			conn.metadataRequests++
-			conn.metadataVersion = req.Version
 			c.wantsControllers = false
 		})
 
@@ -153,6 +124,11 @@ func (v *Visitors) IsJavaAskingForTopics(ctx context.Context, from access.Caller
 	return is
 }
 
+// asksOnlyForNodes reports whether a request has an empty list of topics. In version 0 that means all topics.
+func asksOnlyForNodes(req *kmsg.MetadataRequest) bool {
+	return req.Version > 0 && req.Topics != nil && len(req.Topics) == 0
+}
+
 // MayBeNewProducer reports whether a client may be a producer that has no topic yet, and asks only for the nodes as an admin client
 // does. A default client id shows that. So does the next request of Java's producer: before it asks for the nodes again, an
 // idempotent one asks for its producer id, and a transactional one for its coordinator.
@@ -178,10 +154,7 @@ func (v *Visitors) RecordOutage(ctx context.Context, from access.Caller) {
 // IsLibrdkafkaFromOutage reports whether a connection has lasted since an outage, and belongs to a version of librdkafka that may
 // drop the nodes which a response lacks.
 func (v *Visitors) IsLibrdkafkaFromOutage(ctx context.Context, from access.Caller) (is bool) {
-	v.with(ctx, from, func(conn *connection, _ *client) {
-		keepsNodes := conn.metadataRequests > 0 && conn.metadataVersion < droppingMetadataVersion
-		is = conn.isLibrdkafka && conn.sawOutage && !keepsNodes
-	})
+	v.with(ctx, from, func(conn *connection, _ *client) { is = conn.dropsNodes && conn.sawOutage })
 	return is
 }
 
@@ -209,16 +182,12 @@ func (v *Visitors) IsLibrdkafkaConsumer(ctx context.Context, from access.Caller)
 	return is
 }
 
-// UsesControllersOnly reports whether a client is Java's admin client with bootstrap.controllers (KIP-919). isListed reports
-// whether it would be told of the active controller in its ordinary mode too. It may wait.
-func (v *Visitors) UsesControllersOnly(ctx context.Context, from access.Caller, isListed func() bool) bool {
-	var possible, wantsControllers, stuck bool
+// UsesControllersOnly reports whether a client is Java's admin client with bootstrap.controllers (KIP-919). isListed says
+// that it would be told of the active controller in its ordinary mode too.
+func (v *Visitors) UsesControllersOnly(ctx context.Context, from access.Caller, isListed bool) (uses bool) {
 	v.with(ctx, from, func(conn *connection, c *client) {
-		possible = conn.isJava && !conn.askedForBrokers
-		wantsControllers = c.wantsControllers
-		stuck = isStillStuck(c.stuckAt, v.Clock())
+		// It may have asked another node for the controllers. But an ordinary client of Java only comes to a listed node.
+		uses = conn.isJava && !conn.askedForBrokers && (c.wantsControllers || !isListed)
 	})
-
-	// It may have asked another node for the controllers. But an ordinary client of Java only comes to a listed node.
-	return possible && (wantsControllers || !(stuck || isListed()))
+	return uses
 }

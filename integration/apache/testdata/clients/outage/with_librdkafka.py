@@ -1,5 +1,6 @@
 """The clients of README.md with librdkafka."""
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicCollection
+import confluent_kafka
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from host import host
@@ -48,7 +49,9 @@ def admin(name, bootstrap):
 
     def work():
         client.list_topics(timeout=60)  # By default it waits for ever.
-        wait(client.describe_topics(TopicCollection(["consumed"]))["consumed"], KafkaError.UNKNOWN_TOPIC_OR_PART)
+        if hasattr(client, "describe_topics"):  # since 2.3
+            topics = confluent_kafka.TopicCollection(["consumed"])
+            wait(client.describe_topics(topics)["consumed"], KafkaError.UNKNOWN_TOPIC_OR_PART)
         wait(client.create_topics([NewTopic("refused", 1, 9)])["refused"], KafkaError.INVALID_REPLICATION_FACTOR)
 
     return work
