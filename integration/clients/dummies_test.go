@@ -303,7 +303,7 @@ func createAt(t *testing.T, y *harness.Yakt, topic string) error {
 
 func TestDummyBrokersMakeWayForARealOne(t *testing.T) {
 	t.Parallel()
-	y := harness.StartYakt(t, "--dummy-brokers", "2")
+	y := harness.StartYakt(t, harness.ListController, "--dummy-brokers", "2")
 	client, ctx := admin(t, y)
 	if _, err := client.CreateTopic(ctx, 2, 2, nil, "early"); err != nil {
 		t.Fatal(err)
@@ -332,7 +332,7 @@ func TestDummyBrokersMakeWayForARealOne(t *testing.T) {
 	if err == nil || !strings.Contains(out, "real broker 7") {
 		t.Errorf("--dummy-catch-up beside a real broker: %v\n%s", err, out)
 	}
-	y.Args = nil
+	y.Args = []string{harness.ListController}
 	y.Start(t)
 
 	warns := func() bool {
