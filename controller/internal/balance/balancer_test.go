@@ -536,6 +536,15 @@ func TestPauseKeepsTheProgressAndTheGoalOfEachBroker(t *testing.T) {
 	check(4)
 	w.pass(5 * time.Minute)
 	check(2)
+
+	w.store(report.GoalChange{Pause: new(false)})
+	for range 2 { // before a round has seen the resumption, and afterwards
+		if p := w.progress(); p.Moves != 6 || p.MovesLeft != 2 || p.Bytes != 600*mib {
+			t.Errorf("after the resumption, the progress is %+v", p)
+		}
+		w.step()
+	}
+	w.finish()
 }
 
 func TestEmptyPartitionsHaveNoBytesToCopy(t *testing.T) {

@@ -121,6 +121,12 @@ func (b *Balancer) Propose(
 		s.Planned.Bytes = preview.Bytes
 	}
 
+	// A mere resumption continues the earlier work, so what is done of it still counts as progress.
+	onlyResumes := resumes && !change.Adds() && len(change.Undo) == 0
+	if onlyResumes && s.Planned.Moves <= before.Planned.Moves && s.Planned.Sized == before.Planned.Sized {
+		s.Planned = before.Planned
+	}
+
 	proposal := Proposal{Before: before, After: s, Preview: preview}
 	letsPartitionsMove := agrees || change.AcceptStalls || change.DiskLimit != 0
 	if letsPartitionsMove {
