@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/image"
 	"yakt/httpapi/api"
 	"yakt/httpapi/internal/lint"
 	"yakt/httpapi/internal/rest"
@@ -35,7 +36,7 @@ func (s *Server) aclRoutes() []route {
 		summary: "List ACLs",
 		description: "The list has the ACLs that match all parameters, grouped by resource. " +
 			"It needs the permission Describe on the cluster." + needsAuthorizer,
-		parameters:      append(aclFilterParameters(), paging...),
+		parameters:      slices.Concat(aclFilterParameters(), []param{aboutParameter()}, paging),
 		read:            s.listACLs,
 		responses:       jsonOf[api.ACLPage](),
 		problemStatuses: []int{http.StatusConflict},
@@ -214,11 +215,17 @@ func (s *Server) listACLs(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	selected := access.Filter(filter)
+	v := s.viewerOf(r)
+	about := v.aclSubjectOf(r.URL.Query().Get("about"))
+	candidates := selected.Candidates
+	if about.name != "" {
+		candidates = (*image.Image).ACLs // Any ACL can change what the name is taken for.
+	}
 	list := listing[records.AccessControlEntry]{
-		image:      s.config.Controller.Image(),
-		candidates: selected.Candidates,
+		image:      v.image,
+		candidates: candidates,
 		matches: func(acl *records.AccessControlEntry) bool {
-			return selected.Matches(acl) && (asked.matches(acl.ResourceName) || asked.matches(acl.Principal))
+			return selected.Matches(acl) && about.selects(acl) && (asked.matches(acl.ResourceName) || asked.matches(acl.Principal))
 		},
 		fieldsOf: func(acl *records.AccessControlEntry) []string {
 			a := toACLBinding(acl)
@@ -231,7 +238,7 @@ func (s *Server) listACLs(w http.ResponseWriter, r *http.Request) error {
 	for _, acl := range acls {
 		page.ACLs = append(page.ACLs, toACLBinding(acl))
 	}
-	page.Notes = s.bypassesOf(r, selected)
+	page.Notes = append(about.notes(v), s.bypassesOf(r, selected)...)
 	rest.WriteJSON(w, http.StatusOK, page)
 	return nil
 }

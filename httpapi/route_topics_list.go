@@ -64,9 +64,13 @@ func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
 		sizes = s.askSizes(r, nil)
 	}
 
-	v, stateOf, err := s.viewerAndStates(r)
+	facts, err := s.recentFacts(r.Context())
 	if err != nil {
 		return err
+	}
+	v, stateOf := s.viewerAndStatesBy(r, facts)
+	if asked.filter.guarantees != nil {
+		asked.filter.guaranteeOf = v.guaranteeStatuses(facts)
 	}
 
 	// A large cluster takes long to scan, so this waits for its share of the processors.
@@ -125,6 +129,9 @@ func (v viewer) topicPage(asked topicListRequest, stateOf partitionStateFunc, si
 		page.Topics[i].Topic = toTopic(t.Topic, stateOf, sizes)
 		if asked.included.stored {
 			page.Topics[i].Configs = v.configsField(t.Topic)
+		}
+		if asked.filter.guarantees != nil {
+			page.Topics[i].GuaranteeStatus = asked.filter.guaranteeOf(t.Topic)
 		}
 	}
 	page.SizesOrigin = sizes.originForTopics(v.image, shown...)

@@ -13,23 +13,14 @@ import (
 
 	"yakt/controller/image"
 	"yakt/httpapi/health"
+	"yakt/httpapi/health/guarantee"
 	"yakt/httpapi/internal/rest"
 )
 
 // A partitionStateFunc returns the state of the partition with an id. Only one goroutine may call it.
 type partitionStateFunc func(t *image.Topic, id int32, p *image.Partition) health.State
 
-// viewerAndStates returns the viewer of a request, and the states of the partitions in that viewer's image.
-func (s *Server) viewerAndStates(r *http.Request) (viewer, partitionStateFunc, error) {
-	facts, err := s.recentFacts(r.Context())
-	if err != nil {
-		return viewer{}, nil, err
-	}
-	v, stateOf := s.viewerAndStatesBy(r, facts)
-	return v, stateOf, nil
-}
-
-// viewerAndStatesBy is viewerAndStates for a caller that has the facts.
+// viewerAndStatesBy returns the viewer of a request, and the states of the partitions in that viewer's image.
 func (s *Server) viewerAndStatesBy(r *http.Request, facts health.Facts) (viewer, partitionStateFunc) {
 	if s.config.History != nil {
 		facts.History = s.historyLookupFor(r)
@@ -112,6 +103,10 @@ type topicFilter struct {
 	states []string
 	// broker is the broker on which a topic must have a replica. If it is nil, any broker will do.
 	broker *int32
+	// guarantees has the verdicts, one of which a topic must have. If it is nil, the topics are not judged.
+	guarantees []guarantee.Status
+	// guaranteeOf gives those verdicts. Only one goroutine may call it.
+	guaranteeOf func(*image.Topic) guarantee.Status
 }
 
 // topicFilterParameters describes the parameters that parseTopicFilter reads.
@@ -125,6 +120,11 @@ func topicFilterParameters() []param {
 		name:        "broker",
 		description: "Only topics with a replica on this broker.",
 		schema:      brokerIDSchema(),
+	}, {
+		name: "guarantee",
+		description: "Only topics with one of these comma-separated verdicts of the durability guarantee. " +
+			"Each topic then has the field guaranteeStatus; list all three to get it for all topics.",
+		schema: rest.CommaSeparated("(covered|outside|unknown)"),
 	}}
 }
 
@@ -150,15 +150,50 @@ func parseTopicFilter(r *http.Request) (topicFilter, *rest.Problem) {
 		}
 		filter.broker = &id
 	}
+
+	if query.Has("guarantee") {
+		for name := range strings.SplitSeq(query.Get("guarantee"), ",") {
+			if !slices.Contains(allGuarantees, guarantee.Status(name)) {
+				return filter, rest.BadRequest("%s is not a verdict of the guarantee; use any of covered, outside, unknown.", rest.Quoted(name))
+			}
+			filter.guarantees = append(filter.guarantees, guarantee.Status(name))
+		}
+	}
 	return filter, nil
 }
 
 // selectsAll reports whether the filter has no condition.
-func (f topicFilter) selectsAll() bool { return f.states == nil && f.broker == nil }
+func (f topicFilter) selectsAll() bool {
+	return f.states == nil && f.broker == nil && !f.rejectsAnyGuarantee()
+}
+
+// allGuarantees has each verdict that a topic can have.
+var allGuarantees = []guarantee.Status{guarantee.Covered, guarantee.Outside, guarantee.Unknown}
+
+// rejectsAnyGuarantee reports whether a topic's verdict matters to the filter.
+func (f topicFilter) rejectsAnyGuarantee() bool {
+	isRejected := func(status guarantee.Status) bool { return !slices.Contains(f.guarantees, status) }
+	return f.guarantees != nil && slices.ContainsFunc(allGuarantees, isRejected)
+}
+
+// guaranteeStatuses returns a function that judges topics. As in the counts of /v1/health, a verdict that the caller may not learn
+// is unknown.
+func (v viewer) guaranteeStatuses(facts health.Facts) func(*image.Topic) guarantee.Status {
+	judge := guarantee.NewJudge(v.image, health.GuaranteeFacts(facts))
+	return func(t *image.Topic) guarantee.Status {
+		if !v.seesGuarantee(t.Name) {
+			return guarantee.Unknown
+		}
+		return judge.Topic(t).Status()
+	}
+}
 
 // selects reports whether a topic meets all conditions of the filter.
 func (f topicFilter) selects(t *image.Topic, stateOf partitionStateFunc) bool {
 	if f.broker != nil && !hasReplica(t, *f.broker) {
+		return false
+	}
+	if f.rejectsAnyGuarantee() && !slices.Contains(f.guarantees, f.guaranteeOf(t)) {
 		return false
 	}
 	if f.states == nil {

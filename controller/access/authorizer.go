@@ -207,8 +207,12 @@ func (denied deniedPatterns) overrule(allowing *records.AccessControlEntry) bool
 
 // concerns reports whether an ACL is for the caller with this principal and this address.
 func concerns(acl *records.AccessControlEntry, principal string, host Host) bool {
-	principalMatches := acl.Principal == principal || acl.Principal == anyPrincipal
-	return principalMatches && host.Matches(acl.Host)
+	return IsFor(acl, principal) && host.Matches(acl.Host)
+}
+
+// IsFor reports whether an ACL applies to a principal, by its name or as one for everybody.
+func IsFor(acl *records.AccessControlEntry, principal string) bool {
+	return acl.Principal == principal || acl.Principal == anyPrincipal
 }
 
 // standsFor reports whether the operation of an ACL is exactly op, or ALL.

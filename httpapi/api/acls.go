@@ -15,7 +15,7 @@ type ACLBinding struct {
 type ACLPage struct {
 	Page
 	ACLs  []ACLBinding `json:"acls" doc:"The ACLs of this page."`
-	Notes []string     `json:"notes,omitempty" doc:"With patternType MATCH for one resource, how clients get around its ACLs."`
+	Notes []string     `json:"notes,omitempty" doc:"With patternType MATCH for one resource, how clients get around its ACLs. With about, what the name was taken for."`
 }
 
 // CreateACLRequest is the body of POST /v1/acls. An entry of a list is a valid one.

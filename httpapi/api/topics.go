@@ -18,6 +18,8 @@ type TopicPage struct {
 type TopicSummary struct {
 	Topic
 	Configs *ConfigsOrNull `json:"configs,omitempty" doc:"With include=configs: the configs set for it. Null if the caller lacks DescribeConfigs."`
+
+	GuaranteeStatus guarantee.Status `json:"guaranteeStatus,omitempty" enum:"covered,outside,unknown" doc:"With the parameter guarantee: whether it is within the durability guarantee. It is unknown if the caller lacks DescribeConfigs."`
 }
 
 // ConfigsOrNull is null if the caller may not see the configs. Like NumberOrNull, it is missing unless the caller has asked for it.

@@ -211,6 +211,8 @@ type Why struct {
 	Partitions    []Partition `json:"partitions" doc:"The requested partition. For a whole topic, the worst 100 partitions that are not ok."`
 	Total         int         `json:"total" doc:"The number of matching partitions, including unlisted ones."`
 	HistoryBegins time.Time   `json:"historyBegins,omitzero" doc:"The start of the event history. Set only if a partition's last change is older."`
+
+	Guarantee *TopicGuarantee `json:"guarantee,omitempty" doc:"Whether the topic is within the durability guarantee. Missing for one partition, or if the caller lacks DescribeConfigs."`
 }
 
 // Answer says whether nodes can stop.

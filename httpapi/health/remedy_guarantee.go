@@ -152,9 +152,10 @@ func (c *cluster) addStepsToRaiseMinISR(fix *remedy, repairs *guaranteeRepairs) 
 
 // isrsAreReliable reports whether each member of an ISR is known to work. A dead broker stays in its ISRs until it is fenced.
 func (c *cluster) isrsAreReliable() bool {
+	hasRealBrokers := c.hasRealBrokers() // Without them, dummies stand for real ones.
 	for b := range c.img.Brokers() {
 		host := c.hosts.at(b.ID)
-		works := b.Active() && !b.Manual() && host.serves && !host.stalled && !host.reportsFailedDir
+		works := b.Active() && !(b.Manual() && hasRealBrokers) && host.serves && !host.stalled && !host.reportsFailedDir
 		if !b.Fenced && !works {
 			return false
 		}

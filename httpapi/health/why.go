@@ -37,6 +37,7 @@ func Explain(img *image.Image, f Facts, sight Sight, t *image.Topic, partition i
 	} else {
 		why.Partitions, why.Total = worstPartitions(result.groups[:])
 		why.Summary = c.summarizeTopic(t, &result.groups)
+		why.Guarantee = c.explainGuarantee(t)
 	}
 	c.addLastChanges(&why)
 

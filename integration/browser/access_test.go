@@ -96,7 +96,7 @@ func TestPageShowsACLsQuotasAndUsers(t *testing.T) {
 	c.press(t, "a", "l", "i")
 	c.waitRows(t, "#access", "alice")
 	c.click(t, "#access", "ACLs")
-	c.waitText(t, "#access", "2 found", "User:alice")
+	c.waitText(t, "#access", "3 found", "User:alice", "DENY DELETE") // The third applies to any name.
 	c.run(t, "history.back()")
 	c.waitText(t, "#access [aria-current]", "Users")
 	c.waitRows(t, "#access", "alice")
@@ -158,7 +158,8 @@ func TestPageShowsWhatEachPermissionAllows(t *testing.T) {
 	// A link that sorts by size still gives the list.
 	const denied, noSizes = "You are not authorized to see this", "You need DESCRIBE on the cluster to see sizes."
 	c.open(t, "https://"+y.Addr+"/?sort=-size")
-	c.waitText(t, "#topics", "orders", noSizes)
+	c.waitText(t, "#topics", "orders", noSizes, "Unknown")
+	c.waitText(t, "#verdict", "Signed in as User:alice")
 	c.waitText(t, "#access", denied)
 	c.checkLayout(t, "no-permission", "#topics")
 	c.click(t, "#topics", "orders")

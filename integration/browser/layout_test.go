@@ -14,7 +14,7 @@ var screenshots = flag.String("screenshots", "", "write PNGs of the views whose 
 // name begins the names of the screenshots.
 func (c *chromium) checkLayout(t testing.TB, name, selector string) {
 	t.Helper()
-	const cutOff = "[document.documentElement, ...document.querySelectorAll('nav, .heading, .table, dialog')]" +
+	const cutOff = "[document.documentElement, ...document.querySelectorAll('nav, .heading, .table, td, dialog, .event, .facts')]" +
 		".filter(e => e.scrollWidth > e.clientWidth).map(e => e.innerText.slice(0, 50))"
 	for _, width := range []int{390, 1280} {
 		c.resize(t, width, 900)

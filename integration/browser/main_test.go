@@ -2,6 +2,7 @@
 //
 //	chromium_test.go  starts and drives the browser
 //	page_test.go      failures, strangers' text, credentials and size
+//	answers_test.go   the guarantee, searches, links and paging
 //
 // All tests belong to the part browser of the soak. They need Debian's packages chromium and
 // libnss3-tools, or their equivalents.

@@ -138,6 +138,7 @@ var routes = map[string]struct {
 	"PUT /v1/users/{name}":    {url: "/v1/users/bob", body: `{"password":"bob-secret"}`},
 	"DELETE /v1/users/{name}": {url: "/v1/users/nobody"},
 
+	"GET /v1/caller":     {url: "/v1/caller", own: true},
 	"GET /v1/features":   {url: "/v1/features", own: true}, // ApiVersions shows the same
 	"PATCH /v1/features": {url: "/v1/features", body: `{"features":{"none":1}}`},
 

@@ -9,6 +9,7 @@
 //	policies.js    the policies that are in force
 //	partitions.js  partitions in trouble
 //	topics.js      the list of topics, and one topic in a dialog
+//	guarantee.js   the durability guarantee of topics
 //	sizes.js       the sizes of topics and brokers, and their age
 //	configs.js     effective configs and their sources
 //	brokerinfo.js  loads both for an open drawer

@@ -6,11 +6,14 @@ import { get, Poller } from './api.js';
 import { byId, h, set, show } from './dom.js';
 import { capitalized, count, empty, exactBytes, exactNumber, literal, notice, number, Pager, sentence, table } from './parts.js';
 
-// tabs has the lists by their routes. none is the text for an empty one.
+// tabs has the lists by their routes. searchBy is the parameter for the search, entries the field with the list, and none
+// the text for an empty one.
 const tabs = {
-  acls: { table: aclTable, noun: 'ACL', none: 'There are no ACLs.' },
-  quotas: { table: quotaTable, noun: 'quota', none: 'There are no client quotas.' },
+  acls: { searchBy: 'about', entries: 'acls', table: aclTable, noun: 'ACL', none: 'There are no ACLs.' },
+  quotas: { searchBy: 'search', entries: 'entities', table: quotaTable, noun: 'quota', none: 'There are no client quotas.' },
   users: {
+    searchBy: 'search',
+    entries: 'users',
     table: userTable,
     noun: 'user',
     none: 'There are no SCRAM users. Users of PLAIN, OAuth and client certificates are not stored in the cluster.',
@@ -19,11 +22,16 @@ const tabs = {
 
 const openTab = () => (Object.hasOwn(tabs, parameter('access')) ? parameter('access') : 'acls');
 
-const pager = new Pager(byId('access'), 15, () => access.now());
+const pager = new Pager(byId('access'), 15, () => access.ask());
 
 export const access = new Poller({
   every: 15000,
-  load: (signal) => get(`v1/${openTab()}`, { search: parameter('find'), ...pager.query }, signal),
+  element: byId('access-list'),
+  load(signal) {
+    const route = openTab();
+    const { searchBy, entries } = tabs[route];
+    return pager.load((paging) => get(`v1/${route}`, { [searchBy]: parameter('find'), ...paging }, signal), (page) => page[entries]);
+  },
   show: showAccess,
 });
 
@@ -31,19 +39,22 @@ function showAccess({ value: page, problem }) {
   const tab = tabs[openTab()];
   const searching = parameter('find') !== '';
   show(byId('access-total'), page?.total > 0 && `${number(page.total)} ${searching ? 'found' : 'in all'}`);
-  show(byId('access-list'), explain(problem, page), !page && !problem && empty('Loading…'), page && [
+  show(byId('access-list'), explain(problem, page, searching), !page && !problem && empty('Loading…'), page && [
     page.total === 0 && empty(searching ? `No ${tab.noun} matches.` : tab.none),
     page.total > 0 && tab.table(page),
     pager.buttons(page),
+    remarks(page),
   ]);
 }
 
 // explain is like notice, but a cluster without an authorizer is not a failed request.
-function explain(problem, page) {
-  if (problem?.status !== 409) return notice(problem, page);
+function explain(problem, page, searching) {
+  if (problem?.status !== 409) return notice(problem, page, searching && 'The search cannot run.');
   return empty('The controllers have no authorizer, so they enforce no ACLs. To use ACLs, set ',
     h('code', null, 'authorizer.class.name'), ' on all controllers and brokers.');
 }
+
+const remarks = ({ notes }) => notes?.map((note) => h('p.empty.remark', null, sentence(note)));
 
 // resourceTypes has the singular and the plural of each type of resource.
 const resourceTypes = {
@@ -71,7 +82,7 @@ export const getTopicACLs = (name, paging, signal) =>
 export function topicACLs({ page, problem }, paging) {
   if (problem?.status === 403) return empty('You need DESCRIBE on the cluster to see ACLs.');
   if (problem) return explain(problem);
-  const notes = page.notes?.map((note) => h('p.empty.remark', null, sentence(note)));
+  const notes = remarks(page);
   if (page.total > 0) return [aclTable(page), paging.buttons(page), notes];
   return [
     empty('No ACL applies, so ', h('code', null, 'allow.everyone.if.no.acl.found'), ' decides for all but super users.'),
@@ -130,5 +141,5 @@ watch(['access'], () => {
 });
 watch(['access', 'find'], () => {
   pager.reset();
-  access.now();
+  access.ask();
 });

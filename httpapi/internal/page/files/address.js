@@ -1,7 +1,7 @@
 // Keeps the search, the filters and the open topic or broker in the query of the page's address, so that a
 // link, a reload and the back button all work.
 
-import { h } from './dom.js';
+import { byId, h } from './dom.js';
 
 const watchers = [];
 
@@ -43,6 +43,14 @@ export const link = (values, ...children) => h('a', { href: `?${new URLSearchPar
 // topicLink opens a topic in place of an open broker.
 export const topicLink = (name, text = name) => link({ show: name, node: '' }, text);
 
+// historyFilters has the parameters that filter the history.
+export const historyFilters = ['topic', 'broker', 'principal', 'kind'];
+
+export const noHistoryFilters = Object.fromEntries(historyFilters.map((name) => [name, '']));
+
+// historyAddress leads to the whole history of a topic or a broker, whatever filters were set before.
+export const historyAddress = (values) => `?${new URLSearchParams({ ...noHistoryFilters, ...values })}#history`;
+
 const reversed = (order) => (order.startsWith('-') ? order.slice(1) : `-${order}`);
 
 // sortingBy returns the sorting of a table whose order is in a parameter. firstOrders has the order that the first click on
@@ -75,6 +83,11 @@ export function bind(field) {
     if (field.value.trim() !== parameter(field.name)) field.value = parameter(field.name);
   });
 }
+
+// The sections above the target of a link grow as their answers arrive, so the page follows it until the reader acts.
+const growth = new ResizeObserver(() => byId(location.hash.slice(1))?.scrollIntoView());
+if (location.hash) document.querySelectorAll('main section').forEach((section) => growth.observe(section));
+for (const type of ['wheel', 'touchstart', 'mousedown', 'keydown']) addEventListener(type, () => growth.disconnect(), { passive: true });
 
 addEventListener('popstate', notify);
 addEventListener('submit', (event) => event.preventDefault());

@@ -135,10 +135,11 @@ async function limited(signal, work) {
 }
 
 // Poller loads something again and again, one request at a time, and shows it. After a problem it
-// keeps the last value, unless the caller may not see that any more.
+// keeps the last value, unless the caller may not see that any more, or it answers an earlier question.
 export class Poller {
   value = null;
   problem = null;
+  superseded = false; // the value answers an earlier question
   #options;
   #request = null; // in progress
   #timer;
@@ -146,12 +147,19 @@ export class Poller {
   #restUntil = 0;
 
   // load gets a signal and returns the value. A poller rests in a hidden tab unless it runs always.
-  constructor({ load, show, every, always = false }) {
-    this.#options = { load, show, every, always };
+  // An element that shows the value is marked as busy while that answers an earlier question.
+  constructor({ load, show, every, always = false, element = null }) {
+    this.#options = { load, show, every, always, element };
     document.addEventListener('visibilitychange', () => this.soon());
   }
 
-  // now drops the request in progress, because the question has changed.
+  // ask loads the answer to another question, such as a search or a page.
+  ask() {
+    this.#setSuperseded(true);
+    this.now();
+  }
+
+  // now drops the request in progress, and loads the value at once.
   async now() {
     clearTimeout(this.#timer);
     this.#request?.abort();
@@ -171,6 +179,7 @@ export class Poller {
     if (problem) return this.fail(problem);
     this.value = value;
     this.problem = null;
+    this.#setSuperseded(false);
     this.#options.show(this);
   }
 
@@ -182,8 +191,14 @@ export class Poller {
 
   fail(problem) {
     this.problem = problem;
-    if (isRefusal(problem)) this.value = null;
+    if (isRefusal(problem) || this.superseded) this.value = null;
+    this.#setSuperseded(false);
     this.#options.show(this);
+  }
+
+  #setSuperseded(superseded) {
+    this.superseded = superseded;
+    this.#options.element?.setAttribute('aria-busy', superseded);
   }
 
   #schedule(delay) {

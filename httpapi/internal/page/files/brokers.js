@@ -1,7 +1,7 @@
 // Shows the brokers by rack, and one of them in a drawer. Whether a broker serves comes from the report of
 // the cluster's health, because the metadata only knows whether it is fenced.
 
-import { bind, link, parameter, sortingBy, watch } from './address.js';
+import { bind, historyAddress, link, parameter, sortingBy, watch } from './address.js';
 import { get, Poller, Problem } from './api.js';
 import { BrokerInfo } from './brokerinfo.js';
 import { arrangedChecks, checkRows, nodeBadge } from './cluster.js';
@@ -12,6 +12,7 @@ import { drawer } from './drawer.js';
 import {
   badge, capitalized, empty, facts, notice, number, Pager, plain, section, sentence, table, visible,
 } from './parts.js';
+import { anyGuarantee } from './guarantee.js';
 import { getList, isBySize, onSizesToggled, size, sizesNote } from './sizes.js';
 import { topicTable } from './topics.js';
 
@@ -157,7 +158,7 @@ const fill = (d) => h(d.filling ? 'div.share.filling' : 'div.share', { key: d.pa
 const address = ({ host, port }) =>
   h('bdi', null, visible(host.includes(':') ? `[${host}]` : host), h('span.port', null, `:${port}`));
 
-const topicPager = new Pager(byId('broker'), 15, () => broker.now());
+const topicPager = new Pager(byId('broker'), 15, () => broker.ask());
 const info = new BrokerInfo(() => showBroker(broker));
 const logDirs = new Disks(() => showBroker(broker));
 
@@ -171,7 +172,7 @@ export const broker = new Poller({
     const [detail, stop, topics] = await Promise.all([
       get(`v1/brokers/${id}`, {}, signal),
       optional('v1/can-stop', { ids: id }),
-      optional('v1/topics', { broker: id, ...topicPager.query }),
+      topicPager.load((paging) => optional('v1/topics', { broker: id, guarantee: anyGuarantee, ...paging }), (page) => page.topics),
     ]);
     return { detail, stop, topics };
   },
@@ -209,7 +210,7 @@ function describe({ detail: b, stop, topics }) {
       badge({ yes: 'ok', no: 'failure' }[stop.answer] ?? 'unknown', capitalized(stop.answer)),
       h('div', null, [stop, ...stop.checks].map(({ summary }) => h('p', null, sentence(summary)))))),
     section('Topics', notice(topics.problem),
-      topics.total === 0 && empty('It has no replicas in topics that you are authorized to describe.'),
+      topics.total === 0 && empty(`It has no replicas${b.numReplicas > 0 ? ' in topics that you are authorized to describe' : ''}.`),
       topics.total > 0 && [topicTable(topics), topicPager.buttons(topics)]),
     configsSection('broker', b.configs, info.configs),
   ];
@@ -225,7 +226,7 @@ drawer(byId('broker'), 'node', (id) => {
   broker.value = broker.problem = null;
   topicPager.reset();
   show(byId('broker-name'), `Broker ${visible(id)}`);
-  byId('broker-history').href = `?${new URLSearchParams({ broker: id, node: '' })}#history`;
+  byId('broker-history').href = historyAddress({ broker: id, node: '' });
   showBroker(broker);
   broker.now();
 });

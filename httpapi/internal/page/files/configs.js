@@ -70,11 +70,11 @@ function valueOf({ name, sensitive }, { value, source }) {
   if (sensitive) return h('span.faint', null, 'hidden');
   if (value === null) return h('span.faint', null, 'not set');
   const words = inWords(name, value);
-  return [literal(value), words && [' ', h('span.faint.word', null, `(${words})`)]];
+  return [literal(value), words && [' ', h('span.faint.phrase', null, `(${words})`)]];
 }
 
 // inWords returns a large number of milliseconds or bytes in a larger unit. It leaves out those that stand for "no limit".
-function inWords(name, value) {
+export function inWords(name, value) {
   const n = /^\d{4,15}$/.test(value) ? Number(value) : 0;
   const about = (isExact, words) => (isExact ? words : `about ${words}`);
   if (name.endsWith('.ms') && n >= 60000) return about(isWholeDuration(n), duration(n));

@@ -1,15 +1,15 @@
 // Shows the history, the newest event first. It loads the newest page and then follows the stream.
 // While the user reads, the list stands still and a button counts what has arrived.
 
-import { bind, change, link, parameter, watch } from './address.js';
+import { bind, change, historyFilters as filters, link, noHistoryFilters, parameter, watch } from './address.js';
 import { asProblem, follow, get, isRefusal } from './api.js';
+import { inWords } from './configs.js';
 import { byId, h, inUse, show } from './dom.js';
 import { badge, button, count, day, empty, facts, ids, notice, onAction, plain, time, visible, zone } from './parts.js';
 
 const pageSize = 50;
 const mostShown = 500;
 const longestRun = 3; // of changes of ISRs, in a page
-const filters = ['topic', 'broker', 'principal', 'kind'];
 const kinds = {
   topics: 'topic.created,topic.deleted,topic.configured,partitions.added',
   deletions: 'topic.deleted',
@@ -159,9 +159,19 @@ function end({ events, previous, begins, whole, thinned }) {
 const rows = (events) => events.map((e, i) => [
   (i === 0 || day(e.time) !== day(events[i - 1].time)) && h('li.day', { key: day(e.time) }, day(e.time)),
   h('li', { key: e.id, class: `event ${tone(e)}` }, h('details', null,
-    h('summary', null, time(e.time, { short: true }), h('span', null, visible(e.text), author(e))),
+    h('summary', null, time(e.time, { short: true }), h('span', null, visible(withUnits(e)), author(e))),
     details(e))),
 ]);
+
+// withUnits returns the text of an event, with its long times and sizes also in a larger unit.
+function withUnits({ text, values = [] }) {
+  for (const { name, before, after } of values) {
+    const [old, now] = [before, after].map((value) => (inWords(name, value) ? `${value} (${inWords(name, value)})` : value));
+    text = text.replace(`${name} ${before} → ${after}`, () => `${name} ${old} → ${now}`)
+      .replace(`${name} = ${after}`, () => `${name} = ${now}`);
+  }
+  return text;
+}
 
 function tone({ type, offline, shrank, values }) {
   if (offline > 0 || type === 'partitions.unclean') return 'failure';
@@ -175,17 +185,20 @@ const author = ({ principal, clientId, address, forwardedBy }) => principal && h
   forwardedBy && [' · through ', plain(forwardedBy)]);
 
 function details(e) {
-  const value = (text, secret) =>
-    (text === undefined ? h('span.faint', null, 'not set') : plain(secret ? '(secret)' : text));
+  const value = ({ name, secret }, text) => {
+    if (text === undefined) return h('span.faint', null, 'not set');
+    if (secret) return '(secret)';
+    return [plain(text), inWords(name, text) && h('span.faint', null, ` (${inWords(name, text)})`)];
+  };
   const roles = ({ leader, isr }) => `leader ${leader < 0 ? 'none' : leader}, ISR ${ids(isr)}`;
   const partitions = e.partitions?.slice(0, 10) ?? [];
   return facts([
     ['Event', [h('span.code', null, e.type), ` at offset ${e.offset}`]],
     ['Request', e.request && plain(e.request)],
-    ['Topic', e.topic && [link({ topic: e.topic }, e.topic), ' · ', link({ show: e.topic }, 'open')]],
+    ['Topic', e.topic && [link({ topic: e.topic }, e.topic), e.type !== 'topic.deleted' && [' · ', link({ show: e.topic }, 'open')]]],
     ['Broker', e.broker !== undefined && link({ broker: e.broker }, e.broker)],
     ['Principal', e.principal && link({ principal: e.principal }, plain(e.principal))],
-    ...(e.values ?? []).map((v) => [plain(v.name), [value(v.before, v.secret), ' → ', value(v.after, v.secret)]]),
+    ...(e.values ?? []).map((v) => [plain(v.name), [value(v, v.before), ' → ', value(v, v.after)]]),
     ...partitions.map((p) => [`Partition ${p.partition}`, `${roles(p.before)} → ${roles(p.after)}`]),
     ['And', partitions.length > 0 && e.count > partitions.length && `${e.count - partitions.length} more`],
   ]);
@@ -194,8 +207,7 @@ function details(e) {
 for (const name of filters) bind(byId('filters').elements[name]);
 onAction(byId('history'), 'earlier', loadEarlier);
 onAction(byId('history'), 'newest', showNewest);
-onAction(byId('history'), 'clear',
-  () => change(Object.fromEntries(filters.map((name) => [name, ''])), { step: true }));
+onAction(byId('history'), 'clear', () => change(noHistoryFilters, { step: true }));
 for (const type of ['scroll', 'toggle', 'selectionchange', 'focusout']) {
   document.addEventListener(type, () => arrived > 0 && drawSoon(), { capture: true, passive: true });
 }

@@ -8,10 +8,10 @@ import { showChecks, showControllers } from './cluster.js';
 import { byId, h, set, show } from './dom.js';
 import { nodeChanged } from './history.js';
 import { showTrouble } from './partitions.js';
-import { badge, button, number, onAction, sentence, time, visible } from './parts.js';
+import { badge, button, literal, number, onAction, sentence, time, visible } from './parts.js';
 import { policies } from './policies.js';
 import { showComparison } from './shadow.js';
-import { topic, topics } from './topics.js';
+import { showTopicCounts, topic, topics } from './topics.js';
 
 // icons has the color and the strokes of each tone.
 const icons = {
@@ -45,17 +45,27 @@ const health = new Poller({
     showTrouble(report);
     showControllers(report);
     showAccounts(report);
+    showTopicCounts(report);
     showComparison(report);
-    // The state of a topic also changes without a record, when a broker falls silent.
-    const content = JSON.stringify([report?.offset, report?.brokers.map((b) => b.reason)]);
+    // The state of a topic also changes without a record, when a broker falls silent. So does its guarantee.
+    const content = JSON.stringify([report?.offset, report?.brokers.map((b) => b.reason), report?.guarantee]);
     const now = { content, status: problem?.status, outdated };
     const changed = now.status !== seen.status || now.outdated !== seen.outdated;
-    if (changed) nodeChanged(outdated);
+    if (changed) {
+      nodeChanged(outdated);
+      caller.now();
+    }
     if (changed || now.content !== seen.content) {
       [brokers, broker, balance, policies, topics, topic, access].forEach((p) => p.soon());
     }
     seen = now;
   },
+});
+
+const caller = new Poller({
+  every: 60000,
+  load: (signal) => get('v1/caller', {}, signal),
+  show: ({ value }) => show(byId('caller'), value && value.principal !== 'User:ANONYMOUS' && ['Signed in as ', literal(value.principal)]),
 });
 
 // judge returns the verdict. It is only green for a fresh report. Its text is one line, or a list of lines.

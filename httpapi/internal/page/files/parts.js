@@ -102,11 +102,12 @@ export const section = (title, ...content) => h('section', { key: title }, h('h3
 
 export const empty = (...text) => h('p.empty', null, text);
 
-// notice says why a section lacks its content or is out of date.
-export function notice(problem, outdated) {
+// notice says why a section lacks its content or is out of date. consequence may say what that means to the reader. While the
+// node is silent, only a notice in the place of the content is needed.
+export function notice(problem, outdated, consequence) {
   if (!problem) return null;
-  const cause = { 401: 'You are not signed in.', 403: 'You are not authorized to see this.' }[problem.status];
-  return h('p.notice', { key: 'notice' }, cause && h('strong', null, `${cause} `),
+  const cause = { 401: 'You are not signed in.', 403: 'You are not authorized to see this.' }[problem.status] ?? (!outdated && consequence);
+  return h(problem.status === 0 && !outdated ? 'p.notice.needed' : 'p.notice', { key: 'notice' }, cause && h('strong', null, `${cause} `),
     problem.status !== 401 && sentence(problem.message), outdated && ' This is the last known state.');
 }
 
@@ -164,6 +165,15 @@ export class Pager {
 
   get query() {
     return { limit: this.#size, after: this.#cursors.at(-1) };
+  }
+
+  // load gets the present page by a function of its query. If that page has lost all its entries, it turns back.
+  async load(getPage, entriesOf) {
+    for (;;) {
+      const page = await getPage(this.query);
+      if (entriesOf(page)?.length !== 0 || this.#cursors.length === 0) return page;
+      this.#cursors.pop();
+    }
   }
 
   reset() {
