@@ -49,8 +49,6 @@ const (
 	withJavaHome = "039352a4"
 	// withRecovery adds the waits of unclean recovery, deferred assignments, the record of a node's files, and the shadow.
 	withRecovery = "826f6e6c"
-	// withIncidents adds the shadow's incidents, and the last calls and starting brokers of unclean recovery.
-	withIncidents = "80a4d7ec"
 	// withDemotions adds the marks of unclean restarts, automatic demotions and delayed shutdowns.
 	withDemotions = "67d8eef6"
 	// withSuspensions adds suspended queries.

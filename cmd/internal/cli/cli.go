@@ -20,9 +20,11 @@ type Command interface {
 	// Run does the work, and reports on screen what the operator must know meanwhile. It may return
 	// a result, an error, both or neither.
 	Run(ctx context.Context, screen io.Writer) (Result, error)
-	// wantsJSON comes from Format or from OwnFormat, one of which each command embeds.
-	wantsJSON() bool
+	outputFormat
 }
+
+// outputFormat is Format or OwnFormat, one of which each command embeds.
+type outputFormat interface{ wantsJSON() bool }
 
 // A Result is what a command has found or done. Its JSON is that of encoding/json.
 type Result interface {
