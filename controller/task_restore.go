@@ -21,8 +21,6 @@ const (
 	restoreInterval = time.Second
 	// fetchesPerSession limits how long the review waits for the Fetch of a broker whose heartbeats have arrived.
 	fetchesPerSession = 3
-	// maxAskedBrokers is the number of brokers that the review asks for the lost metadata. Each response has all partitions.
-	maxAskedBrokers = 3
 )
 
 // restoreTasks returns the periodic tasks that review the partitions after a restore, and forget the restore in the end.
@@ -74,7 +72,7 @@ func (c *Controller) restoreTasks() []*periodicTask {
 	return []*periodicTask{review, forget}
 }
 
-// askForLostMoves asks a few brokers in the background, and passes the result to done in the run loop.
+// askForLostMoves asks the brokers in the background, and passes the result to done in the run loop.
 func (c *Controller) askForLostMoves(img *image.Image, now time.Time, done func(map[image.PartitionKey][]int32)) {
 	// The other brokers may be ahead too, and have yet to show it.
 	var ahead, others []*image.Broker
@@ -86,7 +84,6 @@ func (c *Controller) askForLostMoves(img *image.Image, now time.Time, done func(
 		}
 	}
 	brokers := slices.Concat(ahead, others)
-	brokers = brokers[:min(len(brokers), maxAskedBrokers)]
 
 	c.balancing.rounds.Go(func() {
 		moves := c.balancing.collector.LostMoves(img, brokers, c.querying.gate.DescribeTopics)

@@ -14,6 +14,7 @@ import (
 	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/report"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // These refuse a change of such a partition.
@@ -69,6 +70,7 @@ func (c *partitionChange) restoredRecord(leader int32, unclean bool) *records.Pa
 		c.electedUnclean = unclean
 		r.Leader, r.ISR = leader, c.isr
 		c.acceptNewReplicas()
+		c.endMoveToLeaderAlone()
 		c.recordLastKnownLeader(r)
 		c.recordRecoveryState(r)
 	}
@@ -77,6 +79,14 @@ func (c *partitionChange) restoredRecord(leader int32, unclean bool) *records.Pa
 		return nil
 	}
 	return r
+}
+
+// endMoveToLeaderAlone ends a reassignment whose only target has won the election. With the old replica in the list, the
+// partition would be below min.insync.replicas until that had copied the whole log again.
+func (c *partitionChange) endMoveToLeaderAlone() {
+	if target := collections.Without(c.replicas, c.removing...); slices.Equal(target, c.isr) {
+		c.replicas, c.adding, c.removing = target, nil, nil
+	}
 }
 
 // restoredElection describes the election of a partition that awaits the logs. It returns nil for any other.

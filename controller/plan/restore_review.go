@@ -49,7 +49,7 @@ func (v *View) continuityOf(id int32) Continuity {
 type LostMetadata struct {
 	// AnyAhead says that a running broker, registered or not, has such records.
 	AnyAhead bool
-	// Moves has the latest replicas of the partitions whose records may be only on brokers that the log does not name.
+	// Moves has the latest replicas of the partitions that have gained one.
 	Moves map[image.PartitionKey][]int32
 }
 

@@ -128,6 +128,16 @@ func TestReviewRepeatsALostMove(t *testing.T) {
 	}
 }
 
+func TestElectionAfterARestoreEndsAMoveToItsWinner(t *testing.T) {
+	s := awaitingLogs(t, records.Partition{
+		Replicas: idList(2, 1), AddingReplicas: idList(2), RemovingReplicas: idList(1), ISR: idList(1), Leader: 1,
+	})
+	s.doAll(s.logsOf(map[int32]int64{1: 0, 2: 300}), electOrdersByLogs)
+	if p := s.orders(0); p.Leader != 2 || !slices.Equal(p.Replicas, idList(2)) || p.Reassigning() {
+		t.Errorf("the partition is %s, expected it on broker 2 alone", partitionText(p))
+	}
+}
+
 // A smaller ISR would let a deposed leader acknowledge records, and a new process would truncate its log to that leader's.
 func TestUnreviewedPartitionDoesNotChange(t *testing.T) {
 	s := withOrders(t, inSyncOnThree())

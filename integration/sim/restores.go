@@ -261,7 +261,8 @@ func (o *oracle) checkRestoredPartition(now *image.Image, r *records.Partition, 
 func (c *changeCheck) checkChangeInDoubt(now *image.Image, by author) {
 	r := c.record
 	elects := r.Leader >= 0 && now.Restore().AwaitsLogs(&c.before)
-	if !elects && (r.Leader != records.LeaderUnchanged || r.ISR != nil) || r.Replicas != nil {
+	keepsReplicas := r.Replicas == nil || (elects && c.before.Reassigning() && slices.Equal(r.Replicas, []int32{r.Leader}))
+	if !elects && (r.Leader != records.LeaderUnchanged || r.ISR != nil) || !keepsReplicas {
 		c.fail("partitions-in-doubt-stay", "no change but an election after the review")
 	}
 	if elects {
