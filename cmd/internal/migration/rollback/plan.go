@@ -51,6 +51,7 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 
 	plan.Problems = m.checkGoals(ctx)
 	plan.Problems = append(plan.Problems, checkHeldTopics(m.controller.Image())...)
+	plan.Problems = append(plan.Problems, checkRestore(m.controller.Image())...)
 	var err error
 	plan.Kafka, err = oldestKafka(ctx, log, img)
 	if err != nil {
@@ -163,6 +164,16 @@ func checkHeldTopics(img *image.Image) (problems []string) {
 	return []string{fmt.Sprintf("YAKt has lowered min.insync.replicas of topic %s while its partitions move (%d such topics in all), and "+
 		"Apache's controller would never raise it again; wait for the moves or cancel them, or set that config on the topic yourself",
 		held[0], len(held))}
+}
+
+// checkRestore returns a problem while partitions wait after a restore. Apache's controller would elect the backup's leaders, and
+// the replicas with later messages would truncate their logs.
+func checkRestore(img *image.Image) (problems []string) {
+	if img.Restore() == nil {
+		return nil
+	}
+	return []string{"partitions still wait for a leader after a restore, and Apache's controller would elect stale replicas; " +
+		"follow `yakt status` first"}
 }
 
 // checkMajority adds a problem unless a majority of the voters has answered. Fewer could not commit the last entry.
