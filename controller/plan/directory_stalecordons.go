@@ -52,13 +52,19 @@ func (v *View) suspendCordon(old *image.Broker, logDirs []records.UUID) []record
 	isGone := func(dir records.UUID) bool { return !slices.Contains(logDirs, dir) }
 	kept := slices.DeleteFunc(slices.Clone(old.CordonedLogDirs), isGone)
 	paths := cordonOf(v.Image, old.ID, cordonedLogDirs)
-	if len(kept) >= len(paths) {
+	lostNone := len(kept) == len(old.CordonedLogDirs) // The config may be shorter, once the balancer has lifted its entries.
+	if len(paths) == 0 || (lostNone && len(kept) >= len(paths)) {
 		return nil
 	}
 
 	// The balancer's entries end with the process. If one came back, it would look like an operator's, and outlast its drain.
 	paths = collections.Without(paths, pathsOf(goals.Read(v.Image).Cordons, old.ID)...)
 	return []records.Record{setCordon(old.ID, cordonedLogDirs, nil), setCordon(old.ID, suspendedCordon, paths)}
+}
+
+// HasSuspendedCordon reports whether ReviseCordons has yet to restore the cordon of a broker. Any new one would replace that.
+func HasSuspendedCordon(img *image.Image, broker int32) bool {
+	return len(cordonOf(img, broker, suspendedCordon)) > 0
 }
 
 // ReviseCordons returns the records that take each path out of a cordon which is not among the broker's log.dirs, and that end the

@@ -10,6 +10,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/stored/goals"
+	"yakt/controller/plan"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -70,6 +71,8 @@ func cordonFor(c *Cluster, d *workplan.DrainedDisk) (_ goals.Cordon, whyNot stri
 		return goals.Cordon{}, "that needs metadata.version 4.3-IV0"
 	case !registered || d.Dir.Path == "" || d.Dir.Failed:
 		return goals.Cordon{}, "the broker does not list it as working"
+	case plan.HasSuspendedCordon(c.Image, d.Broker):
+		return goals.Cordon{}, "the controller has yet to restore the broker's earlier cordon"
 	case c.Configs == nil:
 		return goals.Cordon{}, "the controller reads no configs of brokers"
 	}
