@@ -63,6 +63,9 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 	if e := demotionEvent(before, r); e != nil {
 		return e, true
 	}
+	if renamesConfirmation(before, r, later) {
+		return nil, true
+	}
 	if value, ok := policyValue(before, r, request); ok {
 		return &Event{Type: PolicyChanged, Values: []Value{value}}, true
 	}
@@ -171,6 +174,19 @@ func policyValue(before *image.Image, r *records.Config, request string) (Value,
 	paused := r.Value == nil
 	wasPaused := goals.Read(before).PoliciesPaused(before)
 	return Value{Name: "paused", After: new(strconv.FormatBool(paused))}, paused != wasPaused
+}
+
+// renamesConfirmation reports whether a record deletes the policies' confirmation only because it gets another key. That is no pause.
+func renamesConfirmation(before *image.Image, r *records.Config, later []records.Record) bool {
+	if r.Value != nil || r.Name != keyPrefix+goals.PolicyConfirmedExempting {
+		return false
+	}
+	const newKey = keyPrefix + goals.PolicyConfirmed
+	_, isStored := before.Config(r.ResourceType, r.ResourceName, newKey)
+	return isStored || slices.ContainsFunc(later, func(record records.Record) bool {
+		config, isConfig := record.(*records.Config)
+		return isConfig && config.Name == newKey && config.Value != nil
+	})
 }
 
 // changedValue returns a config before and after a record, under another name. format turns a stored value into text.
