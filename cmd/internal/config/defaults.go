@@ -28,6 +28,9 @@ func PropertyDefaults() map[string]string {
 			defaults[row.Key] = inherited[row.Key]
 		}
 	}
+
+	// The row has the value that a new cluster stores. A cluster that has stored none applies Kafka's default.
+	defaults[configs.MinISR] = "1"
 	return defaults
 }
 

@@ -38,6 +38,7 @@ func TestDescribedDefaultsAreThoseInEffect(t *testing.T) {
 	defaults := config.PropertyDefaults()
 	for key, want := range map[string]string{
 		"delete.topic.enable":                   "true",
+		"min.insync.replicas":                   "1",
 		"broker.session.timeout.ms":             "9000",
 		"socket.request.max.bytes":              "8388608",
 		"ssl.client.auth":                       "none",
