@@ -167,7 +167,7 @@ func TestPageShowsWhatEachPermissionAllows(t *testing.T) {
 
 	// The configs of a topic need no permission on the cluster.
 	createACL(t, y, "ALLOW", "User:alice", "DESCRIBE_CONFIGS", "TOPIC", "LITERAL", "orders")
-	c.waitText(t, "#topic", noSizes, "retention.ms", "Guarantee", "Outside", "min.insync.replicas is 1")
+	c.waitText(t, "#topic", noSizes, "retention.ms", "Guarantee", "Outside", "only one replica")
 	c.press(t, "Escape")
 
 	createACL(t, y, "ALLOW", "User:alice", "DESCRIBE", "CLUSTER", "LITERAL", "kafka-cluster")
