@@ -169,7 +169,7 @@ func TestErrorInABatchNamesTheEntryAndTheField(t *testing.T) {
 		},
 		"PATCH /v1/features": {
 			`{"features":{"group.version":1,"share.version":"1"}}`: `"share.version" in features must be an integer`,
-			`{"features":{"metadata.version":"9.9"}}`:              `"metadata.version" in features must be a level or a known release`,
+			`{"features":{"metadata.version":"9.9"}}`:              `"metadata.version" in features must be a level, or a known release`,
 		},
 		"POST /register_broker": {
 			`{"brokerId":1,"endPoints":[{"host":"h","port":1},{"host":"h"}]}`: "Entry 2 of endPoints is invalid. The field port is missing",

@@ -86,12 +86,15 @@ func (s *Server) listFeatures(w http.ResponseWriter, _ *http.Request) error {
 
 // parseLevels returns the levels of a request as numbers.
 func parseLevels(requested api.RequestedLevels) (map[string]int16, *rest.Problem) {
+	const notARelease = `The value of %s in features must be a level, or a known release in quotes, such as "4.3".`
+
 	levels := map[string]int16{}
 	for _, name := range slices.Sorted(maps.Keys(requested)) {
-		if release, isString := requested[name].(string); isString && name == records.FeatureMetadataVersion {
+		takesRelease := name == records.FeatureMetadataVersion
+		if release, isString := requested[name].(string); isString && takesRelease {
 			level, err := records.ParseMetadataVersion(release)
 			if err != nil {
-				return nil, rest.BadRequest(`The value of %s in features must be a level or a known release, such as "4.3".`, rest.Quoted(name))
+				return nil, rest.BadRequest(notARelease, rest.Quoted(name))
 			}
 			levels[name] = int16(level)
 			continue
@@ -100,6 +103,9 @@ func parseLevels(requested api.RequestedLevels) (map[string]int16, *rest.Problem
 		// A null is refused too. As level 0, it would turn the feature off.
 		number, _ := requested[name].(json.Number)
 		level, err := strconv.ParseInt(number.String(), 10, 16)
+		if err != nil && takesRelease {
+			return nil, rest.BadRequest(notARelease, rest.Quoted(name))
+		}
 		if err != nil {
 			return nil, rest.BadRequest("The value of %s in features must be an integer of 16 bits.", rest.Quoted(name))
 		}

@@ -161,7 +161,7 @@ func TestMistakesChangeNoACL(t *testing.T) {
 	expect(t, y, "DELETE", "/v1/acls?principal=User:alice", `{"operation":"READ"}`, 400, "Unknown field")
 	expect(t, y, "DELETE", "/v1/acls?operation=READ", `{"filters":["principal=User:alice"]}`, 400, "either")
 	for filters, message := range map[string]string{
-		``: "at least one", `"principal=User:alice","operation=READ"`: "needs the parameter", `null`: "needs the parameter",
+		``: "at least one", `"principal=User:alice","operation=READ"`: "needs the parameter", `null`: "Entry 1 of filters",
 		`"principal=User:alice&hots=a"`: "Unknown parameter", `"principal=User:alice&validateOnly=true"`: "Unknown parameter",
 	} {
 		expect(t, y, "DELETE", "/v1/acls", `{"filters":[`+filters+`]}`, 400, message)

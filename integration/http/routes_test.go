@@ -117,7 +117,7 @@ func TestHTTPReadModeRefusesChanges(t *testing.T) {
 		}
 	}
 	for name, route := range routes {
-		isPreview := name == "POST /v1/goals" || name == "POST /v1/policies/try"
+		isPreview := name == "POST /v1/goals" || name == "POST /v1/policies/try" || name == "POST /v1/previews/topics"
 		if method, _, _ := strings.Cut(name, " "); method != "GET" && !isPreview {
 			expect(t, y, method, route.url, route.body, 403, "--http=read")
 		}
