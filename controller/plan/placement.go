@@ -155,7 +155,7 @@ func newPlacementPool(img *image.Image, stopping stoppingRule) *placementPool {
 		if (shuttingDown && !restarts) || broker.Cordoned() {
 			continue
 		}
-		if stored.OperatorDrains(broker.ID) {
+		if stored.OperatorDrains(broker.ID) || goals.DrainsAllDirs(img, broker) {
 			pool.drained++
 			continue
 		}

@@ -167,6 +167,12 @@ func OpenDirs(img *image.Image, b *image.Broker) []records.UUID {
 	return collections.Without(b.LogDirs, append(drained, b.CordonedLogDirs...)...)
 }
 
+// DrainsAllDirs reports whether each working directory of a broker is being drained, as after the failure of the others.
+func DrainsAllDirs(img *image.Image, b *image.Broker) bool {
+	drained := drainedDirIDs(img, b.ID)
+	return len(drained) > 0 && len(collections.Without(b.LogDirs, drained...)) == 0
+}
+
 // drainedDirIDs returns the known ids of a broker's directories that are being drained. It is much quicker than Read.
 func drainedDirIDs(img *image.Image, broker int32) (ids []records.UUID) {
 	// The keys come in alphabetical order, and a slash follows a dot.
