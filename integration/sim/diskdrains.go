@@ -63,7 +63,11 @@ func (w *world) runDiskDrains() {
 	w.count("disks drained")
 
 	if slices.ContainsFunc(report.Goals(w.oracle.head), isDiskDrain) {
-		w.createTopic(newTopic(topicName(5, len(w.brokers), 3)))
+		factor := 3
+		if len(d.victim.dirs.online()) < 2 { // The broker may have no other disk for a new replica.
+			factor = min(factor, len(w.brokers)-1)
+		}
+		w.createTopic(newTopic(topicName(5, len(w.brokers), factor)))
 		w.runFor(w.upToOneOf(10 * time.Second))
 		w.await("the disk is still empty", w.missingDiskDrain)
 		w.removeDrainedDisk()
@@ -196,7 +200,7 @@ func (w *world) disturbDrain() {
 				r.future.failed = true
 			}
 		}
-	case lot == 3 && isHealthy:
+	case (lot == 3 || (lot > 10 && b.copiesLocally())) && isHealthy:
 		w.interruptDrain()
 	case lot < 6:
 		w.crashActiveController()
@@ -210,6 +214,10 @@ func (w *world) disturbDrain() {
 	default:
 		w.disturbMoves(nil)
 	}
+}
+
+func (b *broker) copiesLocally() bool {
+	return slices.ContainsFunc(b.storage.replicas, func(r *replica) bool { return r.future != nil })
 }
 
 func (b *broker) isNearSwap() bool {

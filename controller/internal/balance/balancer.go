@@ -85,6 +85,8 @@ type Balancer struct {
 	// scan is the latest pass over all partitions, and scannedAt is when it ended. It is nil before the first round.
 	scan      *workplan.Scan
 	scannedAt time.Time
+	// diskOwners has the brokers with drained disks, as that scan has seen them.
+	diskOwners map[int32]diskOwner
 	// blocked names the partitions that the plan could not help at that time.
 	blocked report.NamedPartitions
 	// workLeft has the moves and bytes that remained at that time.
@@ -196,7 +198,7 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 		b.workedSincePlan = true
 	}
 	b.report.Store(&roundReport{
-		state: s, progress: r.finalProgress(), plannedTasks: b.plannedTasks, movedAt: b.movedAt, unsteered: replicasOfUnsteered(c.Image, s),
+		state: s, progress: r.finalProgress(), plannedTasks: b.plannedTasks, movedAt: b.movedAt, diskOwners: b.diskOwners,
 	})
 
 	if !writesAnything(c.Image, r.step) {
@@ -244,6 +246,7 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 	v.MovedLately = mayStillTakeSpace(b.movedAt, c.Now)
 	v.LocalFailures = b.local.recentFailures(c.Now)
 	b.scan = v
+	b.diskOwners = diskOwners(c.Image, s)
 
 	b.automatic = policies.Plan(c, s, v, &b.policies.Setbacks)
 

@@ -97,22 +97,36 @@ func isCordonedByOthers(c *Cluster, disk goals.Disk, cordon goals.Cordon) bool {
 	return slices.Contains(paths, disk.Path) || slices.Contains(paths, goals.AllLogDirs)
 }
 
-// replicasOfUnsteered counts the replicas of each broker that may put a new one on a drained disk, because the metadata cannot
-// tell it to avoid that.
-func replicasOfUnsteered(img *image.Image, s goals.State) (counts map[int32]int) {
-	for disk, drain := range s.DiskDrains {
-		if b, registered := img.Broker(disk.Broker); registered && (!drain.HasID() || len(goals.OpenDirs(img, b)) == 0) {
-			replicas, _ := img.NumReplicas(b.ID)
-			collections.Put(&counts, b.ID, replicas)
-		}
-	}
-	return counts
+// diskOwner is what a scan has seen of a broker with a drained disk.
+type diskOwner struct {
+	// epoch is that of its process. The next one creates the replicas of a replaced disk again, in a directory of its own choice.
+	epoch    int64
+	replicas int
+	// isSteered says that the metadata can tell it to keep a new replica off the drained disk.
+	isSteered bool
 }
 
-// mayMissNewReplica reports whether a disk that the round has found empty may have got a replica since.
+// diskOwners returns the brokers with drained disks.
+func diskOwners(img *image.Image, s goals.State) (owners map[int32]diskOwner) {
+	for disk, drain := range s.DiskDrains {
+		b, registered := img.Broker(disk.Broker)
+		if !registered {
+			continue
+		}
+		other, hasOther := owners[b.ID]
+		replicas, _ := img.NumReplicas(b.ID)
+		isSteered := drain.HasID() && len(goals.OpenDirs(img, b)) > 0 && (!hasOther || other.isSteered)
+		collections.Put(&owners, b.ID, diskOwner{epoch: b.Epoch, replicas: replicas, isSteered: isSteered})
+	}
+	return owners
+}
+
+// mayMissNewReplica reports whether a disk that the scan has found empty may have got a replica since.
 func (r *roundReport) mayMissNewReplica(img *image.Image) bool {
-	for broker, counted := range r.unsteered {
-		if replicas, _ := img.NumReplicas(broker); replicas > counted {
+	for id, scanned := range r.diskOwners {
+		b, registered := img.Broker(id)
+		replicas, _ := img.NumReplicas(id)
+		if (registered && b.Epoch != scanned.epoch) || (!scanned.isSteered && replicas > scanned.replicas) {
 			return true
 		}
 	}

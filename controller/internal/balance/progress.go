@@ -28,8 +28,8 @@ type roundReport struct {
 	plannedTasks []workplan.Task
 	// movedAt is when this round or an earlier one last saw a move.
 	movedAt time.Time
-	// unsteered is the result of replicasOfUnsteered for the round's image.
-	unsteered map[int32]int
+	// diskOwners is that of the balancer.
+	diskOwners map[int32]diskOwner
 }
 
 // finalProgress returns the progress at the end of a round.

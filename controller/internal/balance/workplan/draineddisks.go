@@ -142,7 +142,8 @@ func (c *Cluster) recordDrainedDisks(s goals.State, v *Scan, at image.PartitionK
 
 		isUnassigned := assigned == records.DirectoryUnassigned || assigned == records.DirectoryMigrating
 		// The broker creates the replicas of a replaced disk again, in a directory of its own choice.
-		mayBeCreated := listedIn == "" && (isUnassigned || (d.Answered && !c.DirectoryOnline(p, d.Broker) && !d.besideFailed))
+		runs := d.Answered || c.Accounts[d.Broker].MayRun()
+		mayBeCreated := listedIn == "" && (isUnassigned || (runs && !c.DirectoryOnline(p, d.Broker) && !d.besideFailed))
 		switch {
 		case isOnDisk:
 			d.Replicas = append(d.Replicas, at)
