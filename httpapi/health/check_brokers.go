@@ -48,7 +48,7 @@ func (c *cluster) howToDecommission(brokers []int32) string {
 	}
 	if others := without(brokers, draining...); len(others) > 0 {
 		sentences = append(sentences, fillInFirst(
-			"If NODES will not return, decommission it with `yakt drain ID --yes --wait` and then `yakt unregister ID`.", kindBroker, others),
+			"If NODES will not return, decommission it with `yakt drain ID --yes --wait` and, once that has succeeded, `yakt unregister ID`.", kindBroker, others),
 			"The drain needs enough other brokers for all replicas.")
 	}
 	if slices.ContainsFunc(brokers, func(id int32) bool { return c.img.NumLeaderlessOfBroker(id) > 0 }) {
