@@ -61,16 +61,14 @@ func TestSilenceEndsWithAnAnswerOrAFencing(t *testing.T) {
 		w.wantStateAfter(time.Hour, "unresponsive")
 		w.sick.Set(faults{NetworkDown: true}) // Its listen backlog is full.
 		w.wantStates(time.Minute, "unresponsive")
-		w.sick.Set(faults{})
-		w.wantStates(5*time.Second, "unresponsive healthy")
+		w.wantStatesAfterRepair(5*time.Second, "unresponsive healthy")
 
 		w.sick.Set(faults{BlockedByClients: handlerpool.Size})
 		w.wantStateAfter(time.Minute, "hung")
 		w.write(&records.FenceBroker{ID: 1, Epoch: w.broker().Epoch})
 		w.pass(time.Minute)
 		w.write(&records.UnfenceBroker{ID: 1, Epoch: w.broker().Epoch})
-		w.sick.Set(faults{})
-		w.wantStates(time.Minute, "pending healthy")
+		w.wantStatesAfterRepair(time.Minute, "pending healthy")
 	})
 }
 

@@ -109,8 +109,7 @@ func TestNetworkOutageLeavesNoMark(t *testing.T) {
 				w.sick.Set(outage)
 				w.wantStates(2*handlerpool.MaxIdle, "healthy pending")
 
-				w.sick.Set(faults{})
-				w.wantStates(time.Minute, "pending healthy")
+				w.wantStatesAfterRepair(time.Minute, "pending healthy")
 			}
 		})
 	}

@@ -164,7 +164,20 @@ func (w *world) state() string {
 // wantStates lets time pass, and checks the states through which broker 1 goes.
 func (w *world) wantStates(d time.Duration, want string) {
 	w.Helper()
-	states := []string{w.state()}
+	w.wantStatesFrom(w.state(), d, want)
+}
+
+// wantStatesAfterRepair ends the faults of broker 1. It reads the first state beforehand, because that wakes the waiting requests.
+func (w *world) wantStatesAfterRepair(d time.Duration, want string) {
+	w.Helper()
+	first := w.state()
+	w.sick.Set(faults{})
+	w.wantStatesFrom(first, d, want)
+}
+
+func (w *world) wantStatesFrom(first string, d time.Duration, want string) {
+	w.Helper()
+	states := []string{first}
 	for ; d > 0; d -= time.Second {
 		w.pass(time.Second)
 		if state := w.state(); state != states[len(states)-1] {
