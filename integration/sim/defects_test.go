@@ -211,6 +211,12 @@ var defects = []struct {
 		New:  "if p.Cluster.Now.Sub(p.engine.lastShrink[disk.broker]) < DeletionDelay || usage < disk.dir.BytesAt(",
 	}, "full-disks-are-relieved"},
 	{harness.Defect{
+		Name: "stall-with-a-note", // a relief that can move nothing only says that it waits
+		File: "controller/internal/balance/policies/relief.go",
+		Old:  "return heldBack(intent, p.whyNothingMoves(disk, result))",
+		New:  "intent.Reason = p.whyNothingMoves(disk, result); return intent",
+	}, "stalled-reliefs-warn"},
+	{harness.Defect{
 		Name: "wait-for-each-follower", // a follower that lags anywhere stops all reliefs
 		File: "controller/internal/balance/policies/holds.go",
 		Old:  "return whySizesAreUnfit(v)",
@@ -407,6 +413,7 @@ var testOf = map[string]string{
 	"goals-lose-no-records":     tests[Moves], "sufficient-rates-are-not-blamed": tests[Moves],
 	"empty-disks-wipe-nothing": tests[Disks], "only-old-disks-are-awaited": tests[Disks],
 	"full-disks-are-relieved": tests[Policies], "dead-brokers-are-repaired": tests[Policies],
+	"stalled-reliefs-warn":  tests[Policies],
 	"policies-fill-no-disk": tests[Policies], "failed-moves-back-off": tests[Policies], "second-copies-stay": tests[Policies],
 	"unheard-brokers-inherit-nothing": tests[Elections], "surviving-records-are-found": tests[Elections],
 	"no-worse-log-wins": tests[Elections], "waits-for-logs-end": tests[Elections],

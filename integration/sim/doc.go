@@ -282,6 +282,8 @@
 // below the disk limit, so a policy may do more than the search finds.
 //
 //   - full-disks-are-relieved: Within ten minutes on that clock, the disk is below the threshold, or no safe move is left.
+//   - stalled-reliefs-warn: Whatever a relief waits for, a replica leaves the full broker within five minutes. Only the time in
+//     which POLICY_HELD_BACK names that broker does not count.
 //   - dead-brokers-are-repaired: Within repair.after and ten minutes, no replica that can move is left. The clock pauses
 //     while a process of the broker runs.
 //   - policies-keep-racks, policies-keep-preferred-leaders: An automatic move spreads no partition worse, and changes the
@@ -296,7 +298,8 @@
 //   - failed-moves-back-off, nothing-swings-back: Without a new fault, the same move is cancelled at most three times in ten
 //     minutes, and no partition returns to the same broker twice.
 //   - second-copies-stay: No policy takes back a replica that has been in sync while the leader is alone in an ISR that needs more.
-//   - policies-come-to-rest: In the end nothing moves, and each dead broker or full disk that is left has a stated reason.
+//   - policies-come-to-rest: In the end nothing moves, and each dead broker or full disk that is left has its own
+//     warning: POLICY_HELD_BACK with that broker, or GOALS_BLOCKED if an operator drains it.
 //
 // # Invariants of delayed shutdowns
 //

@@ -74,8 +74,11 @@ func (w *world) survey() (health.Facts, *image.Image) {
 		if m.Reachable = n == asked || asked.connected(n); m.Reachable {
 			m.Node = &health.Node{ID: n.id, ClusterID: clusterID, Active: n.ctl.Active(), Brokers: n.ctl.BrokerAccounts()}
 			m.Node.Recoveries = n.ctl.Recoveries()
-			if w.drains != nil {
+			if w.drains != nil || w.policies != nil {
 				m.Node.Goals = n.ctl.GoalProgress()
+			}
+			if w.policies != nil {
+				m.Node.Watch = n.ctl.Watched()
 			}
 		}
 		if asked.leading {

@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/httpapi/health"
 	"yakt/integration/sim/policycheck"
 	"yakt/records"
 )
@@ -265,7 +266,7 @@ func (w *world) isAskedToRaiseTheRate() bool {
 }
 
 // missingRest waits until the policies owe nothing, and nothing has moved for a long time. What is left undone then must
-// have a stated reason.
+// have a warning of its own.
 func (w *world) missingRest() string {
 	n, p := w.leader(), w.policies
 	quiet := w.now - max(p.lastMove, p.lastFault)
@@ -296,19 +297,28 @@ func (w *world) missingRest() string {
 	if throttling && !moveMayWait {
 		return fmt.Sprintf("throttles remain: %+v", *progress)
 	}
+	status := w.status()
 	for _, b := range needy {
-		if !statesReason(watch.Intents, progress, b.id) {
-			return fmt.Sprintf("broker %d needs help without a reason: %+v, %+v", b.id, *watch, *progress)
+		if !warnsOfPolicy(status, b.id) && !warnsOfDrain(status, progress.Goals, b.id) {
+			return fmt.Sprintf("broker %d needs help without a warning: %+v, %+v", b.id, *watch, *progress)
 		}
 		w.count("policies held back")
 	}
 	return ""
 }
 
-// statesReason reports whether an operator can read why replicas stay on a broker: its policy is held, the goals are blocked, or
-// a move off it names a problem.
-func statesReason(intents []report.Intent, progress *report.Progress, broker int32) bool {
-	isHeld := slices.ContainsFunc(intents, func(i report.Intent) bool { return i.Broker == broker && i.Held })
-	hasProblem := slices.ContainsFunc(progress.Running, func(m report.RunningMove) bool { return m.From == broker && m.Problem != "" })
-	return isHeld || hasProblem || progress.State == report.GoalsBlocked
+// warnsOfPolicy reports whether a status warns that the policy for a broker is blocked. Nothing else counts: a note alerts nobody,
+// and any other warning may be about other work.
+func warnsOfPolicy(status health.Report, broker int32) bool {
+	isBroker := func(o health.Object) bool { return o.Name == fmt.Sprint(broker) }
+	return slices.ContainsFunc(status.Checks, func(c health.Check) bool {
+		return c.Code == "POLICY_HELD_BACK" && c.Severity == health.Warning && slices.ContainsFunc(c.Objects, isBroker)
+	})
+}
+
+// warnsOfDrain reports whether an operator drains a broker, so that no policy acts for it, and the status warns that this is blocked.
+func warnsOfDrain(status health.Report, goals []report.Goal, broker int32) bool {
+	isDrain := func(g report.Goal) bool { return g.Kind == report.GoalDrain && g.Policy == "" && *g.Broker == broker }
+	isBlocked := func(c health.Check) bool { return c.Code == "GOALS_BLOCKED" }
+	return slices.ContainsFunc(goals, isDrain) && slices.ContainsFunc(status.Checks, isBlocked)
 }

@@ -43,7 +43,15 @@ const watchInterval = 1013 * time.Millisecond
 // watchPolicies shows the checker the cluster about once a second.
 func (w *world) watchPolicies() {
 	checker := w.policies.checker
-	failOn(checker.Observe(w.describeCluster(w.oracle.head.Stable())))
+	cluster := w.describeCluster(w.oracle.head.Stable())
+	for i := range cluster.Brokers {
+		if b := &cluster.Brokers[i]; cluster.Term != 0 && b.NeedsRelief() {
+			// A whole status in each second would be slow. missingRest checks that such an intent becomes the warning.
+			isHeld := func(intent report.Intent) bool { return intent.Broker == b.ID && intent.Held }
+			b.Warned = slices.ContainsFunc(w.leader().ctl.Watched().Intents, isHeld)
+		}
+	}
+	failOn(checker.Observe(cluster))
 	if checker.Owed() > 0 {
 		w.count("seconds with a safe move")
 	}

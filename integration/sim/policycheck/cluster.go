@@ -7,6 +7,7 @@
 //	cluster.go   the facts that the simulator passes in
 //	search.go    whether a safe move exists
 //	progress.go  the holds, and the time within which a policy must otherwise do its work
+//	warnings.go  the time within which a relief that stalls must warn
 //	moves.go     what each automatic move must keep, and how often it may be taken back
 package policycheck
 
@@ -55,6 +56,8 @@ type Broker struct {
 	Drained bool
 	// UnderRepair says that a policy has done so.
 	UnderRepair bool
+	// Warned says that the controller warns that its policy is blocked. It may be unset unless the broker NeedsRelief.
+	Warned bool
 	// CannotFetchFrom has the leaders from which it gets no records.
 	CannotFetchFrom []int32
 }
@@ -141,6 +144,8 @@ type Checker struct {
 	termStart time.Duration
 	// owed has the time for which a policy could have worked, for each broker that needs it.
 	owed map[need]time.Duration
+	// stalls has the brokers that need a relief.
+	stalls map[int32]stall
 	// absent is the time for which each broker has not served, since it last counted as back.
 	absent map[int32]time.Duration
 
@@ -156,6 +161,7 @@ type Checker struct {
 func New() *Checker {
 	return &Checker{
 		owed:      map[need]time.Duration{},
+		stalls:    map[int32]stall{},
 		absent:    map[int32]time.Duration{},
 		running:   map[string]runningMove{},
 		left:      map[replica][]time.Duration{},

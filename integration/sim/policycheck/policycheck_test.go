@@ -1,6 +1,7 @@
 package policycheck
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -91,10 +92,34 @@ func TestIdlePoliciesAreFoundUnlessTheyMayWait(t *testing.T) {
 		{"an exempt topic", changes{kill(2), func(c *Cluster) { c.Partitions[0].Exempt = true }}, ""},
 	} {
 		c := newCluster()
+		c.broker(1).Warned = true
 		for _, change := range test.changes {
 			change(c)
 		}
 		if v := idle(c, func(int) {}); invariantOf(v) != test.broken {
+			t.Errorf("%s: the result is %+v, expected %q", test.name, v, test.broken)
+		}
+	}
+}
+
+func TestReliefThatCannotMoveHasToWarn(t *testing.T) {
+	const silent = "stalled-reliefs-warn"
+	for _, test := range []struct {
+		name   string
+		each   func(c *Cluster, second int)
+		broken string
+	}{
+		{"no warning", func(*Cluster, int) {}, silent},
+		{"a warning after three minutes", func(c *Cluster, second int) { c.broker(1).Warned = second > 180 }, ""},
+		{"a warning for a moment in each minute", func(c *Cluster, second int) { c.broker(1).Warned = second%60 == 0 }, silent},
+		{"a warning for another broker", func(c *Cluster, _ int) { c.broker(2).Warned = true }, silent},
+		{"a replica leaves in each minute", func(c *Cluster, second int) { c.Partitions[0].Name = fmt.Sprint("orders-", second/60) }, ""},
+		{"an operator drains the broker", func(c *Cluster, _ int) { c.broker(1).Drained = true }, ""},
+	} {
+		c := newCluster()
+		fill(1, 900)(c)
+		c.Partitions[0].Exempt = true
+		if v := idle(c, func(second int) { test.each(c, second) }); invariantOf(v) != test.broken {
 			t.Errorf("%s: the result is %+v, expected %q", test.name, v, test.broken)
 		}
 	}

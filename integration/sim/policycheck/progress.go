@@ -62,6 +62,7 @@ func (k *Checker) Observe(c *Cluster) *Violation {
 		k.term = c.Term
 		k.termStart = c.Now
 		clear(k.owed)
+		clear(k.stalls)
 		return nil
 	}
 
@@ -71,6 +72,9 @@ func (k *Checker) Observe(c *Cluster) *Violation {
 			return v
 		}
 		if v := k.advance(c, b, relief, k.reliefAction(c, b), elapsed); v != nil {
+			return v
+		}
+		if v := k.observeStall(c, b, elapsed); v != nil {
 			return v
 		}
 	}
@@ -114,7 +118,7 @@ func repairAction(c *Cluster, b *Broker) clockAction {
 
 func (k *Checker) reliefAction(c *Cluster, b *Broker) clockAction {
 	switch {
-	case b.Drained, !b.serves(), !b.Disk.hasReached(RelieveAbove), isOutage(c.absentBrokers()):
+	case !b.NeedsRelief(), isOutage(c.absentBrokers()):
 		return reset
 	case !b.Disk.hasReached(critical) && k.awaitsMoveOff(c, b.Disk):
 		return reset
@@ -139,7 +143,7 @@ func isOutage(absent []*Broker) bool {
 }
 
 // awaitsMoveOff reports whether a move that no policy can hasten may be taking a replica off a disk. It belongs to an operator's
-// goal, or it waits for evidence. The disk comes to no harm by that until it is critical.
+// goal, or it waits for evidence. The disk comes to no harm by that until it is critical, and observeStall demands the warning.
 func (k *Checker) awaitsMoveOff(c *Cluster, d *Disk) bool {
 	isOnDisk := func(id int32) bool { return c.broker(id).Disk == d }
 	return slices.ContainsFunc(c.Partitions, func(p Partition) bool {
