@@ -23,7 +23,6 @@ type server struct{ config.Flags }
 // run runs a controller until a signal stops it, or it fails.
 func (c *server) run() error {
 	dumpThreadsOnSignal()
-	exitWithStdin()
 
 	// Load returns a level and a format for the log even with an error, so that the error appears in that format.
 	settings, err := config.Load(c.Flags)
@@ -32,13 +31,13 @@ func (c *server) run() error {
 
 // exitWithStdin ends the process at the end of its standard input, if the environment asks for that. The package yakttest
 // holds the other end of that pipe, so that no controller outlives a test that is killed.
-func exitWithStdin() {
+func exitWithStdin(out *output) {
 	if os.Getenv("YAKT_EXIT_WITH_STDIN") == "" {
 		return
 	}
 	go func() {
 		io.Copy(io.Discard, os.Stdin)
-		os.Exit(exitFailure)
+		out.exit()
 	}()
 }
 
@@ -52,6 +51,7 @@ func runServer(settings config.Settings, err error, file string, log io.Writer, 
 		return out.end(settings.LogFormat, err)
 	}
 
+	exitWithStdin(out)
 	keepHeapFloor()
 	if settings.LogFormat == jsonFormat {
 		threadDumpLog.Store(out.logger)

@@ -4,6 +4,7 @@ package yakttest
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"slices"
@@ -23,6 +24,7 @@ type controller struct {
 
 	// process is nil while the controller is killed. exited is closed when that process has ended.
 	process *os.Process
+	stdin   io.Closer
 	exited  chan struct{}
 }
 
@@ -40,7 +42,7 @@ func (c *controller) start() error {
 
 	// The system closes this pipe if the test's process dies without its cleanup, as after a timeout. The controller then exits.
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), configuresAController), "YAKT_EXIT_WITH_STDIN=1")
-	_, err := cmd.StdinPipe()
+	stdin, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()
 	}
@@ -54,6 +56,7 @@ func (c *controller) start() error {
 		close(exited)
 	}()
 	c.process = cmd.Process
+	c.stdin = stdin
 	c.exited = exited
 
 	select {
@@ -78,8 +81,15 @@ func (c *controller) kill() {
 	if c.killed() {
 		return
 	}
-	c.process.Kill() // An error means that it has ended already.
-	<-c.exited
+	// At the end of its input, a controller exits as in a crash, except that it first writes the queued lines of its log.
+	// A signal would lose those lines, which explain why a test has just failed.
+	c.stdin.Close()
+	select {
+	case <-c.exited:
+	case <-time.After(waitLimit):
+		c.process.Kill() // An error means that it has ended already.
+		<-c.exited
+	}
 	c.process = nil
 }
 
