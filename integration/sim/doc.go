@@ -247,7 +247,7 @@
 //   - slow-brokers-hand-over: A demotion ends within the same two minutes, and a drain ends too.
 //   - late-answers-lose-no-records: A successor lags by no more than its answers can hide, and before the timer not at all.
 //   - hung-leaders-keep-their-partitions, hung-disks-block-few-handlers: A hung disk causes no election, and blocks two request
-//     handlers through five failovers.
+//     handlers through five failovers. A failover before the suspension is stored costs up to two more.
 //
 // # Invariants of the drains of disks
 //

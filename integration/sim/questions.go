@@ -19,6 +19,8 @@ const (
 	handlers = 8
 	// maxIdle is Kafka's default for connections.max.idle.ms, after which it closes a connection whose request hangs.
 	maxIdle = 10 * time.Minute
+	// timeToSuspend is the time from a request that hangs until its repeat is overdue too, and the suspension is stored.
+	timeToSuspend = 35 * time.Second
 )
 
 // requestKind says whether a hung disk blocks a request.
@@ -42,6 +44,15 @@ type load struct {
 	logsLocked      bool
 	lockedSince     time.Duration
 	blockedHandlers int
+	// blocker is the latest term that has blocked handlers.
+	blocker blocker
+}
+
+// blocker has the requests of one active controller that wait for a hung disk.
+type blocker struct {
+	epoch    int32
+	since    time.Duration
+	handlers int
 }
 
 func (l *load) responseTime() time.Duration { return l.queueTime + l.throttleTime }
@@ -122,17 +133,26 @@ func (b *broker) receive(ctx context.Context, kind requestKind, work time.Durati
 }
 
 // blockHandler records that a request of a controller waits for a hung disk. Those are a request, its repeat, and one more
-// for unclean recovery.
+// for unclean recovery. Only a controller that takes over before the suspension can be stored may begin anew.
 func (b *broker) blockHandler() {
+	w := b.w
 	b.load.blockedHandlers++
-	b.w.count("handlers blocked")
+	w.count("handlers blocked")
+
+	latest := &b.load.blocker
+	epoch := w.oracle.head.Epoch()
+	failedOverEarly := epoch != latest.epoch && w.now-latest.since < timeToSuspend
+	if latest.handlers == 0 || failedOverEarly {
+		*latest = blocker{epoch: epoch, since: w.now}
+	}
+	latest.handlers++
 
 	limit := 2
-	if b.w.oracle.head.NumLeaderlessOfBroker(b.id) > 0 {
+	if w.oracle.head.NumLeaderlessOfBroker(b.id) > 0 {
 		limit++
 	}
-	if b.load.blockedHandlers > limit {
+	if latest.handlers > limit {
 		violate("hung-disks-block-few-handlers", "the controllers block %d handlers of broker %d, expected at most %d",
-			b.load.blockedHandlers, b.id, limit)
+			latest.handlers, b.id, limit)
 	}
 }
