@@ -27,7 +27,7 @@ const targetDownTimeout = time.Minute
 const leaderlessReason = "The partition's leader is unavailable; the move continues once the partition has a healthy leader."
 
 func (r *round) isWanted(p partition, m goals.Move) bool {
-	return r.cluster.IsWanted(r.state, p.topic, p.Partition, m)
+	return r.cluster.IsWanted(r.state, p.topic, m)
 }
 
 // hardDiskLimit returns the percentage of a disk at which a running move is cancelled. It is halfway from the move's disk

@@ -226,7 +226,7 @@ func (c *Cluster) MayHaveSecondCopy(t *image.Topic, p *image.Partition, m goals.
 
 // IsWanted reports whether a goal may still need a move of a partition of a topic. No policy takes an operator's move over,
 // because that need not obey the rules for automatic moves.
-func (c *Cluster) IsWanted(s goals.State, t *image.Topic, p *image.Partition, m goals.Move) bool {
+func (c *Cluster) IsWanted(s goals.State, t *image.Topic, m goals.Move) bool {
 	switch {
 	case s.Drain[m.Add]:
 		return false
@@ -234,7 +234,8 @@ func (c *Cluster) IsWanted(s goals.State, t *image.Topic, p *image.Partition, m 
 		return true
 	case m.Automatic:
 		return s.PolicyMovesOff(m.Remove)
-	case s.MayBeOnDrainedDisk(c.Image, p, m.Remove):
+	case s.IsEmptyingDisk(m.Remove):
+		// The metadata may name another directory than the one that has the replica. To go by it would cancel what the plan starts.
 		return true
 	case s.Rebalances(t.Name) && m.Remove != goals.None:
 		return true

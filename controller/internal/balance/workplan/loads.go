@@ -76,7 +76,7 @@ func addReplica(load *report.Load, bytes int64, leads bool) {
 func (c *Cluster) EachCopy(s goals.State, sizes *brokerinfo.Sizes, tasks []Task, yield func(from, to int32, bytes int64)) {
 	for at, m := range s.Moves {
 		t, p := c.Partition(at)
-		if p != nil && m.Stage(p) == goals.Copying && c.IsWanted(s, t, p, m) {
+		if p != nil && m.Stage(p) == goals.Copying && c.IsWanted(s, t, m) {
 			yield(p.Leader, m.Add, sizes.LeftToCopy(at, m.Add))
 		}
 	}

@@ -130,14 +130,10 @@ func (s State) DrainsDisk(broker int32, path string, id records.UUID) bool {
 	return false
 }
 
-// MayBeOnDrainedDisk reports whether the metadata leaves it possible that a broker's replica is in a directory that is being drained.
-func (s State) MayBeOnDrainedDisk(img *image.Image, p *image.Partition, broker int32) bool {
-	assigned, hasReplica := p.Directory(broker)
-	b, registered := img.Broker(broker)
-	isKnownToWork := registered && slices.Contains(b.LogDirs, assigned)
-
+// IsEmptyingDisk reports whether a broker has a directory that is being drained, and is not empty yet.
+func (s State) IsEmptyingDisk(broker int32) bool {
 	for disk, drain := range s.DiskDrains {
-		if disk.Broker == broker && hasReplica && (!drain.HasID() || drain.ID == assigned || !isKnownToWork) {
+		if disk.Broker == broker && !drain.Emptied {
 			return true
 		}
 	}
