@@ -76,6 +76,18 @@ func TestDrainedDiskIsEmptiedOntoTheOtherDisks(t *testing.T) {
 	}
 }
 
+func TestOnlyReplicaMovesLocallyOnlyAsALastResort(t *testing.T) {
+	for brokers, wantLocal := range map[int]int{1: 2, 3: 0} {
+		w := newVolumeWorld(t, kafka44, brokers, 10*gib, 10*gib)
+		w.topic("t", 30*mib, slices.Repeat([][]int32{{1}}, 2)...)
+		if preview := w.store(add(drainDir(1, "/a"))); preview.Moves != 2 || preview.LocalMoves != wantLocal {
+			t.Errorf("with %d brokers, the preview is %+v", brokers, preview)
+		}
+		w.finish()
+		w.wantOnDisks(1, 0, wantLocal)
+	}
+}
+
 func TestDrainOfADiskEndsWithTheDisk(t *testing.T) {
 	for name, change := range map[string]func(*volumeWorld){
 		"removed":  func(w *volumeWorld) { w.volumes[1] = w.volumes[1][1:] },
@@ -468,12 +480,13 @@ func TestImpossibleDiskDrainsAreRefused(t *testing.T) {
 	w.wantRefusal(add(drainDir(1, "/a")), kerr.BrokerNotAvailable, "yakt drain 1 --yes")
 }
 
-// fullDisk returns two brokers, of which the first has a disk that ten replicas fill to 90 %.
-func fullDisk(t *testing.T, level int16) *volumeWorld {
-	w := newVolumeWorld(t, level, 2, 10*gib, 5*gib)
+// fullDisk returns brokers with ten replicas each, which fill a disk of the first one to 90 %. Each partition has one replica or two.
+func fullDisk(t *testing.T, level int16, factor int) *volumeWorld {
+	w := newVolumeWorld(t, level, 2*factor, 10*gib, 5*gib)
 	w.volume(1, "/a").total = 1000 * mib
 	w.volume(2, "/a").otherFiles = 3 * gib
-	w.topic("t", 90*mib, slices.Concat(slices.Repeat([][]int32{{1}}, 10), slices.Repeat([][]int32{{2}}, 10))...)
+	first, second := []int32{1, 3}[:factor], []int32{2, 4}[:factor]
+	w.topic("t", 90*mib, slices.Concat(slices.Repeat([][]int32{first}, 10), slices.Repeat([][]int32{second}, 10))...)
 	return w
 }
 
@@ -488,16 +501,18 @@ func TestFullDiskIsRelievedByTheBrokersOtherDiskFirst(t *testing.T) {
 	for by, begin := range relieve {
 		for name, test := range map[string]struct {
 			level   int16
+			factor  int
 			prepare func(*volumeWorld)
 			local   int
 		}{
-			"with the fixes":         {kafka44, func(*volumeWorld) {}, 2},
-			"without the fixes":      {kafka39, func(*volumeWorld) {}, 0},
-			"without the permission": {kafka44, func(w *volumeWorld) { w.isDenied = true }, 0},
-			"with an older voter":    {kafka44, func(w *volumeWorld) { w.withoutDiskGoals = []int32{7} }, 0},
+			"with the fixes":         {kafka44, 2, func(*volumeWorld) {}, 2},
+			"with one replica":       {kafka44, 1, func(*volumeWorld) {}, 0},
+			"without the fixes":      {kafka39, 2, func(*volumeWorld) {}, 0},
+			"without the permission": {kafka44, 2, func(w *volumeWorld) { w.isDenied = true }, 0},
+			"with an older voter":    {kafka44, 2, func(w *volumeWorld) { w.withoutDiskGoals = []int32{7} }, 0},
 		} {
 			t.Run(by+" "+name, func(t *testing.T) {
-				w := fullDisk(t, test.level)
+				w := fullDisk(t, test.level, test.factor)
 				test.prepare(w)
 				begin(w)
 				w.finish()

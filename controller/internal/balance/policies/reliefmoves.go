@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/collections"
@@ -231,7 +232,8 @@ func (p *placer) moveWithinBroker(disk *contents, replica candidate) bool {
 	topic, partition := p.cluster.Partition(replica.at)
 	_, wasFutile := p.setbacks.futileReliefs[disk.broker]
 	_, lacksCopy := p.cluster.MissingCopy(partition, disk.broker)
-	if wasFutile || lacksCopy || p.whyPinned(topic, partition) != "" || !p.local.PlaceToFree(replica.at, disk.broker, disk.dir) {
+	mayLoseRecords := lacksCopy || workplan.HasOneReplica(partition)
+	if wasFutile || mayLoseRecords || p.whyPinned(topic, partition) != "" || !p.local.PlaceToFree(replica.at, disk.broker, disk.dir) {
 		return false
 	}
 	p.work.Local = p.local.Tasks

@@ -105,7 +105,12 @@ func (d *diskPlan) drain(disk *DrainedDisk) {
 		}
 
 		ofReplica := e
-		if e.whyNotLocal == "" {
+		switch {
+		case e.whyNotLocal != "":
+		case HasOneReplica(p):
+			ofReplica.whyNotLocal = oneReplicaReason
+			ofReplica.mayStayLocal = true
+		default:
 			ofReplica.whyNotLocal = d.Place(at, disk.Broker)
 		}
 		if ofReplica.whyNotLocal != "" {
@@ -216,9 +221,12 @@ func (d *diskPlan) relieve(broker int32, dir brokerinfo.Directory) {
 		at := replicas[i]
 		replicas = slices.Delete(replicas, i, i+1)
 
-		if d.PlaceToFree(at, broker, dir) {
+		_, p := d.cluster.Partition(at)
+		mayLeave := d.fitsAnotherBroker(at, open)
+		prefersToLeave := mayLeave && HasOneReplica(p)
+		if !prefersToLeave && d.PlaceToFree(at, broker, dir) {
 			excess -= sizeOf(at)
-		} else if d.fitsAnotherBroker(at, open) {
+		} else if mayLeave {
 			d.evict(at, eviction{from: goals.Disk{Broker: broker, Path: dir.Path}, isOptional: true})
 			excess -= sizeOf(at)
 		}

@@ -91,6 +91,12 @@ func (c *Cluster) WhyLocalMovesAreRisky(broker int32) string {
 		"(KAFKA-19571), and a cancelled one pauses the partition's retention until a restart (KAFKA-19458).", broker)
 }
 
+// HasOneReplica reports whether a local move could lose a partition's last records. A broker that stops just before the swap starts
+// with the copy, and only another replica can give it what that lacks.
+func HasOneReplica(p *image.Partition) bool { return len(p.Replicas) == 1 }
+
+const oneReplicaReason = "A partition has only one replica, whose last messages a restart could lose during a move between disks."
+
 // MayMoveLocallyUnasked reports whether a rebalance or a policy may use local moves on a broker. Nobody has agreed to any risk.
 func (c *Cluster) MayMoveLocallyUnasked(sizes *brokerinfo.Sizes, broker int32) bool {
 	return c.WhyNoLocalMoves(sizes, broker) == "" && c.WhyLocalMovesAreRisky(broker) == "" && sizes.CheckAlter(broker) == nil
