@@ -124,6 +124,7 @@ func newBroker(t testing.TB, version string, id int32, quorum string, properties
 		"transaction.state.log.min.isr=1",
 		"transaction.state.log.num.partitions=5",
 		"group.initial.rebalance.delay.ms=0",
+		"log.cleaner.dedupe.buffer.size=8388608", // The default takes a third of the heap, and twice that while a config changes.
 	}, properties...)
 	if err := os.WriteFile(b.file, []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {
 		t.Fatal(err)

@@ -43,7 +43,7 @@ const lastMoments = 5 * time.Second
 func BenchmarkRandomGoals(b *testing.B) {
 	g := &randomGoals{b: b, Rand: rand.New(rand.NewPCG(*goalsSeed, 0)), counts: map[string]int{}}
 	g.balanced = startBalanced(b, harness.StartQuorum(b), 4, "replica.fetch.max.bytes=65536",
-		"log.retention.check.interval.ms=20000", "log.cleaner.dedupe.buffer.size=8388608")
+		"log.retention.check.interval.ms=20000")
 	for _, t := range untidyTopics {
 		configs := map[string]*string{}
 		for config := range strings.FieldsSeq(t.configs) {

@@ -24,7 +24,7 @@ func TestBrokersReplicateAsTheStandInsDo(t *testing.T) {
 	needJava(t)
 	c := startBalanced(t, harness.StartSteadyQuorum(t), 3, "replica.fetch.max.bytes=4096", "replica.fetch.wait.max.ms=100",
 		"replica.fetch.backoff.ms=100", "log.initial.task.delay.ms=0", "log.retention.check.interval.ms=500",
-		"log.cleaner.backoff.ms=500", "log.cleaner.dedupe.buffer.size=2097152")
+		"log.cleaner.backoff.ms=500")
 	for i, s := range replication.Scenarios {
 		t.Run(s.Name, func(t *testing.T) {
 			p := &realPartition{balanced: c, t: t, topic: fmt.Sprint("scenario-", i), written: time.Now().Add(-24 * time.Hour)}
