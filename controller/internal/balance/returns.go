@@ -187,6 +187,9 @@ func (r *LeaderReturner) Round(c Cluster, collector *brokerinfo.Collector) func(
 		if wait == "" {
 			ready = append(ready, b)
 		}
+		if c.Accounts[id].Lifeless() {
+			continue // It has lost its leaders to early fencing, and needs a start rather than an election.
+		}
 		_, preferred := c.Image.NumReplicas(id)
 		returns = append(returns, report.LeaderReturn{
 			Broker: id, Away: b.away, Preferred: preferred, Wait: cmp.Or(wait, b.blocker), Overdue: b.isOverdue(&c),

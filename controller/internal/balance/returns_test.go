@@ -317,6 +317,18 @@ func TestAnotherUnsteadyBrokerHoldsOnlyEarlyReturns(t *testing.T) {
 	}
 }
 
+func TestCrashedBrokerIsNotReportedAsWaitingForLeaders(t *testing.T) {
+	w := afterRestart(t)
+	w.wantAwayAfter(brokerSettleTime, 100)
+	w.wantReason("stay in sync")
+
+	w.accounts[1] = report.Account{Condition: report.Crashed}
+	w.wantAwayAfter(time.Second, 100)
+	if returns := w.returner.Report(); len(returns) > 0 {
+		t.Errorf("the report is %+v", returns)
+	}
+}
+
 func TestFencedBrokerHoldsNoReturn(t *testing.T) {
 	w := afterRestart(t)
 	w.kill(3)
