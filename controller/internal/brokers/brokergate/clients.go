@@ -29,9 +29,6 @@ func (g *Gate) DescribeConfigs(ctx context.Context, b *image.Broker, names []str
 
 // DescribeTopics asks a broker for the metadata of all topics.
 func (g *Gate) DescribeTopics(ctx context.Context, b *image.Broker) (*kmsg.MetadataResponse, error) {
-	if g.cfg.Brokers == nil {
-		return nil, transport.ErrNotAsked
-	}
 	c := client{g, []laneID{configsLane}} // Like DescribeConfigs, it touches no disk.
 	return sendAs(ctx, c, b, func(ctx context.Context) (*kmsg.MetadataResponse, error) { return g.cfg.Brokers.AskTopics(ctx, b) })
 }
@@ -75,15 +72,15 @@ func sendCopy[Request, Response any](
 	ctx context.Context, c client, b *image.Broker, req *Request,
 	ask func(transport.Brokers, context.Context, *image.Broker, *Request) (*Response, error),
 ) (*Response, error) {
-	brokers := c.gate.cfg.Brokers
-	if brokers == nil {
-		return nil, transport.ErrNotAsked
-	}
-	return sendAs(ctx, c, b, func(ctx context.Context) (*Response, error) { return ask(brokers, ctx, b, new(*req)) })
+	return sendAs(ctx, c, b, func(ctx context.Context) (*Response, error) { return ask(c.gate.cfg.Brokers, ctx, b, new(*req)) })
 }
 
 // sendAs is Gate.send for one type of response.
 func sendAs[Response any](ctx context.Context, c client, b *image.Broker, ask func(context.Context) (Response, error)) (Response, error) {
+	if c.gate.cfg.Brokers == nil {
+		var none Response
+		return none, transport.ErrNotAsked
+	}
 	if !c.gate.isStarted() {
 		return ask(ctx)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/transport"
 )
 
 // AlterReplicaLogDirs sends that request in the routine lane, so a broker that leaves any request unanswered does not get it.
@@ -19,10 +18,6 @@ import (
 func (g *Gate) AlterReplicaLogDirs(
 	ctx context.Context, b *image.Broker, req *kmsg.AlterReplicaLogDirsRequest,
 ) (*kmsg.AlterReplicaLogDirsResponse, error) {
-	if g.cfg.Brokers == nil {
-		return nil, transport.ErrNotAsked
-	}
-
 	var isRepeat atomic.Bool
 	return sendAs(ctx, client{g, []laneID{routineLane}}, b, func(ctx context.Context) (*kmsg.AlterReplicaLogDirsResponse, error) {
 		if isRepeat.Swap(true) {
@@ -34,9 +29,6 @@ func (g *Gate) AlterReplicaLogDirs(
 
 // MayAlterCluster reports whether a broker grants the controller Alter on the cluster. A broker answers that from memory.
 func (g *Gate) MayAlterCluster(ctx context.Context, b *image.Broker) (bool, error) {
-	if g.cfg.Brokers == nil {
-		return false, transport.ErrNotAsked
-	}
 	return sendAs(ctx, client{g, []laneID{configsLane}}, b, func(ctx context.Context) (bool, error) {
 		return g.cfg.Brokers.MayAlterCluster(ctx, b)
 	})
