@@ -18,11 +18,12 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/stored/goals"
 )
 
 // These are the names of the broker configs that have rules of their own in this file.
 const (
-	cordonedLogDirs      = "cordoned.log.dirs"
+	cordonedLogDirs      = goals.CordonConfig
 	connectionsPerIP     = "max.connections.per.ip"
 	connectionsOverrides = "max.connections.per.ip.overrides"
 )

@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 
-	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
@@ -30,8 +29,8 @@ type LogDirPaths func(b *image.Broker) (paths []string, awaited bool)
 func cordonOf(img *image.Image, broker int32, key string) []string {
 	value, _ := img.Config(image.ConfigBroker, strconv.Itoa(int(broker)), key)
 	var paths []string
-	for path := range strings.SplitSeq(value, ",") {
-		if path = configs.Trim(path); path != "" && path != "*" && !slices.Contains(paths, path) {
+	for _, path := range goals.SplitPaths(value) {
+		if path != goals.AllLogDirs && !slices.Contains(paths, path) {
 			paths = append(paths, path)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
@@ -110,7 +111,7 @@ func Cordoned(img *image.Image, broker int32) (paths []string, isSet bool) {
 // SplitPaths returns the entries of a config that lists directories.
 func SplitPaths(list string) (paths []string) {
 	for path := range strings.SplitSeq(list, ",") {
-		if path = strings.TrimSpace(path); path != "" {
+		if path = configs.Trim(path); path != "" {
 			paths = append(paths, path)
 		}
 	}
