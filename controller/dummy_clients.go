@@ -269,7 +269,7 @@ func (c *Controller) answerForwarded(ctx context.Context, req standbyRequest) (s
 	if err != nil {
 		return standbyResponse{}, err
 	}
-	finish, _ := c.begin(ctx, req.Caller, inner.request)
+	finish := c.beginForwarded(ctx, req.Caller, inner)
 	a, err := finish()
 	if a.response == nil {
 		return standbyResponse{}, err

@@ -97,7 +97,7 @@ func init() {
 		queryAPI(0, 5, query.ListGroups),
 		queryAPI(0, 1, query.SASLHandshake),
 		queryAPI(0, 5, apiVersions),
-		changeAPI(2, 7, plan.CreateTopics, refuseCreateTopics).forwardedSince(0),
+		changeAPI(2, 7, plan.CreateTopics, plan.CreateTopicsRefusal).forwardedSince(0),
 		changeAPI(1, 6, plan.DeleteTopics, refuseDeleteTopics).forwardedSince(0),
 		twoPhaseAPI(0, 5, initProducerID),
 		queryAPI(1, 3, query.DescribeACLs).needs(access.Describe),

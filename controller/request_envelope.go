@@ -21,6 +21,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/internal/writer"
+	"yakt/wire/bounded"
 	"yakt/wire/reply"
 )
 
@@ -75,7 +76,7 @@ func (c *Controller) openEnvelope(ctx context.Context, broker access.Caller, req
 		return func() (answer, error) { return answer{response: resp}, nil }
 	}
 
-	finishInner, _ := c.begin(ctx, client, inner.request)
+	finishInner := c.beginForwarded(ctx, client, inner)
 	return func() (answer, error) {
 		a, err := finishInner()
 		if err != nil {
@@ -92,6 +93,18 @@ func (c *Controller) openEnvelope(ctx context.Context, broker access.Caller, req
 		}
 		return answer{response: &reply.Forwarded{EnvelopeResponse: resp, Inner: a.response}}, nil
 	}
+}
+
+// beginForwarded begins a request that another node has forwarded, or refuses it for its number of entries.
+func (c *Controller) beginForwarded(ctx context.Context, client access.Caller, inner *forwardedRequest) finishFunc {
+	if inner.tooManyEntries {
+		c.logger.Warn("forwarded request refused: too many entries",
+			"client", client.Host, "api", kmsg.NameForKey(inner.request.Key()), "limit", bounded.MaxEntries)
+		return func() (answer, error) { return answer{response: RefuseEntries(inner.request)}, nil }
+	}
+
+	finish, _ := c.begin(ctx, client, inner.request)
+	return finish
 }
 
 // envelopeRefusal says why the request in an envelope does not run.
@@ -165,6 +178,8 @@ type forwardedRequest struct {
 	correlationID int32
 	clientID      string
 	request       kmsg.Request
+	// tooManyEntries says that request has only the first entries of what the client has sent, and must not run.
+	tooManyEntries bool
 }
 
 var errShortHeader = errors.New("the header of the forwarded request is cut off")
@@ -203,24 +218,12 @@ func decodeForwarded(data []byte) (*forwardedRequest, error) {
 		return nil, errShortHeader
 	}
 
-	body := reader.Src
-	if err := f.request.ReadFrom(body); err != nil {
-		return nil, fmt.Errorf("decode %s v%d: %w", kmsg.NameForKey(key), version, err)
-	}
-	if hasOverlongString(f.request, len(body)) {
-		return nil, fmt.Errorf("%s v%d contains a string of more than %d bytes", kmsg.NameForKey(key), version, maxString)
+	err := bounded.Decode(f.request, reader.Src)
+	f.tooManyEntries = errors.Is(err, bounded.ErrTooManyEntries)
+	if err != nil && !f.tooManyEntries {
+		return nil, fmt.Errorf("%s v%d %w", kmsg.NameForKey(key), version, err)
 	}
 	return f, nil
-}
-
-// hasOverlongString reports whether a request, which was decoded from size bytes, has a string of more
-// than maxString bytes. kmsg decodes such a string, but cannot encode it. No response could repeat it.
-func hasOverlongString(req kmsg.Request, size int) bool {
-	if size <= maxString {
-		return false
-	}
-	encoded := req.AppendTo(make([]byte, 0, size))
-	return encoded == nil
 }
 
 // encode returns the response with its header, as the broker sends it to the client. It returns nil if

@@ -5,6 +5,7 @@ package controller
 // table of APIs (request_apis.go) names the function for each API.
 
 import (
+	"fmt"
 	"reflect"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +13,8 @@ import (
 
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
+	"yakt/records/text/errortext"
+	"yakt/wire/bounded"
 )
 
 // These refusals send a client to another node.
@@ -22,22 +25,31 @@ var (
 	errNotAvailable = &plan.Refusal{Err: kerr.BrokerNotAvailable}
 )
 
-func refuseCreateTopics(req *kmsg.CreateTopicsRequest, refusal *plan.Refusal) *kmsg.CreateTopicsResponse {
-	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
-	for _, topic := range req.Topics {
-		resp.Topics = append(resp.Topics, plan.RefusedTopic(topic.Topic, refusal))
+// errTooManyEntries refuses a request beyond the limit of package bounded.
+var errTooManyEntries = &plan.Refusal{
+	Err:     kerr.PolicyViolation,
+	Message: fmt.Sprintf("The request %v, so none was processed; split it into several requests.", bounded.ErrTooManyEntries),
+}
+
+// RefuseEntries returns the response to a request with too many entries, of which req has only the first. It returns nil for
+// an API that is never refused as a whole, such as Metadata, whose response may have no place for the error.
+func RefuseEntries(req kmsg.Request) kmsg.Response {
+	row, ok := apis[req.Key()]
+	if !ok || row.plan == nil && row.permission == 0 {
+		return nil
 	}
-	return resp
+	return row.refuse(req, errTooManyEntries)
 }
 
 func refuseDeleteTopics(req *kmsg.DeleteTopicsRequest, refusal *plan.Refusal) *kmsg.DeleteTopicsResponse {
 	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
+	var messages errortext.Budget
 	refuseTopic := func(name *string, id [16]byte) {
 		result := kmsg.NewDeleteTopicsResponseTopic()
 		result.Topic = name
 		result.TopicID = id
 		result.ErrorCode = refusal.Err.Code
-		result.ErrorMessage = &refusal.Message
+		result.ErrorMessage = messages.Keep(&refusal.Message)
 		resp.Topics = append(resp.Topics, result)
 	}
 
@@ -53,11 +65,12 @@ func refuseDeleteTopics(req *kmsg.DeleteTopicsRequest, refusal *plan.Refusal) *k
 
 func refuseCreatePartitions(req *kmsg.CreatePartitionsRequest, refusal *plan.Refusal) *kmsg.CreatePartitionsResponse {
 	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
+	var messages errortext.Budget
 	for _, topic := range req.Topics {
 		result := kmsg.NewCreatePartitionsResponseTopic()
 		result.Topic = topic.Topic
 		result.ErrorCode = refusal.Err.Code
-		result.ErrorMessage = &refusal.Message
+		result.ErrorMessage = messages.Keep(&refusal.Message)
 		resp.Topics = append(resp.Topics, result)
 	}
 	return resp
@@ -65,12 +78,13 @@ func refuseCreatePartitions(req *kmsg.CreatePartitionsRequest, refusal *plan.Ref
 
 func refuseAlterConfigs(req *kmsg.AlterConfigsRequest, refusal *plan.Refusal) *kmsg.AlterConfigsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
+	var messages errortext.Budget
 	for _, resource := range req.Resources {
 		result := kmsg.NewAlterConfigsResponseResource()
 		result.ResourceType = resource.ResourceType
 		result.ResourceName = resource.ResourceName
 		result.ErrorCode = refusal.Err.Code
-		result.ErrorMessage = &refusal.Message
+		result.ErrorMessage = messages.Keep(&refusal.Message)
 		resp.Resources = append(resp.Resources, result)
 	}
 	return resp
@@ -80,12 +94,13 @@ func refuseIncrementalAlterConfigs(
 	req *kmsg.IncrementalAlterConfigsRequest, refusal *plan.Refusal,
 ) *kmsg.IncrementalAlterConfigsResponse {
 	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
+	var messages errortext.Budget
 	for _, resource := range req.Resources {
 		result := kmsg.NewIncrementalAlterConfigsResponseResource()
 		result.ResourceType = resource.ResourceType
 		result.ResourceName = resource.ResourceName
 		result.ErrorCode = refusal.Err.Code
-		result.ErrorMessage = &refusal.Message
+		result.ErrorMessage = messages.Keep(&refusal.Message)
 		resp.Resources = append(resp.Resources, result)
 	}
 	return resp

@@ -13,7 +13,7 @@ import (
 // are components themselves. It may import only itself and the layers below it. Tests may import anything.
 var layers = [][]string{
 	{"records"},
-	{"wire/minrate", "wire/reply", "wire/shares"},
+	{"wire/bounded", "wire/minrate", "wire/reply", "wire/shares"},
 	{"wire", "raftlog", "controller"},
 	{"httpapi"},
 	{"cmd"},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/wire/bounded"
 	"yakt/wire/internal/frame"
 	"yakt/wire/shares"
 )
@@ -83,7 +84,7 @@ func (p pendingClaim) release() {
 
 // decode waits until the limit has room for a request of the host, and decodes it. header and rest are what
 // frame.ParseHeader has returned; decode adds the client id to the header. Unless there is an error, the
-// caller must release the claim.
+// caller must release the claim. With bounded.ErrTooManyEntries, it also returns the request for the refusal.
 func (s *Server) decode(
 	ctx context.Context, host string, header *frame.Header, rest []byte,
 ) (kmsg.Request, pendingClaim, error) {
@@ -103,7 +104,24 @@ func (s *Server) decode(
 
 	if err := frame.DecodeRequest(req, body); err != nil {
 		memory.release()
-		return nil, pendingClaim{}, err
+		return req, pendingClaim{}, err
 	}
 	return req, memory, nil
+}
+
+// refuseEntries handles a request with too many entries, of which req has only the first. It never reaches the Handler.
+func (c *conn) refuseEntries(header frame.Header, req kmsg.Request) error {
+	var refusal kmsg.Response
+	if refuse := c.server.config.RefuseEntries; refuse != nil {
+		refusal = refuse(req)
+	}
+	if refusal == nil {
+		return frame.MalformedBody(req, bounded.ErrTooManyEntries)
+	}
+
+	c.server.log.Warn("request refused: too many entries",
+		"peer", c.netConn.RemoteAddr(), "api", apiName(header.Key), "limit", bounded.MaxEntries)
+	finish := func() (kmsg.Response, error) { return refusal, nil }
+	c.answerOrQueue(call{header: header, finish: finish}, true)
+	return nil
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/wire/bounded"
 	"yakt/wire/internal/frame"
 	"yakt/wire/minrate"
 )
@@ -211,6 +212,9 @@ func (c *conn) dispatch(request []byte) error {
 
 	header.ClientID = c.caller.ClientID // This saves an allocation if the request has the same id.
 	req, memory, err := c.server.decode(c.ctx, c.slot.Host(), &header, rest)
+	if errors.Is(err, bounded.ErrTooManyEntries) {
+		return c.refuseEntries(header, req)
+	}
 	if err != nil {
 		return err
 	}

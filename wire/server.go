@@ -25,8 +25,8 @@
 //	observeleader.go      how that client finds the leader
 //	observecheckpoint.go  how it fetches a snapshot
 //
-// internal/frame has the lengths and headers, and internal/connlimit decides which connection closes
-// when there are too many.
+// internal/frame has the lengths and headers, bounded limits the entries of a request, and internal/connlimit
+// decides which connection closes when there are too many.
 //
 // # Rules
 //
@@ -138,6 +138,9 @@ type Config struct {
 	// OnPanic lets a panic of the Handler or its response close only the connection of that request. It runs before the
 	// stack is unwound, so it can call debug.Stack. With nil, a panic ends the process.
 	OnPanic func(request, principal, host string, value any)
+	// RefuseEntries returns the response to a request beyond bounded.MaxEntries, of which it gets only the first entries.
+	// If it is nil or returns nil, such a request closes its connection.
+	RefuseEntries func(kmsg.Request) kmsg.Response
 	// BeforeLogin is called when a Kafka client begins to log in with SCRAM, before its user is looked up. It may wait for
 	// recent changes of the users. It is not called for Apache's brokers and controllers, or after LoginMagic.
 	BeforeLogin func(ctx context.Context, clientID string)
@@ -158,7 +161,7 @@ type Config struct {
 	// MaxPendingBytes limits the requests that have no response yet, of all connections together.
 	// The default is 4 MiB. Half of it is for requests above 1/16 of the limit. A request longer
 	// than that half uses all of the half. A decoded request takes 5 to 30 times its length in
-	// memory, but 90 times if each of its elements has an unknown tag.
+	// memory, but 90 times if each of its elements has an unknown tag. bounded.MaxEntries caps that.
 	MaxPendingBytes int64
 
 	// MaxUnreadBytes limits the responses above 16 KiB that peers have not read yet, of all

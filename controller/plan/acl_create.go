@@ -13,12 +13,14 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/text/errortext"
 )
 
 // CreateACLs (v1–3) adds ACLs. A refused one does not affect the others. An ACL that exists already
 // is a success without a record.
 func CreateACLs(v *View, req *kmsg.CreateACLsRequest) Result {
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
+	var messages errortext.Budget
 	existing := newACLSet(v.Image)
 	var recs []records.Record
 	for i := range req.Creations {
@@ -26,7 +28,7 @@ func CreateACLs(v *View, req *kmsg.CreateACLsRequest) Result {
 		answer := kmsg.NewCreateACLsResponseResult()
 
 		if refused := v.checkACL(creation); refused != nil {
-			answer.ErrorCode, answer.ErrorMessage = refused.codeAndMessage()
+			answer.ErrorCode, answer.ErrorMessage = refused.codeAndMessageWithin(&messages)
 			resp.Results = append(resp.Results, answer)
 			continue
 		}
@@ -52,9 +54,10 @@ func CreateACLs(v *View, req *kmsg.CreateACLsRequest) Result {
 // CreateACLsRefusal answers a whole CreateAcls request with one refusal.
 func CreateACLsRefusal(req *kmsg.CreateACLsRequest, r *Refusal) *kmsg.CreateACLsResponse {
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
+	var messages errortext.Budget
 	for range req.Creations {
 		answer := kmsg.NewCreateACLsResponseResult()
-		answer.ErrorCode, answer.ErrorMessage = r.codeAndMessage()
+		answer.ErrorCode, answer.ErrorMessage = r.codeAndMessageWithin(&messages)
 		resp.Results = append(resp.Results, answer)
 	}
 	return resp

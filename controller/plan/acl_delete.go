@@ -12,6 +12,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/text/errortext"
 )
 
 const (
@@ -20,6 +21,8 @@ const (
 	aclsReadBeforeIndex = 10_000
 	// maxACLsListed limits the response, in which an ACL is listed for each filter that it matches.
 	maxACLsListed = 200_000
+	// maxACLBytesListed limits the names in those ACLs, each of which may be long.
+	maxACLBytesListed = 32 << 20
 	// maxACLsMissed limits the ACLs that are compared with a filter and do not match it. With the index, only filters
 	// with the pattern type MATCH have such misses.
 	maxACLsMissed = 20_000_000
@@ -30,13 +33,14 @@ const (
 // too large.
 func DeleteACLs(v *View, req *kmsg.DeleteACLsRequest) Result {
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
+	var messages errortext.Budget
 	deletion := aclDeletion{image: v.Image, filters: req.Filters, removed: map[records.UUID]bool{}}
 	for i := range req.Filters {
 		filter := (*access.Filter)(&req.Filters[i])
 		answer := kmsg.NewDeleteACLsResponseResult()
 
 		if refused := v.checkACLFilter(filter); refused != nil {
-			answer.ErrorCode, answer.ErrorMessage = refused.codeAndMessage()
+			answer.ErrorCode, answer.ErrorMessage = refused.codeAndMessageWithin(&messages)
 			resp.Results = append(resp.Results, answer)
 			continue
 		}
@@ -54,9 +58,10 @@ func DeleteACLs(v *View, req *kmsg.DeleteACLsRequest) Result {
 // DeleteACLsRefusal answers a whole DeleteAcls request with one refusal.
 func DeleteACLsRefusal(req *kmsg.DeleteACLsRequest, r *Refusal) *kmsg.DeleteACLsResponse {
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
+	var messages errortext.Budget
 	for range req.Filters {
 		answer := kmsg.NewDeleteACLsResponseResult()
-		answer.ErrorCode, answer.ErrorMessage = r.codeAndMessage()
+		answer.ErrorCode, answer.ErrorMessage = r.codeAndMessageWithin(&messages)
 		resp.Results = append(resp.Results, answer)
 	}
 	return resp
@@ -90,6 +95,8 @@ type aclDeletion struct {
 	read int
 	// listed counts the ACLs in the response. One that matches two filters counts twice.
 	listed int
+	// listedBytes counts the bytes of their names.
+	listedBytes int
 }
 
 // removeMatching removes all ACLs that match the filter, and returns them. A refusal means that the whole
@@ -100,7 +107,7 @@ func (d *aclDeletion) removeMatching(filter *access.Filter) ([]kmsg.DeleteACLsRe
 		// The limits only bound the work, so it does no harm that each is off by one.
 		d.read++
 		missed := d.read - d.listed
-		if d.listed > maxACLsListed || missed > maxACLsMissed {
+		if d.listed > maxACLsListed || d.listedBytes > maxACLBytesListed || missed > maxACLsMissed {
 			return nil, refuse(kerr.InvalidRequest, "Matching this many filters against the cluster's ACLs is too much work for one "+
 				"request; send fewer filters.")
 		}
@@ -109,6 +116,7 @@ func (d *aclDeletion) removeMatching(filter *access.Filter) ([]kmsg.DeleteACLsRe
 		}
 
 		d.listed++
+		d.listedBytes += len(acl.ResourceName) + len(acl.Principal) + len(acl.Host)
 		matching = append(matching, matchingACL(acl))
 
 		if !d.removed[acl.ID] {

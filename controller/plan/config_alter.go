@@ -18,6 +18,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/text/errortext"
 )
 
 // configResource identifies a resource with configs, such as a topic.
@@ -34,10 +35,17 @@ type configChange struct {
 	value *string
 }
 
-// configAnswer is the answer for one resource. refusal is nil if the request changes it.
+// configAnswer is the answer for one resource. It has no error if the request changes the resource.
 type configAnswer struct {
-	resource configResource
-	refusal  *Refusal
+	resource     configResource
+	errorCode    int16
+	errorMessage *string
+}
+
+// newConfigAnswer returns the answer for a resource. refused is nil for a success.
+func newConfigAnswer(resource configResource, refused *Refusal, messages *errortext.Budget) configAnswer {
+	code, message := refused.codeAndMessageWithin(messages)
+	return configAnswer{resource: resource, errorCode: code, errorMessage: message}
 }
 
 // IncrementalAlterConfigs (v0–1, KIP-339) sets and deletes configs, and changes elements of lists.
@@ -60,11 +68,12 @@ func IncrementalAlterConfigs(v *View, req *kmsg.IncrementalAlterConfigsRequest) 
 	}
 
 	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
+	resp.Resources = slices.Grow(resp.Resources, len(answers))
 	for _, answer := range answers {
 		out := kmsg.NewIncrementalAlterConfigsResponseResource()
 		out.ResourceType = kmsg.ConfigResourceType(answer.resource.kind)
 		out.ResourceName = answer.resource.name
-		out.ErrorCode, out.ErrorMessage = answer.refusal.codeAndMessage()
+		out.ErrorCode, out.ErrorMessage = answer.errorCode, answer.errorMessage
 		resp.Resources = append(resp.Resources, out)
 	}
 	return Result{Response: resp, Records: recs}
@@ -90,11 +99,12 @@ func AlterConfigs(v *View, req *kmsg.AlterConfigsRequest) Result {
 	}
 
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
+	resp.Resources = slices.Grow(resp.Resources, len(answers))
 	for _, answer := range answers {
 		out := kmsg.NewAlterConfigsResponseResource()
 		out.ResourceType = kmsg.ConfigResourceType(answer.resource.kind)
 		out.ResourceName = answer.resource.name
-		out.ErrorCode, out.ErrorMessage = answer.refusal.codeAndMessage()
+		out.ErrorCode, out.ErrorMessage = answer.errorCode, answer.errorMessage
 		resp.Resources = append(resp.Resources, out)
 	}
 	return Result{Response: resp, Records: recs}
@@ -113,7 +123,8 @@ func (v *View) alterConfigs(
 		occurrences[resource]++
 	}
 
-	var answers []configAnswer
+	answers := make([]configAnswer, 0, len(resources))
+	var messages errortext.Budget
 	var recs []records.Record
 	for i, resource := range resources {
 		count := occurrences[resource]
@@ -122,14 +133,14 @@ func (v *View) alterConfigs(
 		}
 		// A type without stored configs is refused for that reason instead, in each of its entries.
 		if count > 1 && hasStoredConfigs(resource.kind) {
-			answers = append(answers, configAnswer{resource: resource, refusal: repeated("resource")})
+			answers = append(answers, newConfigAnswer(resource, repeated("resource"), &messages))
 			occurrences[resource] = 0
 			continue
 		}
 
 		changes := func() ([]configChange, *Refusal) { return changesOf(i) }
 		resourceRecs, refused := v.alterResource(resource, changes)
-		answers = append(answers, configAnswer{resource: resource, refusal: refused})
+		answers = append(answers, newConfigAnswer(resource, refused, &messages))
 		recs = append(recs, resourceRecs...)
 	}
 
@@ -146,8 +157,9 @@ func (v *View) alterConfigs(
 // refuseConfigResources answers all resources with one refusal. Equal entries that follow each other share an answer.
 func refuseConfigResources(resources []configResource, refusal *Refusal) []configAnswer {
 	var answers []configAnswer
+	var messages errortext.Budget
 	for _, resource := range slices.Compact(slices.Clone(resources)) {
-		answers = append(answers, configAnswer{resource: resource, refusal: refusal})
+		answers = append(answers, newConfigAnswer(resource, refusal, &messages))
 	}
 	return answers
 }

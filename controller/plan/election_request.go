@@ -14,6 +14,7 @@ import (
 	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
+	"yakt/records/text/errortext"
 )
 
 // These are the election types of an ElectLeaders request, as Kafka's protocol numbers them.
@@ -198,23 +199,26 @@ func (e *elector) tooMany() bool { return len(e.recs) > maxRecords }
 
 // electNamed elects leaders for the partitions that the request names, and returns an answer for each.
 func (e *elector) electNamed(requested []kmsg.ElectLeadersRequestTopic) []kmsg.ElectLeadersResponseTopic {
-	var answers []kmsg.ElectLeadersResponseTopic
+	answers := make([]kmsg.ElectLeadersResponseTopic, 0, len(requested))
+	var messages errortext.Budget
 	elected := map[image.PartitionKey]bool{}
 	for _, reqTopic := range requested {
+		var refusal *Refusal
 		t, known := e.view.Image.TopicByName(reqTopic.Topic)
 		if known {
 			e.setTopic(t)
+		} else {
+			refusal = unknownTopic(reqTopic.Topic)
 		}
 
 		respTopic := kmsg.ElectLeadersResponseTopic{Topic: reqTopic.Topic}
 		for _, id := range reqTopic.Partitions {
-			var refusal *Refusal
 			if known {
 				refusal = e.electOnce(id, elected)
-			} else {
-				refusal = unknownTopic(reqTopic.Topic)
 			}
-			respTopic.Partitions = append(respTopic.Partitions, electionAnswer(id, refusal))
+			answer := electionAnswer(id, refusal)
+			answer.ErrorMessage = messages.Keep(answer.ErrorMessage)
+			respTopic.Partitions = append(respTopic.Partitions, answer)
 		}
 		answers = append(answers, respTopic)
 	}
@@ -234,7 +238,9 @@ func (e *elector) electOnce(id int32, elected map[image.PartitionKey]bool) *Refu
 	}
 
 	refusal := e.elect(id, &p)
-	elected[key] = refusal == nil
+	if refusal == nil {
+		elected[key] = true
+	}
 	return refusal
 }
 
@@ -347,10 +353,14 @@ func refuseElections(req *kmsg.ElectLeadersRequest, r *Refusal) Result {
 func ElectLeadersRefusal(req *kmsg.ElectLeadersRequest, r *Refusal) *kmsg.ElectLeadersResponse {
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	resp.ErrorCode = r.Err.Code
+	resp.Topics = slices.Grow(resp.Topics, len(req.Topics))
+	var messages errortext.Budget
 	for _, reqTopic := range req.Topics {
 		respTopic := kmsg.ElectLeadersResponseTopic{Topic: reqTopic.Topic}
 		for _, id := range reqTopic.Partitions {
-			respTopic.Partitions = append(respTopic.Partitions, electionAnswer(id, r))
+			answer := electionAnswer(id, r)
+			answer.ErrorMessage = messages.Keep(answer.ErrorMessage)
+			respTopic.Partitions = append(respTopic.Partitions, answer)
 		}
 		resp.Topics = append(resp.Topics, respTopic)
 	}

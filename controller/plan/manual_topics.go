@@ -233,7 +233,10 @@ func (v *View) changeTopicConfigs(c TopicChange) ([]records.Record, *Refusal) {
 	resources := []configResource{{image.ConfigTopic, c.Name}}
 	changesOf := func(int) ([]configChange, *Refusal) { return changes, nil }
 	answers, recs := v.alterConfigs(resources, changesOf)
-	return recs, answers[0].refusal
+	if answer := answers[0]; answer.errorCode != 0 {
+		return nil, &Refusal{Err: kerr.TypedErrorForCode(answer.errorCode), Message: *answer.errorMessage}
+	}
+	return recs, nil
 }
 
 // changeTopicPartitions returns the records for the partitions that a change adds, and the new state of the caller's

@@ -14,6 +14,7 @@ import (
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 	"yakt/records/collections"
+	"yakt/records/text/errortext"
 	"yakt/records/text/printed"
 )
 
@@ -42,8 +43,10 @@ func AlterPartitionAssignments(v *View, req *kmsg.AlterPartitionAssignmentsReque
 
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	changes := v.orderedChanges()
+	resp.Topics = slices.Grow(resp.Topics, len(req.Topics))
+	var messages errortext.Budget
 	for i := range req.Topics {
-		respTopic := v.reassignTopic(changes, &req.Topics[i], req.AllowReplicationFactorChange)
+		respTopic := v.reassignTopic(changes, &req.Topics[i], req.AllowReplicationFactorChange, &messages)
 		resp.Topics = append(resp.Topics, respTopic)
 	}
 
@@ -61,12 +64,15 @@ func AlterPartitionAssignments(v *View, req *kmsg.AlterPartitionAssignmentsReque
 
 // reassignTopic adds the changes of one topic's partitions to changes, and returns an answer for each partition.
 func (v *View) reassignTopic(
-	changes *orderedChanges, reqTopic *kmsg.AlterPartitionAssignmentsRequestTopic, allowFactorChange bool,
+	changes *orderedChanges, reqTopic *kmsg.AlterPartitionAssignmentsRequestTopic, allowFactorChange bool, messages *errortext.Budget,
 ) kmsg.AlterPartitionAssignmentsResponseTopic {
 	t, known := v.Image.TopicByName(reqTopic.Topic)
 	var rules topicRules
+	var refusal *Refusal
 	if known {
 		rules = v.topicRules(t)
+	} else {
+		refusal = unknownTopic(reqTopic.Topic)
 	}
 
 	respTopic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
@@ -74,10 +80,9 @@ func (v *View) reassignTopic(
 	for i := range reqTopic.Partitions {
 		wanted := &reqTopic.Partitions[i]
 
-		var refusal *Refusal
 		switch {
 		case !known:
-			refusal = unknownTopic(reqTopic.Topic)
+			// All partitions share the refusal of the topic.
 		case len(changes.records) == maxRecords:
 			refusal = refuse(kerr.PolicyViolation,
 				"One request may change at most %d partitions; send the others in another request.", maxRecords)
@@ -87,7 +92,7 @@ func (v *View) reassignTopic(
 
 		answer := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 		answer.Partition = wanted.Partition
-		answer.ErrorCode, answer.ErrorMessage = refusal.codeAndMessage()
+		answer.ErrorCode, answer.ErrorMessage = refusal.codeAndMessageWithin(messages)
 		respTopic.Partitions = append(respTopic.Partitions, answer)
 	}
 	return respTopic
@@ -211,12 +216,14 @@ func AlterPartitionAssignmentsRefusal(
 ) *kmsg.AlterPartitionAssignmentsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.ErrorCode, resp.ErrorMessage = r.codeAndMessage()
+	resp.Topics = slices.Grow(resp.Topics, len(req.Topics))
+	var messages errortext.Budget
 	for _, reqTopic := range req.Topics {
 		respTopic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 		respTopic.Topic = reqTopic.Topic
 		for _, p := range reqTopic.Partitions {
 			respTopic.Partitions = append(respTopic.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
-				Partition: p.Partition, ErrorCode: r.Err.Code, ErrorMessage: &r.Message,
+				Partition: p.Partition, ErrorCode: r.Err.Code, ErrorMessage: messages.Keep(&r.Message),
 			})
 		}
 		resp.Topics = append(resp.Topics, respTopic)

@@ -41,6 +41,12 @@ func (r *Refusal) codeAndMessage() (int16, *string) {
 	return r.Err.Code, &r.Message
 }
 
+// codeAndMessageWithin is codeAndMessage for one of the many entries of a response, whose messages share a budget.
+func (r *Refusal) codeAndMessageWithin(messages *errortext.Budget) (int16, *string) {
+	code, message := r.codeAndMessage()
+	return code, messages.Keep(message)
+}
+
 // refuse returns a Refusal with an error code of Kafka and a formatted message. The message stays short enough for a
 // response, whatever it quotes from the request.
 func refuse(err *kerr.Error, format string, args ...any) *Refusal {

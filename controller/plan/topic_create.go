@@ -6,6 +6,7 @@ package plan
 import (
 	"encoding/binary"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/text/errortext"
 )
 
 // countUnspecified stands for a number of partitions or a replication factor that is not given. In a request it asks for
@@ -57,7 +59,7 @@ func createTopics(v *View, req *kmsg.CreateTopicsRequest, limits *partitionLimit
 		}
 	}
 	if tooLarge := checkNewPartitions(v.countRequestedPartitions(candidates)); tooLarge != nil {
-		return refuseCreateTopics(req, tooLarge)
+		return Result{Response: CreateTopicsRefusal(req, tooLarge)}
 	}
 
 	creation := topicCreation{
@@ -72,16 +74,19 @@ func createTopics(v *View, req *kmsg.CreateTopicsRequest, limits *partitionLimit
 	}
 
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
+	resp.Topics = slices.Grow(resp.Topics, len(occurrences))
+	var messages errortext.Budget
 	var recs []records.Record
 	for _, requested := range candidates {
 		answer, topicRecs := creation.create(requested)
+		answer.ErrorMessage = messages.Keep(answer.ErrorMessage)
 		resp.Topics = append(resp.Topics, answer)
 		recs = append(recs, topicRecs...)
 		if tooLarge := checkRecordCount(recs); tooLarge != nil {
-			return refuseCreateTopics(req, tooLarge)
+			return Result{Response: CreateTopicsRefusal(req, tooLarge)}
 		}
 	}
-	resp.Topics = appendRepeatedAndReservedTopics(resp.Topics, req, occurrences)
+	resp.Topics = appendRepeatedAndReservedTopics(resp.Topics, req, occurrences, &messages)
 
 	if req.ValidateOnly {
 		recs = nil
@@ -93,33 +98,39 @@ func createTopics(v *View, req *kmsg.CreateTopicsRequest, limits *partitionLimit
 // appendRepeatedAndReservedTopics appends one refusal for each name that the request repeats, and one for the name of
 // the metadata log. occurrences counts the names in the request. The function uses it up.
 func appendRepeatedAndReservedTopics(
-	answers []kmsg.CreateTopicsResponseTopic, req *kmsg.CreateTopicsRequest, occurrences map[string]int,
+	answers []kmsg.CreateTopicsResponseTopic, req *kmsg.CreateTopicsRequest, occurrences map[string]int, messages *errortext.Budget,
 ) []kmsg.CreateTopicsResponseTopic {
 	for i := range req.Topics {
 		name := req.Topics[i].Topic
 		switch {
 		case occurrences[name] > 1:
-			answers = append(answers, RefusedTopic(name, repeated("topic")))
+			answer := refusedTopic(name, repeated("topic"))
+			answer.ErrorMessage = messages.Keep(answer.ErrorMessage)
+			answers = append(answers, answer)
 			occurrences[name] = 0 // The other entries with this name get no answer.
 		case occurrences[name] == 1 && name == image.MetadataTopic:
 			reserved := refuse(kerr.InvalidRequest, "%s is the metadata log of the controllers; choose another name.", name)
-			answers = append(answers, RefusedTopic(name, reserved))
+			answers = append(answers, refusedTopic(name, reserved))
 		}
 	}
 	return answers
 }
 
-// refuseCreateTopics answers each entry of a request with one refusal. The result has no records and uses no quota.
-func refuseCreateTopics(req *kmsg.CreateTopicsRequest, refusal *Refusal) Result {
+// CreateTopicsRefusal returns the response that refuses a whole request. It repeats the refusal for each entry.
+func CreateTopicsRefusal(req *kmsg.CreateTopicsRequest, refusal *Refusal) *kmsg.CreateTopicsResponse {
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
+	resp.Topics = slices.Grow(resp.Topics, len(req.Topics))
+	var messages errortext.Budget
 	for i := range req.Topics {
-		resp.Topics = append(resp.Topics, RefusedTopic(req.Topics[i].Topic, refusal))
+		answer := refusedTopic(req.Topics[i].Topic, refusal)
+		answer.ErrorMessage = messages.Keep(answer.ErrorMessage)
+		resp.Topics = append(resp.Topics, answer)
 	}
-	return Result{Response: resp}
+	return resp
 }
 
-// RefusedTopic returns the answer for a topic that a request could not create.
-func RefusedTopic(name string, r *Refusal) kmsg.CreateTopicsResponseTopic {
+// refusedTopic returns the answer for a topic that a request could not create.
+func refusedTopic(name string, r *Refusal) kmsg.CreateTopicsResponseTopic {
 	answer := kmsg.NewCreateTopicsResponseTopic()
 	answer.Topic = name
 	answer.ErrorCode = r.Err.Code
@@ -177,13 +188,13 @@ func (c *topicCreation) create(
 	name := requested.Topic
 	topicConfigs, refused := c.checkNameAndConfigs(requested)
 	if refused != nil {
-		return RefusedTopic(name, refused), nil
+		return refusedTopic(name, refused), nil
 	}
 
 	id := records.RandomUUID(randomReader{c.view.Rand})
 	partitions, refused := c.admitPartitions(requested, id)
 	if refused != nil {
-		return RefusedTopic(name, refused), nil
+		return refusedTopic(name, refused), nil
 	}
 
 	const otherRecords = 2 // They are the topic's own record, and perhaps a ClearELR after its configs.

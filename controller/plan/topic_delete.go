@@ -6,12 +6,14 @@ package plan
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"slices"
 
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
+	"yakt/records/text/errortext"
 )
 
 const (
@@ -39,6 +41,7 @@ func DeleteTopics(v *View, req *kmsg.DeleteTopicsRequest) Result {
 		nameCounts:   map[string]int{},
 		idCounts:     map[records.UUID]int{},
 	}
+	d.resp.Topics = slices.Grow(d.resp.Topics, len(entries))
 	if disabled := v.checkDeletionEnabled(req.Version); disabled != nil {
 		return d.refuseAll(entries, disabled)
 	}
@@ -61,9 +64,9 @@ func deleteTopicsEntries(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsReque
 		return req.Topics
 	}
 
-	var entries []kmsg.DeleteTopicsRequestTopic
-	for _, name := range req.TopicNames {
-		entries = append(entries, kmsg.DeleteTopicsRequestTopic{Topic: &name})
+	entries := make([]kmsg.DeleteTopicsRequestTopic, len(req.TopicNames))
+	for i := range entries {
+		entries[i].Topic = &req.TopicNames[i]
 	}
 	return entries
 }
@@ -87,6 +90,8 @@ type topicDeletion struct {
 	view *View
 	resp *kmsg.DeleteTopicsResponse
 	recs []records.Record
+	// messages counts the error messages in resp.
+	messages errortext.Budget
 
 	// mayDeleteAny says that the caller has the permission Delete on the cluster, and so needs none on a topic.
 	mayDeleteAny bool
@@ -236,13 +241,14 @@ func (d *topicDeletion) answer(name *string, id records.UUID, refused *Refusal) 
 	out := kmsg.NewDeleteTopicsResponseTopic()
 	out.Topic = name
 	out.TopicID = id
-	out.ErrorCode, out.ErrorMessage = refused.codeAndMessage()
+	out.ErrorCode, out.ErrorMessage = refused.codeAndMessageWithin(&d.messages)
 	d.resp.Topics = append(d.resp.Topics, out)
 }
 
 // refuseAll replaces the answers so far by one refusal for each entry. The result has no records and uses no quota.
 func (d *topicDeletion) refuseAll(entries []kmsg.DeleteTopicsRequestTopic, refused *Refusal) Result {
-	d.resp.Topics = nil
+	d.resp.Topics = d.resp.Topics[:0]
+	d.messages = errortext.Budget{}
 	for _, entry := range entries {
 		d.answer(entry.Topic, entry.TopicID, refused)
 	}

@@ -13,6 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
+	"yakt/records/text/errortext"
 	"yakt/records/text/printed"
 )
 
@@ -36,10 +37,11 @@ func CreatePartitions(v *View, req *kmsg.CreatePartitionsRequest) Result {
 	}
 
 	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
+	var messages errortext.Budget
 	answer := func(name string, refused *Refusal) {
 		out := kmsg.NewCreatePartitionsResponseTopic()
 		out.Topic = name
-		out.ErrorCode, out.ErrorMessage = refused.codeAndMessage()
+		out.ErrorCode, out.ErrorMessage = refused.codeAndMessageWithin(&messages)
 		resp.Topics = append(resp.Topics, out)
 		delete(pending, name)
 	}

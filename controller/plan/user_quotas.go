@@ -18,6 +18,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/text/errortext"
 )
 
 // MutationRate is the quota for changes of topics (KIP-599), in partitions per second.
@@ -53,6 +54,7 @@ var ipQuotas = map[string]quotaRange{
 // first entry applies, but the response has an error for the entity. Apache Kafka does the same.
 func AlterClientQuotas(v *View, req *kmsg.AlterClientQuotasRequest) Result {
 	resp := req.ResponseKind().(*kmsg.AlterClientQuotasResponse)
+	var messages errortext.Budget
 	resp.Entries = make([]kmsg.AlterClientQuotasResponseEntry, 0, len(req.Entries))
 	// answerIndex has the position of each entity's answer in the response.
 	answerIndex := make(map[string]int, len(req.Entries))
@@ -62,7 +64,7 @@ func AlterClientQuotas(v *View, req *kmsg.AlterClientQuotasRequest) Result {
 		entity := quotaEntity(entry.Entity)
 		key := image.QuotaKey(entity)
 		if at, ok := answerIndex[key]; ok {
-			resp.Entries[at] = quotaAnswer(entity, repeated("entity"))
+			resp.Entries[at] = quotaAnswer(entity, repeated("entity"), &messages)
 			continue
 		}
 
@@ -73,7 +75,7 @@ func AlterClientQuotas(v *View, req *kmsg.AlterClientQuotasRequest) Result {
 		}
 
 		answerIndex[key] = len(resp.Entries)
-		resp.Entries = append(resp.Entries, quotaAnswer(entity, refused))
+		resp.Entries = append(resp.Entries, quotaAnswer(entity, refused, &messages))
 	}
 
 	if req.ValidateOnly {
@@ -86,9 +88,10 @@ func AlterClientQuotas(v *View, req *kmsg.AlterClientQuotasRequest) Result {
 // refusal for each entry.
 func AlterClientQuotasRefusal(req *kmsg.AlterClientQuotasRequest, r *Refusal) *kmsg.AlterClientQuotasResponse {
 	resp := req.ResponseKind().(*kmsg.AlterClientQuotasResponse)
+	var messages errortext.Budget
 	for _, entry := range req.Entries {
 		entity := quotaEntity(entry.Entity)
-		resp.Entries = append(resp.Entries, quotaAnswer(entity, r))
+		resp.Entries = append(resp.Entries, quotaAnswer(entity, r, &messages))
 	}
 	return resp
 }
@@ -108,12 +111,12 @@ func quotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) []records.Quo
 }
 
 // quotaAnswer returns the answer for one entity. refused is nil for a success.
-func quotaAnswer(entity []records.QuotaEntity, refused *Refusal) kmsg.AlterClientQuotasResponseEntry {
+func quotaAnswer(entity []records.QuotaEntity, refused *Refusal, messages *errortext.Budget) kmsg.AlterClientQuotasResponseEntry {
 	answer := kmsg.NewAlterClientQuotasResponseEntry()
 	for _, part := range entity {
 		answer.Entity = append(answer.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name})
 	}
-	answer.ErrorCode, answer.ErrorMessage = refused.codeAndMessage()
+	answer.ErrorCode, answer.ErrorMessage = refused.codeAndMessageWithin(messages)
 	return answer
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/text/errortext"
 )
 
 // A client chooses how often it hashes the password, within this range. More iterations would make authentication too
@@ -32,65 +33,59 @@ var scramHashes = map[int8]func() hash.Hash{image.ScramSHA256: sha256.New, image
 // A user can occur only once in a request, even with two mechanisms. A refused user does not affect
 // the others.
 func AlterUserScramCredentials(v *View, req *kmsg.AlterUserSCRAMCredentialsRequest) Result {
-	changes := scramChanges{byUser: map[string]*scramChange{}}
+	entries := len(req.Deletions) + len(req.Upsertions)
+	changes := scramChanges{
+		indexOf: make(map[string]int, entries),
+		answers: make([]kmsg.AlterUserSCRAMCredentialsResponseResult, 0, entries),
+		records: make([]records.Record, 0, entries),
+	}
 	for i := range req.Deletions {
-		deletion := &req.Deletions[i]
-		change, isFirst := changes.add(deletion.Name)
-		if isFirst {
-			change.record, change.refused = v.deleteScram(deletion)
-		}
+		record, refused := v.deleteScram(&req.Deletions[i])
+		changes.add(req.Deletions[i].Name, record, refused)
 	}
 	for i := range req.Upsertions {
-		upsertion := &req.Upsertions[i]
-		change, isFirst := changes.add(upsertion.Name)
-		if isFirst {
-			change.record, change.refused = v.upsertScram(upsertion)
-		}
+		record, refused := v.upsertScram(&req.Upsertions[i])
+		changes.add(req.Upsertions[i].Name, record, refused)
 	}
 
-	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	var recs []records.Record
-	for _, change := range changes.inOrder {
-		resp.Results = append(resp.Results, scramAnswer(change.user, change.refused))
-		if change.refused == nil {
-			recs = append(recs, change.record)
+	for i, answer := range changes.answers {
+		if answer.ErrorCode == 0 {
+			recs = append(recs, changes.records[i])
 		}
 	}
-
 	if tooLarge := checkRecordCount(recs); tooLarge != nil {
 		return Result{Response: AlterUserScramCredentialsRefusal(req, tooLarge)}
 	}
+
+	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
+	resp.Results = changes.answers
 	return Result{Response: resp, Records: recs}
 }
 
-// scramChange is the outcome of a request for one user. Its record counts only if refused is nil.
-type scramChange struct {
-	user    string
-	record  records.Record
-	refused *Refusal
-}
-
-// scramChanges has one outcome for each user of a request.
+// scramChanges has one outcome for each user of a request, in the order of the users' first entries.
 type scramChanges struct {
-	// inOrder has the users in the order of their first entries, which is that of the response.
-	inOrder []*scramChange
-	byUser  map[string]*scramChange
+	// indexOf has the position of each user in answers and records.
+	indexOf map[string]int
+	answers []kmsg.AlterUserSCRAMCredentialsResponseResult
+	// records count only where the answer has no error.
+	records  []records.Record
+	messages errortext.Budget
 }
 
-// add records an entry for a user. If it is the user's first one, the caller fills in the outcome. A further entry refuses
-// the user as repeated, unless the user has a refusal already.
-func (c *scramChanges) add(user string) (change *scramChange, isFirst bool) {
-	if earlier, ok := c.byUser[user]; ok {
-		if earlier.refused == nil {
-			earlier.refused = refuse(kerr.DuplicateResource, "The request contains this user more than once; send it once.")
-		}
-		return earlier, false
+// add records the outcome of a user's first entry. A further entry refuses the user as repeated, unless the user has a
+// refusal already.
+func (c *scramChanges) add(user string, record records.Record, refused *Refusal) {
+	at, isRepeated := c.indexOf[user]
+	switch {
+	case !isRepeated:
+		c.indexOf[user] = len(c.answers)
+		c.answers = append(c.answers, scramAnswer(user, refused, &c.messages))
+		c.records = append(c.records, record)
+	case c.answers[at].ErrorCode == 0:
+		duplicate := refuse(kerr.DuplicateResource, "The request contains this user more than once; send it once.")
+		c.answers[at] = scramAnswer(user, duplicate, &c.messages)
 	}
-
-	change = &scramChange{user: user}
-	c.byUser[user] = change
-	c.inOrder = append(c.inOrder, change)
-	return change, true
 }
 
 // AlterUserScramCredentialsRefusal returns the response that refuses a whole request. It repeats
@@ -99,11 +94,12 @@ func AlterUserScramCredentialsRefusal(
 	req *kmsg.AlterUserSCRAMCredentialsRequest, r *Refusal,
 ) *kmsg.AlterUserSCRAMCredentialsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
+	var messages errortext.Budget
 	answered := map[string]bool{}
 	answerOnce := func(user string) {
 		if !answered[user] {
 			answered[user] = true
-			resp.Results = append(resp.Results, scramAnswer(user, r))
+			resp.Results = append(resp.Results, scramAnswer(user, r, &messages))
 		}
 	}
 
@@ -117,10 +113,10 @@ func AlterUserScramCredentialsRefusal(
 }
 
 // scramAnswer returns the answer for one user. refused is nil for a success.
-func scramAnswer(user string, refused *Refusal) kmsg.AlterUserSCRAMCredentialsResponseResult {
+func scramAnswer(user string, refused *Refusal, messages *errortext.Budget) kmsg.AlterUserSCRAMCredentialsResponseResult {
 	answer := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
 	answer.User = user
-	answer.ErrorCode, answer.ErrorMessage = refused.codeAndMessage()
+	answer.ErrorCode, answer.ErrorMessage = refused.codeAndMessageWithin(messages)
 	return answer
 }
 

@@ -21,6 +21,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/records/text/errortext"
 )
 
 // describedConfig is one config in a response.
@@ -52,7 +53,14 @@ func DescribeConfigs(q *Context, req *kmsg.DescribeConfigsRequest) kmsg.Response
 	size := q.startSizeCount()
 	tooLarge := size.tooLargeMessage("name fewer resources or configs in each request")
 
-	for _, asked := range mergeResources(req.Resources) {
+	resources := mergeResources(req.Resources)
+	for i := range resources {
+		size.reserveEntry(resources[i].ResourceName, tooLarge)
+	}
+
+	var messages errortext.Budget
+	resp.Resources = slices.Grow(resp.Resources, len(resources))
+	for _, asked := range resources {
 		entry := kmsg.NewDescribeConfigsResponseResource()
 		entry.ResourceType = asked.ResourceType
 		entry.ResourceName = asked.ResourceName
@@ -64,7 +72,7 @@ func DescribeConfigs(q *Context, req *kmsg.DescribeConfigsRequest) kmsg.Response
 			}
 			entry.ErrorMessage = &message
 			entry.Configs = selectConfigs(all, asked.ConfigNames)
-			size.add(stringBytes(asked.ResourceName) + stringBytes(message) + describedBytes(entry.Configs))
+			size.add(stringBytes(message) + describedBytes(entry.Configs))
 		}
 
 		// The resource that exceeds the limit gets this error, and so do all after it.
@@ -73,6 +81,7 @@ func DescribeConfigs(q *Context, req *kmsg.DescribeConfigsRequest) kmsg.Response
 			entry.ErrorMessage = &tooLarge
 			entry.Configs = nil
 		}
+		entry.ErrorMessage = messages.Keep(entry.ErrorMessage)
 		resp.Resources = append(resp.Resources, entry)
 	}
 	return resp

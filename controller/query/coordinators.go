@@ -14,6 +14,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/records/text/errortext"
 )
 
 // The types of keys that have coordinators, with their numbers in the request.
@@ -85,21 +86,29 @@ func (q *Context) coordinators(kind int8, keys []string, version int16) []kmsg.F
 	size := q.startSizeCount()
 	tooLarge := size.tooLargeMessage("name fewer keys in each request")
 
-	var entries []kmsg.FindCoordinatorResponseCoordinator
+	distinct := make([]string, 0, len(keys))
 	seen := make(map[string]bool, len(keys))
 	for _, key := range keys {
-		if seen[key] {
-			continue
+		if !seen[key] {
+			seen[key] = true
+			distinct = append(distinct, key)
+			size.reserveEntry(key, tooLarge)
 		}
-		seen[key] = true
+	}
 
-		if size.exceeded() {
-			entries = append(entries, coordinatorEntry(key, noCoordinator, errTooLarge, &tooLarge))
-			continue
+	var messages errortext.Budget
+	entries := make([]kmsg.FindCoordinatorResponseCoordinator, 0, len(distinct))
+	for _, key := range distinct {
+		broker, err, message := noCoordinator, errTooLarge, &tooLarge
+		if !size.exceeded() {
+			message = new(string)
+			broker, err, *message = q.coordinator(kind, key, version)
 		}
-		broker, err, message := q.coordinator(kind, key, version)
-		size.add(broker.bytes() + stringBytes(key) + stringBytes(message))
-		entries = append(entries, coordinatorEntry(key, broker, err, &message))
+
+		entry := coordinatorEntry(key, broker, err, message)
+		entry.ErrorMessage = messages.Keep(entry.ErrorMessage)
+		size.add(broker.bytes() + nullableBytes(entry.ErrorMessage))
+		entries = append(entries, entry)
 	}
 	return entries
 }

@@ -31,6 +31,7 @@ func Metadata(q *Context, req *kmsg.MetadataRequest) kmsg.Response {
 	if !validMetadataTopics(req) {
 		resp.ControllerID = unknownNode
 		resp.ErrorCode = kerr.InvalidRequest.Code
+		resp.Topics = slices.Grow(resp.Topics, len(req.Topics))
 		for _, t := range req.Topics {
 			resp.Topics = append(resp.Topics, metadataErrorTopic(t.Topic, t.TopicID, kerr.InvalidRequest))
 		}

@@ -5,8 +5,10 @@ package query
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"slices"
 
 	"yakt/controller/image"
+	"yakt/records/text/errortext"
 )
 
 // DescribeUserScramCredentials (v0) returns the mechanisms and iterations of users (KIP-554), and
@@ -26,6 +28,8 @@ func DescribeUserScramCredentials(q *Context, req *kmsg.DescribeUserSCRAMCredent
 	for _, user := range req.Users {
 		occurrences[user.Name]++
 	}
+	var messages errortext.Budget
+	resp.Results = slices.Grow(resp.Results, len(occurrences))
 	for _, user := range req.Users {
 		count, unanswered := occurrences[user.Name]
 		if !unanswered {
@@ -34,7 +38,9 @@ func DescribeUserScramCredentials(q *Context, req *kmsg.DescribeUserSCRAMCredent
 		delete(occurrences, user.Name)
 
 		repeated := count > 1
-		resp.Results = append(resp.Results, q.scramUser(user.Name, repeated))
+		result := q.scramUser(user.Name, repeated)
+		result.ErrorMessage = messages.Keep(result.ErrorMessage)
+		resp.Results = append(resp.Results, result)
 	}
 	return resp
 }

@@ -2,12 +2,14 @@ package query
 
 // This file limits the size of a response. Without a limit, a small request could ask for more than the process has memory
 // for. So each query that lists things counts their encoded size as it adds them, and stops once that exceeds the limit.
-// A list of errors needs no count, because the request has an item for each.
+// A list of errors needs no count: package bounded limits the entries of the request, and errortext.Budget the messages.
 
 import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/records/text/errortext"
 )
 
 // maxResponseBytes limits one encoded response. A million partitions with three replicas take
@@ -21,6 +23,8 @@ type responseSize struct {
 	limit int
 	// bytes is the size so far. It includes the items that did not fit, so after the first of them no other one does.
 	bytes int
+	// reserved counts the messages for which reserveEntry has made room.
+	reserved errortext.Budget
 }
 
 // startSizeCount begins the count for a new response. The context keeps it for Exceeded.
@@ -37,6 +41,14 @@ func (q *Context) Exceeded() bool { return q.size != nil && q.size.exceeded() }
 
 // add counts n more bytes, whether or not they fit.
 func (s *responseSize) add(n int) { s.bytes += n }
+
+// reserveEntry counts an entry that the response has in any case, with the error message that it gets after the limit.
+// Otherwise a million such errors would come on top of a full response.
+func (s *responseSize) reserveEntry(name, tooLarge string) {
+	// This stands for the small fields of the entry, such as its error code.
+	const fixedBytes = 8
+	s.add(fixedBytes + stringBytes(name) + nullableBytes(s.reserved.Keep(&tooLarge)))
+}
 
 // exceeded reports whether an item did not fit.
 func (s *responseSize) exceeded() bool { return s.bytes > s.limit }

@@ -42,6 +42,11 @@ func TestResponsesHaveALimit(t *testing.T) {
 		refusal  = 200  // bytes for an item that does not fit, at most
 	)
 	q := &Context{Image: bigCluster(600, 600, 3), NodeID: 1, LeaderID: -1, MaxResponseBytes: limit}
+
+	// Some responses have an error for each item that does not fit, and make room for those first.
+	withErrors := *q
+	withErrors.MaxResponseBytes += requests * 110
+
 	topics := func() (names []string) {
 		for topic := range q.Image.Topics() {
 			names = append(names, topic.Name)
@@ -57,7 +62,10 @@ func TestResponsesHaveALimit(t *testing.T) {
 				r.ResourceType, r.ResourceName = kmsg.ConfigResourceType(image.ConfigGroup), fmt.Sprint(i)
 				req.Resources = append(req.Resources, r)
 			}
-			resp := DescribeConfigs(q, req).(*kmsg.DescribeConfigsResponse)
+			resp := DescribeConfigs(&withErrors, req).(*kmsg.DescribeConfigsResponse)
+			if n := len(resp.AppendTo(nil)); n > withErrors.MaxResponseBytes {
+				t.Errorf("DescribeConfigs: %d bytes with its errors, above the limit of %d", n, withErrors.MaxResponseBytes)
+			}
 			refused := 0
 			for _, r := range resp.Resources {
 				if r.ErrorCode == kerr.PolicyViolation.Code {
@@ -76,7 +84,7 @@ func TestResponsesHaveALimit(t *testing.T) {
 			for i := range requests {
 				req.CoordinatorKeys = append(req.CoordinatorKeys, fmt.Sprint(i))
 			}
-			resp := FindCoordinator(q, req).(*kmsg.FindCoordinatorResponse)
+			resp := FindCoordinator(&withErrors, req).(*kmsg.FindCoordinatorResponse)
 			refused := 0
 			for _, c := range resp.Coordinators {
 				if c.ErrorCode == kerr.PolicyViolation.Code {

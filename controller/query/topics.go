@@ -27,6 +27,7 @@ func DescribeTopicPartitions(q *Context, req *kmsg.DescribeTopicPartitionsReques
 	resp := req.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
 	names := sortedTopicNames(req)
 	if !validCursor(req.Cursor, names) {
+		resp.Topics = slices.Grow(resp.Topics, len(req.Topics))
 		for _, t := range req.Topics {
 			entry := describedErrorTopic(t.Topic, kerr.InvalidRequest)
 			entry.AuthorizedOperations = q.authorizedOperations(true, access.Topic(t.Topic))

@@ -16,6 +16,7 @@ import (
 	"yakt/cmd/internal/connect/security"
 	"yakt/cmd/internal/observe/metrics"
 	"yakt/cmd/internal/observe/refusals"
+	"yakt/controller"
 	"yakt/httpapi"
 	"yakt/records"
 	"yakt/wire"
@@ -96,6 +97,7 @@ func baseKafkaConfig(settings config.Settings, handler wire.Handler, logger *slo
 	return wire.Config{
 		OnPanic:        panics.record,
 		Handler:        handler,
+		RefuseEntries:  controller.RefuseEntries,
 		Logger:         logger,
 		MaxConnections: settings.MaxConnections,
 		MaxFrameBytes:  min(int(settings.MaxFrameBytes), config.MaxRequestBytes),

@@ -17,6 +17,7 @@ package observers
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -60,6 +61,7 @@ func (s *Server) wasSucceededBy(epoch int32) bool {
 // DenyVote returns a response that tells the candidate nothing new: it names no leader, and the candidate's own epoch.
 func DenyVote(req *kmsg.VoteRequest) *kmsg.VoteResponse {
 	resp := req.ResponseKind().(*kmsg.VoteResponse)
+	resp.Topics = slices.Grow(resp.Topics, len(req.Topics))
 	for _, askedTopic := range req.Topics {
 		topic := kmsg.VoteResponseTopic{Topic: askedTopic.Topic}
 		for _, asked := range askedTopic.Partitions {

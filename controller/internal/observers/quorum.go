@@ -15,6 +15,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/records/text/errortext"
 )
 
 const (
@@ -145,15 +146,17 @@ func asksOnlyForMetadataLog(req *kmsg.DescribeQuorumRequest) bool {
 // unknownPartitions answers each partition of a request with UNKNOWN_TOPIC_OR_PARTITION.
 func unknownPartitions(req *kmsg.DescribeQuorumRequest) []kmsg.DescribeQuorumResponseTopic {
 	message := kerr.UnknownTopicOrPartition.Description
+	var messages errortext.Budget
 
-	var topics []kmsg.DescribeQuorumResponseTopic
+	topics := make([]kmsg.DescribeQuorumResponseTopic, 0, len(req.Topics))
 	for _, askedTopic := range req.Topics {
 		topic := kmsg.DescribeQuorumResponseTopic{Topic: askedTopic.Topic}
+		topic.Partitions = slices.Grow(topic.Partitions, len(askedTopic.Partitions))
 		for _, asked := range askedTopic.Partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.DescribeQuorumResponseTopicPartition{
 				Partition:    asked.Partition,
 				ErrorCode:    kerr.UnknownTopicOrPartition.Code,
-				ErrorMessage: &message,
+				ErrorMessage: messages.Keep(&message),
 			})
 		}
 		topics = append(topics, topic)

@@ -5,22 +5,18 @@ package frame
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
-	"math"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/wire/bounded"
 )
 
 // MinRequestSize is the size of the fields that start every request header: the API key, the version
 // and the correlation id.
 const MinRequestSize = 2 + 2 + 4
-
-// These errors describe a body. DecodeRequest puts the name of the API before them.
-const (
-	errTooShort   = Malformed("ends early, or contains a wrong length")
-	errLongString = Malformed("contains a string of more than 32767 bytes")
-)
 
 // Header is the header of a request.
 type Header struct {
@@ -78,44 +74,17 @@ func (h *Header) NewRequest(rest []byte) (req kmsg.Request, body []byte, err err
 	return req, reader.Src, nil
 }
 
-// DecodeRequest decodes a body into a request. As in Apache, bytes after the last field have no
-// meaning, and a string has at most 32,767 bytes.
+// DecodeRequest decodes a body into a request, within the limits of package bounded. It returns bounded.ErrTooManyEntries
+// as it is, because the request can then get a refusal. Any other error is Malformed.
 func DecodeRequest(req kmsg.Request, body []byte) error {
-	err := decodeBody(req, body)
-	if err == nil && hasLongString(req, len(body)) {
-		err = errLongString
+	err := bounded.Decode(req, body)
+	if err == nil || errors.Is(err, bounded.ErrTooManyEntries) {
+		return err
 	}
-	if err != nil {
-		return Malformed(fmt.Sprintf("%s version %d %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err))
-	}
-	return nil
+	return MalformedBody(req, err)
 }
 
-// hasLongString reports whether a decoded request has a string that the protocol does not allow.
-// kmsg decodes such a string but cannot encode it, so no response could repeat it.
-func hasLongString(req kmsg.Request, bodySize int) bool {
-	// Few requests are long enough to hold such a string, so few need the costly check below.
-	if bodySize <= math.MaxInt16 {
-		return false
-	}
-
-	// kmsg's encoder is the only code that visits each field. It returns nil if one is too long.
-	encoded := req.AppendTo(make([]byte, 0, bodySize))
-	return encoded == nil
-}
-
-// decodeBody decodes the body of a request or a response. No input is known to make kmsg panic. If
-// one does, the panic becomes an error, so that only its connection ends and not the process.
-func decodeBody(into interface{ ReadFrom([]byte) error }, body []byte) (err error) {
-	defer func() {
-		value := recover()
-		if value != nil {
-			err = fmt.Errorf("cannot be decoded: %v", value)
-		}
-	}()
-
-	if err := into.ReadFrom(body); err != nil {
-		return errTooShort // kmsg has only one error, so no detail is lost.
-	}
-	return nil
+// MalformedBody returns the reason to close a connection after an error of bounded.Decode.
+func MalformedBody(req kmsg.Request, err error) Malformed {
+	return Malformed(fmt.Sprintf("%s version %d %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err))
 }

@@ -193,8 +193,24 @@ func ReadResponse(conn io.Reader, req kmsg.Request, correlationID int32, limit i
 		return nil, errors.New("the peer sent no response to this request")
 	}
 
-	if err := decodeBody(resp, reader.Src); err != nil {
+	if err := decodeResponse(resp, reader.Src); err != nil {
 		return nil, err
 	}
 	return resp, nil
+}
+
+// decodeResponse decodes the body of a response. No input is known to make kmsg panic. If one does, the panic becomes an
+// error, so that only its connection ends and not the process.
+func decodeResponse(resp kmsg.Response, body []byte) (err error) {
+	defer func() {
+		value := recover()
+		if value != nil {
+			err = fmt.Errorf("cannot be decoded: %v", value)
+		}
+	}()
+
+	if err := resp.ReadFrom(body); err != nil {
+		return Malformed("ends early, or contains a wrong length") // kmsg has only one error, so no detail is lost.
+	}
+	return nil
 }
