@@ -11,6 +11,10 @@
 //	cluster_test.go      a controller with brokers and topics
 //	checks_test.go       what counts as a finding
 //	panics_test.go       a build with a deliberate panic, which must fail only its requests
+//	largest_test.go      the largest requests of each API, and the memory that they take
+//	largest_fill_test.go how such a request is made
+//	largest_http_test.go the same for the routes of HTTP
+//	largest_real_test.go the largest requests of brokers and tools, which must succeed
 //
 // # Rounds
 //
@@ -29,6 +33,12 @@
 //   - a response is malformed, or a request that the protocol allows gets none;
 //   - the controller no longer commits a change, serves its HTTP pages or starts again;
 //   - in the soak, Kafka's own code cannot replay and apply the log of the round.
+//
+// # The largest requests
+//
+// This prints the peak of the controller's resident memory after each request. It also accepts -commit and -program.
+//
+//	YAKT_TIER=soak go test -v -timeout 0 ./integration/oddrequests -run Largest
 //
 // # Limits
 //
