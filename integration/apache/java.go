@@ -120,6 +120,13 @@ func runTool(t testing.TB, version, input, class string, args ...string) (stdout
 	return out.String(), errs.String(), err
 }
 
+// ToolCommand returns the command of a tool of the version Current, for a benchmark that runs it itself. Its heap has room
+// for the metadata of a large cluster.
+func ToolCommand(t testing.TB, class string, args ...string) *exec.Cmd {
+	t.Helper()
+	return java(t, Current, "-Xmx1g", toolLogLevel, logToStderr, append([]string{shortLivedFlags, class}, args...)...)
+}
+
 // SourceCommand returns the command that runs a Java source file with the classes of the version Current. It logs only errors.
 func SourceCommand(t testing.TB, file string) *exec.Cmd {
 	t.Helper()

@@ -7,15 +7,17 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // BenchmarkACLDeletion compares what `yakt acls delete` costs for one ACL among 10,000 and among 100,000: its list, its
 // preview, the deletion and the history's event. The rounds select it by its topic and by its principal in turn.
 func BenchmarkACLDeletion(b *testing.B) {
-	nodes := []*harness.Yakt{startWithACLs(b, 10_000), startWithACLs(b, 100_000)}
+	fewer := tier.BenchmarkSize(10_000, 10)
+	nodes := []*harness.Yakt{startWithACLs(b, fewer), startWithACLs(b, 10*fewer)}
 	var requests, withHistory [2]time.Duration
 	for round := 0; b.Loop(); round++ {
-		topic := round % 10_000
+		topic := round % fewer
 		path := fmt.Sprint("/v1/acls?resourceType=TOPIC&resourceName=t", topic)
 		if round%2 == 1 {
 			path = fmt.Sprint("/v1/acls?principal=User:u", topic)
@@ -41,7 +43,7 @@ func startWithACLs(b *testing.B, n int) *harness.Yakt {
 	y := harness.StartYakt(b, "--override", "super.users=User:ANONYMOUS",
 		"--override", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
 	for first := 0; first < n; first += batch {
-		createTopicACLs(b, y, first, batch)
+		createTopicACLs(b, y, first, min(batch, n-first))
 		y.Send(b, "GET", "/v1/events?limit=1", "")
 	}
 	return y

@@ -15,6 +15,7 @@ import (
 
 	"yakt/integration/apache"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // attack opens connections, sends the same bytes on each, reads nothing and closes them after a
@@ -30,7 +31,7 @@ type attack struct {
 func attacks(cluster string, epoch int32) []attack {
 	configs := kmsg.NewPtrDescribeConfigsRequest()
 	configs.Version = 4
-	for range 1_500_000 {
+	for range tier.BenchmarkSize(1_500_000, 10) {
 		configs.Resources = append(configs.Resources, kmsg.DescribeConfigsRequestResource{
 			ResourceType: 32, ResourceName: "g",
 		})
@@ -77,7 +78,7 @@ func (a attack) run(ctx context.Context, addr string) {
 	for ctx.Err() == nil {
 		var all sync.WaitGroup
 		round, end := context.WithTimeout(ctx, a.open)
-		for range a.connections {
+		for range tier.BenchmarkSize(a.connections, 1) {
 			conn, err := dialer.DialContext(round, "tcp", addr)
 			if err != nil {
 				continue
@@ -101,7 +102,7 @@ func (a attack) run(ctx context.Context, addr string) {
 func BenchmarkAttack(b *testing.B) {
 	y := harness.StartYakt(b)
 	harness.RegisterForLarge(b, y)
-	for i := range 25 {
+	for i := range tier.BenchmarkSize(25, 1) {
 		if err := harness.CreateWide(b.Context(), y.Addr, fmt.Sprint("wide-", i), 1); err != nil {
 			b.Fatal(err)
 		}

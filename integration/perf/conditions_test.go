@@ -28,6 +28,14 @@ func init() {
 	})
 }
 
+// defaultToZones is for a benchmark that makes no sense on loopback.
+func defaultToZones(b *testing.B) {
+	if conditions == nil {
+		conditions = new(harness.Zones)
+		b.Cleanup(func() { conditions = nil })
+	}
+}
+
 func startYakt(t testing.TB) *apache.Controllers {
 	if conditions == nil {
 		return apache.StartYaktControllers(t)

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 var minutesFlag = flag.Int("minutes", 3, "duration of Endurance")
@@ -31,7 +32,7 @@ const endurancePace = 20 * time.Millisecond
 func BenchmarkEndurance(b *testing.B) {
 	c := newCluster(b, systems[0])
 	conn := c.dial(b)
-	for i := range 60 {
+	for i := range tier.BenchmarkSize(60, 1) {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		for n := range 50 {
 			req.Topics = append(req.Topics, newTopic(fmt.Sprintf("many-%d-%d", i, n), 100))
@@ -74,7 +75,8 @@ func BenchmarkEndurance(b *testing.B) {
 	fmt.Println("| minute | changes, p99 | reads, p99 | requests/s | MiB of memory | goroutines | files | MiB of log |")
 	fmt.Println("| --- | --- | --- | --- | --- | --- | --- | --- |")
 	var minutes []minute
-	tick := time.NewTicker(time.Minute)
+	interval := tier.BenchmarkSize(time.Minute, time.Second)
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for n := range *minutesFlag + 1 {
 		select {
@@ -87,7 +89,7 @@ func BenchmarkEndurance(b *testing.B) {
 			continue // the nodes still grow to their working size
 		}
 		minutes = append(minutes, m)
-		rate := (len(m.changes) + len(m.reads)) / 60
+		rate := (len(m.changes) + len(m.reads)) / int(interval.Seconds())
 		fmt.Printf("| %d | %v | %v | %d | %.0f | %.0f | %.0f | %.0f |\n", n, m.changes.p99(), m.reads.p99(), rate,
 			m.use["process_resident_memory_bytes"]/(1<<20), m.use["go_goroutines"], m.use["process_open_fds"],
 			m.use["kafka_log_log_size"]/(1<<20))

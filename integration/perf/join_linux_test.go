@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const (
@@ -33,9 +34,7 @@ var (
 // the time until that controller votes with the snapshot's time on the link, plus the time to load it.
 // TCP may not fill a link that loses packets, so it also copies as many bytes over a plain connection.
 func BenchmarkJoin(b *testing.B) {
-	if conditions == nil {
-		b.Skip("set -conditions")
-	}
+	defaultToZones(b)
 	sites := startSites(b, founders+*runsFlag)
 	q, size := startMillion(b, sites)
 	onLink := conditions.Link.TransmissionTime(size).Seconds()
@@ -103,7 +102,8 @@ func startMillion(b *testing.B, sites *harness.Sites) (q *harness.Quorum, size i
 
 // createMillion creates 10,000 topics with 100 partitions and three replicas.
 func createMillion(b *testing.B, leader *harness.Yakt) {
-	const topics, partitions, inRequest = 10_000, 100, 50
+	const partitions, inRequest = 100, 50
+	topics := tier.BenchmarkSize(10_000, inRequest)
 	registerBrokers(b, leader)
 	conn, err := leader.Dial(b.Context(), "perf")
 	if err != nil {

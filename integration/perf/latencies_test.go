@@ -16,16 +16,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // observers returns the 99th percentile of the time from an acknowledged CreateTopics to the moment
 // when an observer has received it. 1,000 observers fetch the metadata log, as brokers do.
 func observers(b *testing.B, c *cluster) time.Duration {
-	const (
-		count = 1000
-		// topics is the number of topics for the warm-up, and again for the measurement.
-		topics = 150
-	)
+	count := tier.BenchmarkSize(1000, 10)
+	topics := tier.BenchmarkSize(150, 2) // for the warm-up, and again for the measurement
 	ctx, stop := context.WithCancel(b.Context())
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -139,7 +137,8 @@ func oneCreate(b *testing.B, c *cluster) time.Duration {
 // controlledShutdown returns the time from the first heartbeat with which a broker asks for its
 // shutdown to the response that allows it. The broker leads 100,000 partitions.
 func controlledShutdown(b *testing.B, c *cluster) time.Duration {
-	const topics, partitions = 20, 5000
+	const partitions = 5000
+	topics := tier.BenchmarkSize(20, 1)
 	broker := c.Login.StartFakeBrokerOf(b, c.ClusterID, 301, c.leader)
 	conn := c.dial(b)
 	defer conn.Close()

@@ -3,6 +3,10 @@
 //	perf_test.go          time to the first response, memory of an idle node
 //	transactions_test.go  operations that need a metadata transaction
 //	workloads_test.go     the same load for YAKt's and Apache's controllers
+//	operations_test.go    the time of each command and route, beside Kafka's tools and requests
+//	scenarios_test.go     its rows
+//	actions_test.go       how it runs and times a command, a route, a tool or a request
+//	mixed_test.go         its cluster, with topics of mixed shapes
 //	systems_test.go       the systems to compare: Apache, other commits, the floor
 //	conditions_test.go    the networks and disks on which they run
 //	failover_test.go      a create after the active controller is killed
@@ -29,6 +33,7 @@ package perf
 import (
 	"context"
 	"errors"
+	"flag"
 	"log"
 	"os"
 	"os/exec"
@@ -64,6 +69,11 @@ func childEnviron(role, argument string) []string {
 }
 
 func TestMain(m *testing.M) {
+	flag.Parse()
+	if testing.Short() {
+		chooseSmallestSizes()
+	}
+
 	switch role, argument, _ := strings.Cut(os.Getenv(childVariable), " "); role {
 	case strangersRole:
 		visitAsStrangers(argument)
@@ -73,6 +83,20 @@ func TestMain(m *testing.M) {
 		log.Fatal(serveEcho(argument))
 	default:
 		os.Exit(harness.Main(m))
+	}
+}
+
+// chooseSmallestSizes sets each flag for a size or a duration to its smallest value, unless the command line has set it.
+func chooseSmallestSizes() {
+	smallest := map[string]string{
+		"runs": "1", "window": "200ms", "create": "200", "sizes": "10", "kills": "1", "minutes": "1",
+		"fleet": "6", "partitions": "120", "leaders": "10", "fenced-topics": "1000",
+	}
+	flag.Visit(func(given *flag.Flag) { delete(smallest, given.Name) })
+	for name, value := range smallest {
+		if err := flag.Set(name, value); err != nil {
+			log.Fatal(err)
+		}
 	}
 }
 

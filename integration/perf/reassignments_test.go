@@ -12,21 +12,22 @@ import (
 	"time"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // BenchmarkListMoves compares the list of 40,000 reassignments with that of 4,000.
 func BenchmarkListMoves(b *testing.B) {
-	withMoves := func(moves int) []string {
-		const perTopic = 4000
+	perTopic := tier.BenchmarkSize(4000, 10)
+	withMoves := func(topics int) []string {
 		y := harness.StartYakt(b)
 		registerBrokers(b, y)
 		flags := []string{"--server", y.Addr}
-		for i := range moves / perTopic {
+		for i := range topics {
 			timeReassign(b, flags, "start", "--file", planMoves(b, y, fmt.Sprint("t", i), perTopic))
 		}
 		return flags
 	}
-	small, large := withMoves(4000), withMoves(40_000)
+	small, large := withMoves(1), withMoves(10)
 
 	var ofSmall, ofLarge time.Duration
 	for b.Loop() {
@@ -39,13 +40,11 @@ func BenchmarkListMoves(b *testing.B) {
 
 // BenchmarkCancelMoves compares the cancellation of 10,000 reassignments with their start.
 func BenchmarkCancelMoves(b *testing.B) {
-	if conditions == nil {
-		b.Skip("set -conditions")
-	}
+	defaultToZones(b)
 	q := startSites(b, *controllersFlag).StartQuorum(b, *controllersFlag, harness.SteadyLeader)
 	leader := q.Nodes[q.Leader(b)]
 	registerBrokers(b, leader)
-	plan := planMoves(b, leader, "t", 10_000)
+	plan := planMoves(b, leader, "t", tier.BenchmarkSize(10_000, 10))
 	ownProperties := leader.Args[slices.Index(leader.Args, "--config")+1]
 	flags := []string{"--server", leader.Addr, "--command-config", ownProperties}
 

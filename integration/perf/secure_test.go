@@ -20,6 +20,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 const (
@@ -174,6 +175,7 @@ func measureStrangers(b *testing.B, ca *harness.CA, y *harness.Yakt) {
 func besideStrangers(b *testing.B, addr string, changes func(<-chan struct{}) times) (times, float64) {
 	b.Helper()
 	visitors := withLeftovers(os.Args[0])
+	visitors.Args = append(visitors.Args, fmt.Sprint("-test.short=", testing.Short()))
 	visitors.Env = childEnviron(strangersRole, addr)
 	output := new(bytes.Buffer)
 	visitors.Stdout = output
@@ -234,7 +236,7 @@ func (s strangers) run(ctx context.Context) (failed int) {
 	var slow sync.WaitGroup
 	defer slow.Wait()
 	defer stop()
-	for i := range slowStrangers {
+	for i := range tier.BenchmarkSize(slowStrangers, 10) {
 		slow.Go(func() {
 			pause(ctx, time.Duration(i)*time.Second/slowStrangers) // strangers do not act in step
 			for ctx.Err() == nil {
@@ -247,7 +249,7 @@ func (s strangers) run(ctx context.Context) (failed int) {
 	errs := make(chan error, shortVisits)
 	var short errgroup.Group
 	short.SetLimit(4000) // more than the node lets wait, so that it cannot slow the visits down
-	for i := range shortVisits {
+	for i := range tier.BenchmarkSize(shortVisits, visitsPerSec) {
 		if pace.Wait(ctx) != nil {
 			break
 		}

@@ -1,10 +1,8 @@
 package perf
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os/exec"
 	"testing"
 	"time"
@@ -12,15 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
-	"yakt/wire"
+	"yakt/integration/harness/fakelogs"
+	"yakt/integration/harness/tier"
 )
 
-const (
-	// listedTopics is the number of topics, each with one partition on three brokers.
-	listedTopics = 100_000
-	// listedPage is the size of the pages that `yakt topics` reads.
-	listedPage = 1000
-)
+// listedPage is the size of the pages that `yakt topics` reads.
+const listedPage = 1000
+
+// listedTopics returns the number of topics, each with one partition on three brokers.
+func listedTopics() int { return tier.BenchmarkSize(100_000, listedPage) }
 
 // BenchmarkTopicsWithSizes compares a list of topics with cached sizes to the plain list. It measures
 // single pages over HTTP, and the whole command. The variants take turns, so that a busy machine slows them all alike.
@@ -34,7 +32,7 @@ func BenchmarkTopicsWithSizes(b *testing.B) {
 		{name: "sorted", node: current, parameters: "&sort=-size", flags: []string{"--sort=-size"}},
 	}
 	for b.Loop() {
-		for range listedTopics / listedPage {
+		for range listedTopics() / listedPage {
 			for _, v := range variants {
 				v.readPage(b)
 			}
@@ -51,7 +49,7 @@ func BenchmarkTopicsWithSizes(b *testing.B) {
 		pageRatio := v.pageMillis.median() / base.pageMillis.median()
 		b.ReportMetric(pageRatio, v.name+"-page-ratio")
 		b.ReportMetric(v.commandMillis.median()/base.commandMillis.median(), v.name+"-command-ratio")
-		if pageRatio > maxRatio {
+		if pageRatio > maxRatio && !testing.Short() { // A single page is no evidence.
 			b.Errorf("%s: a page takes %.2f times as long as a plain one", v.name, pageRatio)
 		}
 	}
@@ -110,7 +108,7 @@ func startWithTopics(b *testing.B, program string) *harness.Yakt {
 	node.Start(b)
 	for id := range int32(3) {
 		broker := harness.NewFakeBroker(b, harness.NewFollower(node.ClusterID, 101+id, "perf", node.Addr))
-		broker.Serve = serveLogDirs
+		broker.Serve = fakelogs.ServeWithSizes(listedLogs)
 		broker.ClaimWholeLog()
 		broker.Start(b)
 		broker.WaitUnfenced(b)
@@ -121,7 +119,7 @@ func startWithTopics(b *testing.B, program string) *harness.Yakt {
 		b.Fatal(err)
 	}
 	const topicsPerRequest = 1000
-	for first := 0; first < listedTopics; first += topicsPerRequest {
+	for first := 0; first < listedTopics(); first += topicsPerRequest {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		for i := range topicsPerRequest {
 			req.Topics = append(req.Topics, newTopic(listedName(first+i), 1))
@@ -133,46 +131,13 @@ func startWithTopics(b *testing.B, program string) *harness.Yakt {
 	return node
 }
 
-// serveLogDirs is a FakeBroker.Serve that reports a replica of each listed topic.
-func serveLogDirs(ctx context.Context, listener net.Listener, _ func()) {
-	server := wire.NewServer(wire.Config{Handler: logDirsHandler{}})
-	_ = server.Serve(listener) // The end of the process closes the listener.
-	_ = server.Shutdown(ctx)
-}
-
-// logDirsHandler is the wire.Handler of such a broker.
-type logDirsHandler struct{}
-
-func (logDirsHandler) Versions() []wire.APIVersions {
-	return []wire.APIVersions{{Key: kmsg.ApiVersions.Int16(), Min: 0, Max: 4}, {Key: kmsg.DescribeLogDirs.Int16(), Min: 4, Max: 4}}
-}
-
-func (h logDirsHandler) Begin(_ context.Context, _ wire.Caller, req kmsg.Request) (func() (kmsg.Response, error), bool) {
-	return func() (kmsg.Response, error) {
-		resp := req.ResponseKind()
-		switch resp := resp.(type) {
-		case *kmsg.ApiVersionsResponse:
-			for _, v := range h.Versions() {
-				resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: v.Key, MinVersion: v.Min, MaxVersion: v.Max})
-			}
-		case *kmsg.DescribeLogDirsResponse:
-			dir := kmsg.DescribeLogDirsResponseDir{Dir: "/data", TotalBytes: 1 << 50, UsableBytes: 1 << 49}
-			if wantsAll := req.(*kmsg.DescribeLogDirsRequest).Topics == nil; wantsAll {
-				dir.Topics = listedLogs()
-			}
-			resp.Dirs = append(resp.Dirs, dir)
-		}
-		return resp, nil
-	}, false
-}
-
 // listedLogs returns a log for each listed topic. The order of their sizes is unrelated to that of their names.
-func listedLogs() []kmsg.DescribeLogDirsResponseDirTopic {
+func listedLogs() []fakelogs.TopicSizes {
 	const prime = 7919
-	logs := make([]kmsg.DescribeLogDirsResponseDirTopic, listedTopics)
+	logs := make([]fakelogs.TopicSizes, listedTopics())
 	for i := range logs {
 		logs[i].Topic = listedName(i)
-		logs[i].Partitions = []kmsg.DescribeLogDirsResponseDirTopicPartition{{Size: int64(i*prime%listedTopics) << 14}}
+		logs[i].Partitions = []kmsg.DescribeLogDirsResponseDirTopicPartition{{Size: int64(i*prime%len(logs)) << 14}}
 	}
 	return logs
 }

@@ -59,7 +59,7 @@ func BenchmarkStandbyReads(b *testing.B) {
 }
 
 // BenchmarkIdleQuorum reports the processor time of three controllers without brokers or clients. An iteration is one
-// second. Use -benchtime 120x, because the kernel counts in steps of 10 ms.
+// second. Use -benchtime 40x.
 func BenchmarkIdleQuorum(b *testing.B) {
 	q := harness.StartQuorum(b)
 	harness.Pause(b.Context(), 5*time.Second) // The nodes finish their start.

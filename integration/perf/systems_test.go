@@ -39,7 +39,7 @@ func init() {
 		systems[0], err = otherYakt(name)
 		return err
 	})
-	flag.Func("against", "comma-separated systems to compare with: apache (default), floor, commits, paths of programs", setRivals)
+	flag.Func("against", "comma-separated systems to compare with: apache (default), floor, none, commits, paths of programs", setRivals)
 }
 
 // setRivals replaces the systems that YAKt is compared with.
@@ -47,6 +47,7 @@ func setRivals(names string) error {
 	systems = systems[:1]
 	for name := range strings.SplitSeq(names, ",") {
 		switch name {
+		case "none":
 		case apacheSystem.name:
 			systems = append(systems, apacheSystem)
 		case floorSystem.name:

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // BenchmarkLargeTopic creates a topic that needs a metadata transaction. It also reports the
@@ -35,7 +36,7 @@ func BenchmarkUnregister(b *testing.B) {
 		b.StopTimer()
 		y := harness.StartYakt(b)
 		harness.RegisterForLarge(b, y)
-		for i := range 20 {
+		for i := range tier.BenchmarkSize(20, 1) {
 			if err := harness.CreateWide(b.Context(), y.Addr, fmt.Sprint("wide-", i), 2); err != nil {
 				b.Fatal(err)
 			}

@@ -20,13 +20,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 var (
 	runsFlag   = flag.Int("runs", 3, "runs of Workloads and Storm; the table has the medians")
 	windowFlag = flag.Duration("window", 5*time.Second, "time for which Workloads measures each row that creates no topics")
-	onlyFlag   = flag.String("only", "", "regular expression for the rows of Workloads")
-	pprofFlag  = flag.String("pprof", "", "directory for CPU profiles of YAKt's controllers in Workloads, Storm and MassFencing")
+	onlyFlag   = flag.String("only", "", "regular expression for the rows of Workloads and Operations")
+	pprofFlag  = flag.String("pprof", "", "directory for CPU profiles of YAKt's controllers in Workloads, Operations, Storm and MassFencing")
 	topicsFlag = flag.String("topics", "0", "topics with one partition that exist before the first row of Workloads; a list compares sizes")
 	createFlag = flag.Int("create", 20_000, "topics that a row of CreateTopics measures, after as many for its warm-up")
 	fleetFlag  = flag.Int("fleet", 0, "simulated brokers in Storm; further ones in Workloads, BrokerLeaves and ReadsBesideFleet")
@@ -108,7 +109,7 @@ func BenchmarkWorkloads(b *testing.B) {
 		b.Fatalf("-only %q and -runs %d select nothing to measure", *onlyFlag, *runsFlag)
 	}
 
-	sizes := clusterSizes(b)
+	sizes := clusterSizes(b, *topicsFlag)
 	runs := map[subject][]runResults{}
 	for run := range *runsFlag {
 		for _, topics := range sizes {
@@ -143,12 +144,12 @@ type subject struct {
 	topics int
 }
 
-// clusterSizes returns the numbers of -topics.
-func clusterSizes(b *testing.B) (sizes []int) {
-	for word := range strings.SplitSeq(*topicsFlag, ",") {
+// clusterSizes parses a list of numbers of topics.
+func clusterSizes(b *testing.B, list string) (sizes []int) {
+	for word := range strings.SplitSeq(list, ",") {
 		topics, err := strconv.Atoi(word)
 		if err != nil || topics < 0 || slices.Contains(sizes, topics) {
-			b.Fatalf("-topics %q is not a list of different numbers, such as 0,200000", *topicsFlag)
+			b.Fatalf("%q is not a list of different numbers of topics, such as 0,200000", list)
 		}
 		sizes = append(sizes, topics)
 	}
@@ -211,7 +212,7 @@ func (w workload) measure(b *testing.B, c *cluster) (result, error) {
 
 	clients, disconnect := w.connect(b, c)
 	defer disconnect()
-	if _, err := w.load(clients, c.warmUp, *createFlag); err != nil {
+	if _, err := w.load(clients, tier.BenchmarkSize(c.warmUp, *windowFlag), *createFlag); err != nil {
 		return result{}, err
 	}
 

@@ -1,5 +1,5 @@
-// Package fakelogs lets a fake broker answer the controller's requests about its logs, as unclean recovery sends them, and
-// about its min.insync.replicas.
+// Package fakelogs lets a fake broker answer the controller's requests about its logs, as unclean recovery sends them, about
+// their sizes, and about its min.insync.replicas.
 package fakelogs
 
 import (
@@ -23,6 +23,15 @@ func ServeWithMinISR(inFile int, applied func() int) func(context.Context, net.L
 	return serve(simulatedLogs{minISRInFile: inFile, appliedMinISR: applied})
 }
 
+// TopicSizes has the sizes of one topic's replicas on a broker.
+type TopicSizes = kmsg.DescribeLogDirsResponseDirTopic
+
+// ServeWithSizes is ServeWithMinISR for a broker that applies the default of a new cluster, and also describes its only log
+// directory. A function lists the logs there.
+func ServeWithSizes(sizes func() []TopicSizes) func(context.Context, net.Listener, func()) {
+	return serve(simulatedLogs{minISRInFile: 1, appliedMinISR: func() int { return 2 }, sizes: sizes})
+}
+
 func serve(logs simulatedLogs) func(context.Context, net.Listener, func()) {
 	return func(ctx context.Context, listener net.Listener, waitWhileFrozen func()) {
 		handler := logs
@@ -41,6 +50,8 @@ type simulatedLogs struct {
 	minISRInFile    int
 	// appliedMinISR is nil for a broker that describes no configs.
 	appliedMinISR func() int
+	// sizes is nil for a broker that describes no log directory.
+	sizes func() []TopicSizes
 }
 
 func (l simulatedLogs) Versions() []wire.APIVersions {
@@ -51,6 +62,9 @@ func (l simulatedLogs) Versions() []wire.APIVersions {
 	}
 	if l.appliedMinISR != nil {
 		versions = append(versions, wire.APIVersions{Key: kmsg.DescribeConfigs.Int16(), Min: 1, Max: 4})
+	}
+	if l.sizes != nil {
+		versions = append(versions, wire.APIVersions{Key: kmsg.DescribeLogDirs.Int16(), Min: 4, Max: 4})
 	}
 	return versions
 }
@@ -71,6 +85,9 @@ func (l simulatedLogs) Begin(_ context.Context, _ wire.Caller, req kmsg.Request)
 			resp.Topics = l.epochs(req.(*kmsg.FetchRequest))
 		case *kmsg.DescribeConfigsResponse:
 			resp.Resources = []kmsg.DescribeConfigsResponseResource{{Configs: l.configs()}}
+		case *kmsg.DescribeLogDirsResponse:
+			sizes := l.sizesOf(req.(*kmsg.DescribeLogDirsRequest).Topics)
+			resp.Dirs = []kmsg.DescribeLogDirsResponseDir{{Dir: "/data", TotalBytes: 1 << 50, UsableBytes: 1 << 49, Topics: sizes}}
 		}
 		return resp, nil
 	}, false
@@ -85,6 +102,27 @@ func (l simulatedLogs) configs() []kmsg.DescribeConfigsResponseResourceConfig {
 			{Name: name, Value: new(strconv.Itoa(l.minISRInFile)), Source: kmsg.ConfigSourceStaticBrokerConfig},
 		},
 	}}
+}
+
+// sizesOf returns the sizes of some topics. As in Kafka, nil means all topics.
+func (l simulatedLogs) sizesOf(asked []kmsg.DescribeLogDirsRequestTopic) (sizes []TopicSizes) {
+	switch {
+	case asked == nil:
+		return l.sizes()
+	case len(asked) == 0:
+		return nil
+	}
+
+	isAsked := map[string]bool{}
+	for _, topic := range asked {
+		isAsked[topic.Topic] = true
+	}
+	for _, topic := range l.sizes() {
+		if isAsked[topic.Topic] {
+			sizes = append(sizes, topic)
+		}
+	}
+	return sizes
 }
 
 func (l simulatedLogs) offsets(req *kmsg.ListOffsetsRequest) (topics []kmsg.ListOffsetsResponseTopic) {

@@ -77,6 +77,15 @@ func Size[T any](usual, inSoak T) T {
 	return usual
 }
 
+// BenchmarkSize returns the full size of a benchmark, or with -short its smallest one. The soak runs each benchmark once at
+// that size, to find those that no longer work.
+func BenchmarkSize[T any](full, smallest T) T {
+	if testing.Short() {
+		return smallest
+	}
+	return full
+}
+
 // NotQuick fails a quick test. Helpers call it before they start a JVM or build another commit, so that the README's command needs
 // only Go and stays quick. Benchmarks may do both.
 func NotQuick(t testing.TB) {
