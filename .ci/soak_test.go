@@ -36,6 +36,25 @@ func TestSoakUsesTheCheckedInSeedIfAskedTo(t *testing.T) {
 	expectLines(t, output, "seed ", strings.TrimSpace(read(t, "../"+seedFile)))
 }
 
+func TestSoakFailsUnlessEachBenchmarkHasRun(t *testing.T) {
+	const fakeGo = `
+go() {
+  case $* in
+    *Passes*) echo BenchmarkPasses ;;
+    *Fails*) echo BenchmarkFails; return 1 ;;
+    *Skips*) printf '%s\n' BenchmarkSkips '--- SKIP: BenchmarkSkips/apache' ;;
+    *Lacks*) printf '%s\n' BenchmarkLacks '    a_test.go:1: this machine lacks root' '--- SKIP: BenchmarkLacks' ;;
+  esac
+}`
+	output, passed := shell(t, noInstall+fakeGo, `printf 'func Benchmark%s(b *testing.B) {}\n' Fails Skips Missing Lacks Passes >a_test.go &&
+		git add a_test.go && .ci/soak benchmarks`)
+	if passed {
+		t.Error("the soak passes")
+	}
+	expectLines(t, output, "failed: ", "BenchmarkFails in a_test.go", "BenchmarkSkips in a_test.go", "BenchmarkMissing in a_test.go")
+	expectLines(t, output, "left out: ", "BenchmarkLacks: this machine lacks root")
+}
+
 // A soakCheck is one `go test` of the soak.
 type soakCheck struct {
 	part, dir    string
@@ -65,6 +84,7 @@ func dryRunOfTheSoak(t *testing.T) (tests []placedTest, checks []soakCheck) {
 check() { echo "check $(printf '%s\n' "${FUNCNAME[@]}" | sed -n 's/^step_//p') $*"; }
 run() { :; }
 go() { :; }
+step_benchmarks() { :; }
 list_tests() { grep "^$1"$'\t' '`+listFile+`' | cut -f2-; }`, ".ci/soak")
 	if !passed {
 		t.Fatal(output)

@@ -19,6 +19,7 @@ import (
 	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/integration/harness/tier"
 )
 
 func draining(broker int32) report.GoalChange {
@@ -175,9 +176,10 @@ func TestGoalsNeedThePermissionsForReassignmentsAndConfigs(t *testing.T) {
 func BenchmarkPlanningBesideChanges(b *testing.B) {
 	c, l := start(b)
 	l.trusts.Store(true)
+	topics := tier.BenchmarkSize(1000, 2)
 	for id := range int32(200) {
 		if id == 180 {
-			for i := range 1000 {
+			for i := range topics {
 				topic := kmsg.CreateTopicsRequestTopic{Topic: fmt.Sprint("t", i), NumPartitions: 1000, ReplicationFactor: 3}
 				handle[*kmsg.CreateTopicsResponse](b, c, &kmsg.CreateTopicsRequest{
 					Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic},
@@ -188,7 +190,7 @@ func BenchmarkPlanningBesideChanges(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	if n := c.Image().NumPartitions(); n != 1_000_000 {
+	if n := c.Image().NumPartitions(); n != topics*1000 {
 		b.Fatalf("%d partitions", n)
 	}
 	live := func() float64 {

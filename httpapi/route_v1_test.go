@@ -16,6 +16,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/httpapi/api"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -296,7 +297,7 @@ func TestOlderLeaderIsNotAMissingTopic(t *testing.T) {
 
 // BenchmarkLists has 100,000 topics with 1,000,000 partitions.
 func BenchmarkLists(b *testing.B) {
-	s := serverOf(&fakeController{image: manyTopics(100_000, 10)})
+	s := serverOf(&fakeController{image: manyTopics(tier.BenchmarkSize(100_000, 100), 10)})
 	for _, path := range []string{"topics", "topics?search=99&limit=1000", "brokers"} {
 		b.Run(path, func(b *testing.B) {
 			for b.Loop() {

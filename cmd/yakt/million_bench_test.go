@@ -17,6 +17,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -24,11 +25,12 @@ import (
 // One in ten partitions has a replica that is not in sync.
 const (
 	largeBrokers    = 30
-	largeTopics     = 10_000
 	largePartitions = 100 // of each topic
 	largeRequest    = 50  // topics in a request, which may write 10,000 records
 	largeLagging    = 10  // one partition of this many has a replica that is not in sync
 )
+
+func largeTopics() int { return tier.BenchmarkSize(10_000, 2*largeRequest) }
 
 // BenchmarkMillion measures a node with a million partitions. The node keeps its data in the
 // temporary directory. One run reports many figures, so use -benchtime 1x.
@@ -66,7 +68,7 @@ func million(b *testing.B) {
 		done <- n.Log().Snapshot()
 	}()
 	var during []time.Duration
-	for i := 0; snapshotting.Load(); i++ {
+	for i := 0; i == 0 || snapshotting.Load(); i++ {
 		during = append(during, c.alter(i, i+1))
 	}
 	if err := <-done; err != nil {
@@ -130,7 +132,7 @@ func (c *large) setFenced(broker int32, fenced bool) {
 
 // alterations makes 2000 changes, one after another, and returns the time of each.
 func (c *large) alterations() []time.Duration {
-	took := make([]time.Duration, 2000)
+	took := make([]time.Duration, tier.BenchmarkSize(2000, 20))
 	for i := range took {
 		took[i] = c.alter(i, i+1)
 	}
@@ -179,7 +181,7 @@ func (c *large) fill() {
 			c.b.Fatal(err, answer.Refusal)
 		}
 	}
-	for len(c.topics) < largeTopics {
+	for len(c.topics) < largeTopics() {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.Version = 7
 		for i := range largeRequest {
@@ -196,7 +198,7 @@ func (c *large) fill() {
 			c.topics = append(c.topics, topic.TopicID)
 		}
 	}
-	for from := 0; from < largeTopics*largePartitions/largeLagging; from += 1000 {
+	for from := 0; from < largeTopics()*largePartitions/largeLagging; from += 1000 {
 		c.alter(from, from+1000)
 	}
 }
@@ -208,7 +210,7 @@ func (c *large) alter(from, to int) (took time.Duration) {
 	img := c.controller.Image()
 	byLeader := map[int32]*kmsg.AlterPartitionRequest{}
 	for i := from; i < to; i++ {
-		at := i * largeLagging % (largeTopics * largePartitions)
+		at := i * largeLagging % (largeTopics() * largePartitions)
 		id, partition := c.topics[at/largePartitions], int32(at%largePartitions)
 		topic, _ := img.Topic(id)
 		p, _ := topic.Partition(partition)

@@ -15,12 +15,13 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/plan"
 	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // BenchmarkObservers has 1,000 brokers that wait for the next batch, as they always do. The time
 // runs from the acknowledged change until all of them have it. The clients run in the same process.
 func BenchmarkObservers(b *testing.B) {
-	const observers = 1000
+	observers := tier.BenchmarkSize(1000, 10)
 	keepHeapFloor()
 	n, addr := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
 	broker := plan.ManualBroker{BrokerID: 101, Host: "h", Port: 9092}
@@ -56,7 +57,7 @@ func BenchmarkObservers(b *testing.B) {
 				b.Fatal(err)
 			}
 		}
-		asked += observers
+		asked += uint64(observers)
 		harness.Eventually(b, 10*time.Second, "all observers waiting", func() error {
 			if got := n.Metrics().Kafka.Metrics().APIs[fetch].Bytes.Count; got < asked {
 				return fmt.Errorf("%d of %d", got, asked)

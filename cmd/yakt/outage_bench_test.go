@@ -42,7 +42,7 @@ func outage(b *testing.B) {
 		all.Wait()
 		return time.Since(start)
 	}
-	for first := 0; first < largeTopics; first += largeRequest {
+	for first := 0; first < largeTopics(); first += largeRequest {
 		beat(false)
 		req := &kmsg.CreateTopicsRequest{Version: 7}
 		for i := range largeRequest {
@@ -53,7 +53,7 @@ func outage(b *testing.B) {
 		c.ask(req)
 	}
 	beat(true)
-	if got := n.Controller().Image().NumLeaderless(); got != largeTopics*largePartitions {
+	if got := n.Controller().Image().NumLeaderless(); got != largeTopics()*largePartitions {
 		b.Fatalf("%d partitions have no leader", got)
 	}
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -51,10 +52,7 @@ func cluster(brokers int32, topics, partitions int) *image.Image {
 func BenchmarkMemory(b *testing.B) {
 	for _, partitions := range []int{1, 10, 100} {
 		b.Run(fmt.Sprintf("partitions=%d", partitions), func(b *testing.B) {
-			topics := 1_000_000 / partitions
-			if partitions == 1 {
-				topics = 200_000
-			}
+			topics := tier.BenchmarkSize(min(1_000_000/partitions, 200_000), 100)
 			var before, after runtime.MemStats
 			for b.Loop() {
 				runtime.GC()

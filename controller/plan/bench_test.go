@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -106,13 +107,13 @@ func smallTopics(b *testing.B) *story {
 			Directories: slices.Repeat([]records.UUID{records.DirectoryUnassigned}, 3),
 		})
 	}
-	for n := range 200_000 {
+	for n := range tier.BenchmarkSize(200_000, 100) {
 		name := fmt.Sprintf("%08x", uint32(n)*2654435761) // in another order than they were created
 		put(&records.Topic{Name: name, TopicID: incarnation(name)})
 		partition(name, 0, 1, 2, 3)
 	}
 	put(&records.Topic{Name: "moved", TopicID: incarnation("moved")})
-	for id := range int32(50_000) {
+	for id := range tier.BenchmarkSize[int32](50_000, 100) {
 		partition("moved", id, 4, 1, 2)
 	}
 	s.image = edit.Image()
@@ -121,7 +122,7 @@ func smallTopics(b *testing.B) *story {
 
 // BenchmarkElectLeaderless searches 200,000 partitions, which all have leaders.
 func BenchmarkElectLeaderless(b *testing.B) {
-	v := largeStory(b, 2000).view()
+	v := largeStory(b, tier.BenchmarkSize(2000, 10)).view()
 	b.ReportAllocs()
 	for b.Loop() {
 		sink = ElectLeaderless(v)

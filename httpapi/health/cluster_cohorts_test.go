@@ -118,7 +118,7 @@ func BenchmarkOutage(b *testing.B) {
 }
 
 func largeOutage(placements, racksDown int) *world {
-	const firstBroker, perRack, partitions, perTopic = 1000, 67, 200_000, 4
+	const firstBroker, perRack, perTopic = 1000, 67, 4
 	w := newWorld(true)
 	var all []records.Record
 	for i := range int32(3 * perRack) {
@@ -128,7 +128,7 @@ func largeOutage(placements, racksDown int) *world {
 	}
 
 	draws := testenv.Rand()
-	for n := range partitions {
+	for n := range tier.BenchmarkSize(200_000, 400) {
 		topic := n / perTopic
 		p := &records.Partition{TopicID: records.UUID{8, byte(topic), byte(topic >> 8)}, PartitionID: int32(n % perTopic)}
 		if p.PartitionID == 0 {

@@ -14,6 +14,7 @@ import (
 	"yakt/httpapi/health/guarantee"
 	"yakt/integration/harness"
 	"yakt/integration/harness/testenv"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -91,7 +92,7 @@ func cpuTime(b *testing.B) time.Duration {
 }
 
 func millionPartitions(brokers int32) *world {
-	const firstBroker, topics, perTopic, racks = 1000, 100_000, 10, 3
+	const firstBroker, perTopic, racks = 1000, 10, 3
 	w := newWorld(true)
 	for id := range brokers {
 		w.replay(&records.RegisterBroker{BrokerID: firstBroker + id, IncarnationID: records.UUID{1}})
@@ -102,7 +103,7 @@ func millionPartitions(brokers int32) *world {
 	random := rand.New(rand.NewPCG(testenv.Rand().Uint64(), 0))
 	perRack := brokers / racks
 	var all []records.Record
-	for n := range topics {
+	for n := range tier.BenchmarkSize(100_000, 100) {
 		name, id := fmt.Sprint("topic-", n), records.UUID{8, byte(n), byte(n >> 8), byte(n >> 16)}
 		all = append(all, &records.Topic{Name: name, TopicID: id},
 			&records.Config{ResourceType: image.ConfigTopic, ResourceName: name, Name: "retention.ms", Value: new("86400000")})

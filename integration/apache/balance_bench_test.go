@@ -15,9 +15,11 @@ import (
 
 const (
 	benchPartitions = 24
-	benchSize       = 12      // MiB in each partition
 	benchRate       = 2 << 20 // bytes a second
 )
+
+// benchSize returns the MiB in each partition.
+func benchSize() int { return size(12, 1) }
 
 // BenchmarkBalance grows a cluster from three brokers to four, and then drains the fourth. It does so
 // with YAKt's goals and with kafka-reassign-partitions, at the same rate and on the same kind of
@@ -53,7 +55,7 @@ func BenchmarkHealthyDrain(b *testing.B) {
 					}
 					q.StartAll(b)
 					c := startBalanced(b, q, 4)
-					c.fill(b, balancedTopic, benchPartitions, 2, benchSize)
+					c.fill(b, balancedTopic, benchPartitions, 2, benchSize())
 					startGoProducer(b, []string{c.brokers[0].Addr}, balancedTopic, benchPartitions).awaitMore(b, 1200)
 					b.StartTimer()
 					args := c.command("drain", "104", "--yes", "--wait", "--rate", fmt.Sprint(benchRate), "--disk-limit", "98")
@@ -74,7 +76,7 @@ func BenchmarkHealthyDrain(b *testing.B) {
 func growAndDrain(b *testing.B, move func(c *balanced, goal []string, brokers string)) {
 	for b.Loop() {
 		c := startBalanced(b, harness.StartQuorum(b), 3)
-		c.fill(b, balancedTopic, benchPartitions, 2, benchSize)
+		c.fill(b, balancedTopic, benchPartitions, 2, benchSize())
 		c.addBrokers(b, 1)
 		producer := startJavaProducer(b, []string{c.brokers[0].Addr}, balancedTopic, benchPartitions)
 		measure := func(name string, work func()) {
@@ -89,7 +91,7 @@ func growAndDrain(b *testing.B, move func(c *balanced, goal []string, brokers st
 			}
 			waits := slices.Sorted(slices.Values(producer.waits))
 			b.Logf("%s: %.1f s, %d replicas, %d MiB; the producer's p99 %v, maximum %v",
-				name, took.Seconds(), moved, moved*benchSize, waits[len(waits)*99/100], waits[len(waits)-1])
+				name, took.Seconds(), moved, moved*benchSize(), waits[len(waits)*99/100], waits[len(waits)-1])
 		}
 		measure("no move", func() { producer.awaitMore(b, 1000) })
 		measure("grow", func() { move(c, []string{"rebalance"}, "101,102,103,104") })

@@ -51,6 +51,9 @@ func BenchmarkBrokerCrash(b *testing.B) {
 	for _, client := range slices.Sorted(maps.Keys(producers)) {
 		for _, setup := range crashSetups {
 			compare(client, setup)
+			if testing.Short() {
+				return
+			}
 		}
 	}
 }
@@ -91,12 +94,12 @@ func BenchmarkIdleFollowers(b *testing.B) {
 	clusters := map[string][]*Broker{}
 	for name, properties := range map[string][]string{"default": nil, "recommended": recommended} {
 		brokers, admin := startThreeBrokers(b, StartYaktControllers(b), properties)
-		if _, err := admin.CreateTopic(b.Context(), 1000, 3, nil, "idle"); err != nil {
+		if _, err := admin.CreateTopic(b.Context(), size[int32](1000, 10), 3, nil, "idle"); err != nil {
 			b.Fatal(err)
 		}
 		clusters[name] = brokers
 	}
-	<-time.After(time.Minute) // the brokers create their logs, and the JVMs compile
+	<-time.After(size(time.Minute, time.Second)) // the brokers create their logs, and the JVMs compile
 	used := map[string]time.Duration{}
 	count := func(sign time.Duration) {
 		for name, brokers := range clusters {

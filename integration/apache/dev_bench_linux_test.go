@@ -53,7 +53,7 @@ func BenchmarkLocalCluster(b *testing.B) {
 		"crash-test/apache":  {warm.total / base.total, 0.25},
 	} {
 		b.ReportMetric(c.share, unit)
-		if c.share > c.limit {
+		if c.share > c.limit && !testing.Short() { // The soak asserts no durations.
 			b.Errorf("%s is %.2f, want at most %.2f", unit, c.share, c.limit)
 		}
 	}

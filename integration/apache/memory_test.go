@@ -14,7 +14,7 @@ func BenchmarkResidentWithBroker(b *testing.B) {
 		y := harness.StartYakt(b)
 		broker := StartBroker(b, Current, 101, y, ByBootstrapServers(y))
 		broker.WaitUnfenced(b)
-		<-time.After(time.Minute)
+		<-time.After(size(time.Minute, time.Second))
 		resident, err := y.Process().ResidentBytes()
 		if err != nil {
 			b.Skipf("cannot read the memory of a process on this system: %v", err)

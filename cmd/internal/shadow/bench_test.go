@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"yakt/cmd/internal/shadow/judge"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 )
 
@@ -22,6 +23,7 @@ const partitionsPerTopic = 100
 // BenchmarkLargeCluster follows the creation of a cluster and the fencing of a broker, and then times changes of ISRs, each in
 // a batch of its own. It has all of a shadow's work but the network and HTTP.
 func BenchmarkLargeCluster(b *testing.B) {
+	*partitionsFlag = tier.BenchmarkSize(*partitionsFlag, 10*partitionsPerTopic)
 	f := startFollower(b, b.TempDir())
 	write := func(recs ...records.Record) {
 		f.send(1, recs...)

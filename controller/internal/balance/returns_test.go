@@ -15,6 +15,7 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -385,7 +386,7 @@ func BenchmarkRackReturns(b *testing.B) {
 	for b.Loop() {
 		b.StopTimer()
 		w := newReturnWorld(b, 200)
-		for i := range 200 {
+		for i := range tier.BenchmarkSize(200, 1) {
 			w.topic(fmt.Sprint("topic-", i), 0, striped(1000, 3, 200)...)
 		}
 		var rack []int32
@@ -408,11 +409,11 @@ func BenchmarkRackReturns(b *testing.B) {
 
 // BenchmarkRoundWhileABrokerCatchesUp has 200,000 partitions whose preferred leader is not in sync. The timer fires in each round.
 func BenchmarkRoundWhileABrokerCatchesUp(b *testing.B) {
-	const partitions = 200_000
+	partitions := tier.BenchmarkSize(200_000, 100)
 	w := newReturnWorld(b, 3)
 	w.topic("orders", 0, slices.Repeat([][]int32{{1, 2, 3}}, partitions)...)
 	w.restart(1)
-	w.leaveBehind(partitions)
+	w.leaveBehind(int32(partitions))
 	b.ReportAllocs()
 	for b.Loop() {
 		w.now = w.now.Add(timerInterval)

@@ -6,6 +6,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
+	"yakt/integration/harness/tier"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -86,7 +87,7 @@ func (l *fakeLog) catchUp() {
 func BenchmarkNewestAfterFencings(b *testing.B) {
 	dir := b.TempDir()
 	l := open(b, dir, new(image.Image))
-	l.createReplicated(100_000, 1)
+	l.createReplicated(tier.BenchmarkSize(100_000, 1000), 1)
 	l.catchUp()
 	before := l.store.size()
 	for range 20 {

@@ -14,6 +14,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
+	"yakt/integration/harness/tier"
 	"yakt/raftlog"
 	"yakt/records"
 )
@@ -274,7 +275,8 @@ func FuzzRows(f *testing.F) {
 func BenchmarkTopicAmongAMillion(b *testing.B) {
 	dir := b.TempDir()
 	l := open(b, dir, new(image.Image))
-	for round := range 100 {
+	rounds := tier.BenchmarkSize(100, 1)
+	for round := range rounds {
 		var all []records.Record
 		for i := range 10_000 {
 			all = append(all, &records.Config{
@@ -284,11 +286,11 @@ func BenchmarkTopicAmongAMillion(b *testing.B) {
 		}
 		l.commit(l.batch(all...), `[{"n":10000,"api":"AlterConfigs","principal":"User:alice","host":"192.0.2.7"}]`)
 	}
-	for v := l.store.view.Load(); v.end().to < 1_000_000; v = l.store.view.Load() {
+	for v := l.store.view.Load(); v.end().to < int64(rounds)*10_000; v = l.store.view.Load() {
 		<-v.changed
 	}
 	l.Close()
-	for name, want := range map[string]int{"orders-5000": 100, "unknown": 0} {
+	for name, want := range map[string]int{"orders-5000": rounds, "unknown": 0} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				again := open(b, dir, l.image.Load())

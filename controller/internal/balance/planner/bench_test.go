@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,19 +10,18 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"yakt/integration/harness/tier"
 )
 
-// BenchmarkClusters plans for each file *.txt in the folder that YAKT_BALANCE_CLUSTERS names, and fails
-// if a plan misses its bounds. It prints the row of the folder's README that has the results of other
-// planners. A file has these lines:
+// BenchmarkClusters plans for each file *.txt in the folder that YAKT_BALANCE_CLUSTERS names, or else in testdata.
+// It fails if a plan misses its bounds. It prints the row of the folder's README that has the results of other planners.
+// A file has these lines:
 //
 //	B ID RACK keep|new|drain        a broker; the rack - means none
 //	P TOPIC PARTITION MB REPLICAS   a partition; commas separate its replicas
 func BenchmarkClusters(b *testing.B) {
-	dir := os.Getenv("YAKT_BALANCE_CLUSTERS")
-	if dir == "" {
-		b.Skip("YAKT_BALANCE_CLUSTERS names no folder of clusters")
-	}
+	dir := cmp.Or(os.Getenv("YAKT_BALANCE_CLUSTERS"), "testdata")
 	files, _ := filepath.Glob(filepath.Join(dir, "*.txt"))
 	if len(files) == 0 {
 		b.Fatalf("%s has no file *.txt", dir)
@@ -126,7 +126,8 @@ func checkBounds(t testing.TB, c Cluster) string {
 // BenchmarkMillionPartitions plans for 200 brokers in three racks, with sizes. All that a plan
 // allocates and its input together bound the memory that it needs.
 func BenchmarkMillionPartitions(b *testing.B) {
-	for _, topics := range []int{10, 1000, 100_000} {
+	partitions := tier.BenchmarkSize(1_000_000, 20_000)
+	for _, topics := range tier.BenchmarkSize([]int{10, 1000, 100_000}, []int{10}) {
 		for _, goal := range []struct {
 			name string
 			old  int
@@ -135,7 +136,7 @@ func BenchmarkMillionPartitions(b *testing.B) {
 				var start, loaded, planned runtime.MemStats
 				runtime.GC()
 				runtime.ReadMemStats(&start)
-				c := grown(1, brokers(strings.Repeat("abc", 67)[:200]), goal.old, topics, []int{1_000_000 / topics}, 1)
+				c := grown(1, brokers(strings.Repeat("abc", 67)[:200]), goal.old, topics, []int{partitions / topics}, 1)
 				if goal.name == "drain" {
 					c.Even, c.Brokers[0].Drain = false, true
 				}
