@@ -6,11 +6,11 @@ package raftlog
 //     keeps the rest for what brokers need, such as the fencing of a dead one.
 //   - Below a small part of that, the disk is full, and Append refuses all changes.
 //
-// In both cases a leader hands its leadership to another voter, which may have more room.
+// In both cases a leader hands its leadership to another voter, which may have more room. disk_room.go keeps each writer
+// from using up what is left.
 
 import (
 	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -20,8 +20,6 @@ import (
 const (
 	// criticalFraction says at which part of the reserve the disk is full: a sixteenth.
 	criticalFraction = 16
-	// checkFraction says which part of a limit may be written before the disk is checked again: a quarter.
-	checkFraction = 4
 	// hysteresisFraction says by which part of a limit the free space must exceed it before the disk is no longer low
 	// or full: an eighth. That avoids frequent changes at the limit.
 	hysteresisFraction = 8
@@ -38,7 +36,7 @@ const (
 // freeSpaceAdvice is the advice of each log line about a low or full disk.
 const freeSpaceAdvice = "free some disk space"
 
-// diskState is what the last check of the disk has found, and what decides about the next one.
+// diskState is what the last check of the disk has found.
 type diskState struct {
 	// freeBytes is the free space at the last check. It is nil while that is unknown.
 	freeBytes atomic.Pointer[uint64]
@@ -47,9 +45,12 @@ type diskState struct {
 	// full is set while the reserve is used up too.
 	full atomic.Bool
 
-	// bytesSinceCheck counts the bytes that were applied since the last check.
-	bytesSinceCheck atomic.Int64
-	// checkDue has a token while those bytes call for a check.
+	// raisedEstimate is the room that the next snapshot waits for, after one was abandoned for lack of it. It is 0 otherwise.
+	raisedEstimate atomic.Int64
+	// proposerWaitsSince is when the proposer has asked for the free space. It is nil while that does not wait.
+	proposerWaitsSince atomic.Pointer[time.Time]
+
+	// checkDue has a token if a writer has found that low or full has changed.
 	checkDue chan struct{}
 	// lastTransfer is when this node last gave its leadership away for lack of space. Only checkDisk uses it.
 	lastTransfer time.Time
@@ -73,53 +74,37 @@ func (l *Log) FreeBytes() (uint64, bool) {
 // for its own files, and a failed write would end the process.
 func (l *Log) criticalFreeBytes() int64 { return l.config.MinFreeBytes / criticalFraction }
 
-// recordDiskUse counts applied bytes, and asks for a check of the disk once they are many compared to the next limit.
-// Otherwise fast writes could use all the space below that limit between two regular checks.
-func (l *Log) recordDiskUse(bytes int64) {
-	nextLimit := l.config.MinFreeBytes
-	if l.disk.low.Load() {
-		nextLimit = l.criticalFreeBytes()
-	}
-	if nextLimit <= 0 {
-		return
-	}
-
-	sinceCheck := l.disk.bytesSinceCheck.Add(bytes)
-	if sinceCheck >= nextLimit/checkFraction {
-		signal(l.disk.checkDue)
-	}
-}
-
-// estimatedSnapshotSize returns the size of the last snapshot, since the next will be about as large. The first one is
-// estimated by the log.
-func (l *Log) estimatedSnapshotSize() int64 {
-	if newest, ok := l.snapshots.Newest(); ok {
-		return newest.Row.Size
-	}
-	return l.schedule.bytesSinceLast.Load()
-}
-
-// checkRoomForSnapshot returns an error if a snapshot would take the last bytes away from the log.
-func (l *Log) checkRoomForSnapshot() error {
-	estimatedSize := l.estimatedSnapshotSize()
-	free, known := l.FreeBytes()
-	if known && free < uint64(estimatedSize+l.criticalFreeBytes()) {
-		return fmt.Errorf("%w: a snapshot needs about %d bytes; free some space", ErrDiskFull, estimatedSize)
-	}
-	return nil
-}
-
 // hasRoomToDelaySnapshot reports whether the log may grow before the next snapshot is finished. Otherwise the log could take the
-// room that the snapshot needs, and nothing would ever compact it. It asks the disk, since no check runs during a snapshot.
+// room that the snapshot needs, and nothing would ever compact it.
 func (l *Log) hasRoomToDelaySnapshot() bool {
 	if l.config.MinFreeBytes <= 0 {
 		return true
 	}
-	usage, err := l.config.FS.GetDiskUsage(l.config.Dir)
+	free, err := l.measureDisk()
 	if err != nil {
 		return errors.Is(err, vfs.ErrUnsupported)
 	}
-	return usage.AvailBytes >= uint64(l.estimatedSnapshotSize()+reservesForADelay*l.config.MinFreeBytes)
+	return free >= uint64(l.estimatedSnapshotSize()+reservesForADelay*l.config.MinFreeBytes)
+}
+
+// watchDisk is the goroutine that checks the disk. It is not the one that takes snapshots, since those can last for minutes.
+func (l *Log) watchDisk() {
+	ticker := time.NewTicker(l.config.DiskInterval)
+	defer ticker.Stop()
+
+	for {
+		l.checkDisk()
+		if _, leads := l.Leading(); leads {
+			l.config.OnTask(followTask, nil) // A leader no longer needs what it has refused as a follower.
+		}
+
+		select {
+		case <-ticker.C:
+		case <-l.disk.checkDue:
+		case <-l.closing:
+			return
+		}
+	}
 }
 
 // checkDisk notices a low or full disk and transfers leadership, as long as the disk still works.
@@ -128,8 +113,7 @@ func (l *Log) checkDisk() {
 		return
 	}
 
-	l.disk.bytesSinceCheck.Store(0)
-	usage, err := l.config.FS.GetDiskUsage(l.config.Dir)
+	_, err := l.measureDisk()
 	if errors.Is(err, vfs.ErrUnsupported) {
 		return
 	}
@@ -139,20 +123,33 @@ func (l *Log) checkDisk() {
 			"dir", l.config.Dir, "err", err)
 		return
 	}
-	low, full := l.storeFreeBytes(usage.AvailBytes)
 
 	// A leader with a full disk can commit nothing, so it does not wait for the interval.
-	transferDue := full || (low && time.Since(l.disk.lastTransfer) >= diskTransferInterval)
+	transferDue := l.disk.full.Load() || (l.disk.low.Load() && time.Since(l.disk.lastTransfer) >= diskTransferInterval)
 	if transferDue {
 		l.transferForSpace()
 	}
 }
 
-// storeFreeBytes takes the result of a check. It decides whether the disk is low or full now, and logs a change.
-func (l *Log) storeFreeBytes(free uint64) (low, full bool) {
+// measureDisk asks the disk for its free bytes, and records them. Any goroutine may call it.
+func (l *Log) measureDisk() (free uint64, err error) {
+	usage, err := l.config.FS.GetDiskUsage(l.config.Dir)
+	if err != nil {
+		return 0, err
+	}
+	l.storeFreeBytes(usage.AvailBytes)
+	return usage.AvailBytes, nil
+}
+
+// storeFreeBytes decides whether the disk is low or full now, and logs a change.
+func (l *Log) storeFreeBytes(free uint64) {
 	l.disk.freeBytes.Store(&free)
 	low, wasLow := updateBelowLimit(&l.disk.low, free, l.config.MinFreeBytes)
 	full, wasFull := updateBelowLimit(&l.disk.full, free, l.criticalFreeBytes())
+	if low == wasLow && full == wasFull {
+		return
+	}
+	signal(l.disk.checkDue)
 
 	onlyLow := low && !full
 	wasOnlyLow := wasLow && !wasFull
@@ -166,7 +163,6 @@ func (l *Log) storeFreeBytes(free uint64) (low, full bool) {
 	case !low && wasLow:
 		logger.Info("raftlog: disk has free space again; accepting all changes")
 	}
-	return low, full
 }
 
 // updateBelowLimit sets a flag to whether the free bytes are below a limit, and returns its new and its former value.

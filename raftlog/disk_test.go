@@ -1,12 +1,10 @@
 package raftlog
 
 import (
-	"errors"
 	"io"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -41,7 +39,8 @@ func TestDiskIsLowFromItsLimitUntilItHasAMarginAgain(t *testing.T) {
 		{limit, false, false}, {limit - 1, true, false}, {limit + 199, true, false}, {100, true, false}, {99, true, true},
 		{111, true, true}, {112, true, false}, {limit + 200, false, false}, {limit, false, false},
 	} {
-		if low, full := l.storeFreeBytes(step.free); low != step.low || full != step.full {
+		l.storeFreeBytes(step.free)
+		if low, full := l.disk.low.Load(), l.disk.full.Load(); low != step.low || full != step.full {
 			t.Errorf("with %d bytes, low is %v and full is %v", step.free, low, full)
 		}
 	}
@@ -85,48 +84,4 @@ func TestFailedTransferForSpaceDelaysNoLaterOne(t *testing.T) {
 			t.Error("the next transfer has to wait, although none has happened")
 		}
 	})
-}
-
-// TestDiskIsCheckedBeforeWritesCanReachItsNextLimit prevents that fast writes fill the disk between two regular checks.
-func TestDiskIsCheckedBeforeWritesCanReachItsNextLimit(t *testing.T) {
-	for name, test := range map[string]struct {
-		limit, free, written int64
-		due                  bool
-	}{
-		"little of the reserve":    {1600, 1600, 399, false},
-		"a quarter of the reserve": {1600, 1600, 400, true},
-		"little of the last part":  {1600, 1599, 24, false},
-		"a quarter of that part":   {1600, 1599, 25, true},
-		"no limit":                 {-1, 0, 400, false},
-	} {
-		disk := &measuredDisk{FS: vfs.NewMem()}
-		disk.free.Store(uint64(test.free))
-		config := Config{FS: disk, MinFreeBytes: test.limit}
-		config.setDefaults()
-		l := newLog(config)
-		l.disk.bytesSinceCheck.Store(1 << 20)
-		l.disk.lastTransfer = time.Now()
-		l.checkDisk()
-
-		l.recordAppliedBytes(int(test.written))
-		if due := len(l.disk.checkDue) > 0; due != test.due {
-			t.Errorf("%s: a check is due: %v", name, due)
-		}
-	}
-}
-
-// TestSnapshotLeavesTheLastBytesToTheLog prevents a failed write of the log, which would end the process.
-func TestSnapshotLeavesTheLastBytesToTheLog(t *testing.T) {
-	l := logWithEntries(t)
-	l.config.MinFreeBytes = 1600
-	l.recordAppliedBytes(500)
-	if err := l.checkRoomForSnapshot(); err != nil {
-		t.Errorf("a disk of unknown size takes no snapshot: %v", err)
-	}
-	for free, want := range map[uint64]error{599: ErrDiskFull, 600: nil} {
-		l.storeFreeBytes(free)
-		if err := l.checkRoomForSnapshot(); !errors.Is(err, want) {
-			t.Errorf("with %d bytes, the error is %v", free, err)
-		}
-	}
 }

@@ -34,7 +34,8 @@
 //
 // Goroutines: raft has one for entries and votes, one that applies and one that writes snapshots.
 // This package has the proposer, the settler, the verifier, the notifier, the maintenance and the
-// watches for lost files and for other restored nodes. No callback runs inside the call that registers it, or under a lock.
+// watches for free space, for lost files and for other restored nodes.
+// No callback runs inside the call that registers it, or under a lock.
 //
 // The process must end after Config.Fatal was called. Until then the log accepts nothing.
 package raftlog

@@ -36,7 +36,7 @@ func previousEntryOf(req *raft.AppendEntriesRequest) entryID {
 }
 
 // CheckEntries implements link.Node. It compares each entry that a request names with the committed log, and quarantines this
-// node if they cannot belong together. It returns an error if raft must not see the request.
+// node if they cannot belong together. It returns an error if raft must not see the request, for that reason or for lack of room.
 func (n localNode) CheckEntries(req *raft.AppendEntriesRequest) error {
 	l := n.log
 	committed, leaderMustHaveIt := l.committedFor(req.Term)
@@ -48,7 +48,10 @@ func (n localNode) CheckEntries(req *raft.AppendEntriesRequest) error {
 			l.checkLeaderBatch(req.Term, committed, entry)
 		}
 	}
-	return l.refuseIfQuarantined()
+	if err := l.refuseIfQuarantined(); err != nil {
+		return err
+	}
+	return l.checkRoomForEntries(req.Entries)
 }
 
 // CheckSnapshot is CheckEntries for a snapshot. That names its last entry, and those at which its terms begin and end.
@@ -61,7 +64,10 @@ func (n localNode) CheckSnapshot(req *raft.InstallSnapshotRequest) error {
 			l.checkLeaderEntry(req.Term, committed, id)
 		}
 	}
-	return l.refuseIfQuarantined()
+	if err := l.refuseIfQuarantined(); err != nil {
+		return err
+	}
+	return l.checkRoomForInstall(req)
 }
 
 // refuseIfQuarantined returns an error if this node is quarantined, by this request or an earlier one. So it also stops

@@ -193,7 +193,7 @@ const confirmationCacheTime = 100 * time.Millisecond
 // that the others elect another leader.
 func (l *Log) Confirmed(within time.Duration) bool {
 	// raft cannot step down while its disk hangs, so this node would go on serving beside its successor.
-	if l.store.Blocked() > l.config.LeaderTimeout && !l.quorum.OnlyVoter() {
+	if l.DiskBlocked() > l.config.LeaderTimeout && !l.quorum.OnlyVoter() {
 		return false
 	}
 

@@ -20,8 +20,8 @@ var (
 	ErrClosed = store.ErrClosed
 	// ErrInUse means that another process has the directory open.
 	ErrInUse = store.ErrInUse
-	// ErrDiskFull means that a batch was refused because the reserve of the disk is used up.
-	// Nothing was written.
+	// ErrDiskFull means that a write was refused because it would use up the reserve of the disk.
+	// Nothing of a batch was written.
 	ErrDiskFull = fmt.Errorf("raftlog: the disk is nearly full: %w", syscall.ENOSPC)
 )
 
@@ -40,8 +40,6 @@ func (l *Log) Append(b records.Batch, author []byte, done func(error)) {
 	if l.disk.full.Load() && !b.Control() {
 		p.err = fmt.Errorf("%w: %s has less than %d bytes left; nothing is written until space is freed",
 			ErrDiskFull, l.config.Dir, l.criticalFreeBytes())
-	} else {
-		l.counters.appended.Add(uint64(b.Count()))
 	}
 
 	// A refused batch is queued too, so that its result keeps its place in the order.

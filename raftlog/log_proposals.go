@@ -131,9 +131,19 @@ func (p *proposals) submit(next *proposal) {
 		// Apache's controllers are to continue the log from where it ends now.
 		next.err = errHandingBack
 	default:
-		entry := raft.Log{Data: next.data, Extensions: next.author}
-		next.future = p.log.raft.ApplyLog(entry, noEnqueueTimeout)
+		next.future, next.err = p.apply(next)
 	}
+}
+
+// apply passes a batch to raft, if the disk has room for it.
+func (p *proposals) apply(next *proposal) (raft.Future, error) {
+	if err := p.log.checkRoomForProposal(next.data); err != nil {
+		return nil, err
+	}
+
+	p.log.counters.appended.Add(uint64(records.Batch(next.data).Count()))
+	entry := raft.Log{Data: next.data, Extensions: next.author}
+	return p.log.raft.ApplyLog(entry, noEnqueueTimeout), nil
 }
 
 // settler gives each proposal its result, oldest first.

@@ -40,8 +40,15 @@ func (l *Log) Standing() Standing { return l.contacts.Standing() }
 // It says so some seconds before Standing does, and may be wrong.
 func (l *Log) MayBeCutOff() bool { return l.contacts.MayBeCutOff() }
 
-// DiskBlocked returns how long raft has waited for its present write, or 0.
-func (l *Log) DiskBlocked() time.Duration { return l.store.Blocked() }
+// DiskBlocked returns how long the present write has waited for the disk, or 0.
+func (l *Log) DiskBlocked() time.Duration {
+	waited := l.store.Blocked()
+	// A network file system that hangs already blocks the check before the write.
+	if since := l.disk.proposerWaitsSince.Load(); since != nil {
+		waited = max(waited, time.Since(*since))
+	}
+	return waited
+}
 
 // Led reports whether a leader works with this node now. It waits briefly for a request of the leader,
 // or as the leader for the responses of a majority.

@@ -100,7 +100,7 @@ func (n localNode) Removed() bool { return n.log.quorum.Removed() || n.log.Quara
 // electing a node that can write.
 func (n localNode) DiskHangs() bool {
 	l := n.log
-	waited := l.store.Blocked()
+	waited := l.DiskBlocked()
 	hangs := waited > l.config.LeaderTimeout/2
 
 	hungBefore := l.diskHangs.Swap(hangs)

@@ -330,6 +330,7 @@ func (l *Log) openRaft() error {
 	l.publish(noLeader, int32(l.store.Term()))
 	l.store.OnTerm = l.enterTerm
 	l.store.OnTrim = l.beforeCompaction
+	l.limitFiles()
 	l.transport = link.NewTransport(l.conns, l.config.Advertise, localNode{l}, l.config.LeaderTimeout, l.logger)
 
 	withTerms := snapshotsWithTerms{Store: l.snapshots, log: l}
@@ -429,6 +430,7 @@ func (l *Log) start() {
 	l.proposals.start()
 	l.running.Go(l.notifier)
 	l.running.Go(l.maintenance)
+	l.running.Go(l.watchDisk)
 	l.running.Go(l.watchFiles)
 	l.running.Go(func() { l.contacts.WatchRivals(l.ctx) })
 	l.quorum.Run(l.running.Go)

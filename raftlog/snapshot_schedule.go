@@ -2,7 +2,7 @@ package raftlog
 
 // This file decides when a node takes a snapshot (KIP-630), which lets it delete the older part of its log. One is due
 // once enough bytes are applied, once the last one is old, or when a new reader needs one (see member_voters.go). snapshot_schedule.go
-// decides how fast it is written. Between snapshots, the same goroutine checks the free disk space, see disk.go.
+// decides how fast it is written.
 
 import (
 	"errors"
@@ -61,22 +61,20 @@ func signal(c chan struct{}) {
 	}
 }
 
-// recordAppliedBytes counts applied bytes. Enough of them cause a snapshot or a check of the disk.
+// recordAppliedBytes counts applied bytes. Enough of them cause a snapshot.
 func (l *Log) recordAppliedBytes(bytes int) {
 	sinceSnapshot := l.schedule.bytesSinceLast.Add(int64(bytes))
 	if sinceSnapshot >= l.config.SnapshotBytes {
 		signal(l.schedule.due)
 	}
-
-	l.recordDiskUse(int64(bytes))
 }
 
-// maintenance is the goroutine that takes the snapshots that are due, and watches the disk.
+// maintenance is the goroutine that takes the snapshots that are due, and deletes old ones.
 func (l *Log) maintenance() {
 	snapshotTimer := time.NewTimer(l.untilSnapshotDue())
 	defer snapshotTimer.Stop()
-	diskTicker := time.NewTicker(l.config.DiskInterval)
-	defer diskTicker.Stop()
+	deletionTicker := time.NewTicker(l.config.DiskInterval)
+	defer deletionTicker.Stop()
 
 	// failedAt is when a snapshot last failed. It is still due then, so each batch would cause another attempt.
 	var failedAt time.Time
@@ -86,23 +84,19 @@ func (l *Log) maintenance() {
 			if !l.trySnapshot(why) {
 				failedAt = time.Now()
 			}
-			l.checkDisk() // The last check may be long ago, and the next snapshot may be due at once.
+			signal(l.disk.checkDue) // The snapshot has freed space, even if it has failed.
 		}
 		snapshotTimer.Reset(l.untilSnapshotDue())
 	}
 
-	l.checkDisk()
 	for {
 		select {
 		case <-l.schedule.due:
 			snapshotIfDue()
 		case <-snapshotTimer.C:
 			snapshotIfDue()
-		case <-diskTicker.C:
-			l.checkDisk()
+		case <-deletionTicker.C:
 			l.config.OnTask("delete an old snapshot", l.snapshots.RetryDeletions())
-		case <-l.disk.checkDue:
-			l.checkDisk()
 		case <-l.closing:
 			return
 		}
@@ -239,6 +233,7 @@ func (l *Log) takeSnapshot() error {
 	// What was applied meanwhile counts towards the next snapshot.
 	l.schedule.bytesDuringLast.Store(l.schedule.bytesSinceLast.Add(-bytesAtStart))
 	l.schedule.lastAt.Store(&start)
+	l.disk.raisedEstimate.Store(0)
 
 	if taken, ok := l.snapshots.Newest(); ok {
 		l.logger.Info("raftlog: took a snapshot", "offset", taken.ID.EndOffset, "epoch", taken.ID.Epoch,

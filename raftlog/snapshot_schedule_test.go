@@ -33,7 +33,6 @@ func TestFullDiskTransfersLeadership(t *testing.T) {
 		l.set("a", "1")
 		c.disks[c.index(l)].TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1000, TotalBytes: 1 << 40})
 		c.leader(c.others(l)...).set("a", "2")
-		c.converge()
 		if _, leads := l.Leading(); leads {
 			t.Fatal("the node with the full disk still leads")
 		}
@@ -41,6 +40,7 @@ func TestFullDiskTransfersLeadership(t *testing.T) {
 		// With a little more room it can be elected, right after it has handed over.
 		c.disks[c.index(l)].TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 19, TotalBytes: 1 << 40})
 		time.Sleep(time.Minute) // virtual
+		c.converge()
 		c.letLead(c.index(l), 0, 1, 2)
 		time.Sleep(10 * time.Second) // virtual
 		if _, leads := l.Leading(); leads {
@@ -56,11 +56,8 @@ func TestNearlyFullDiskRefusesWrites(t *testing.T) {
 	n.lead()
 	n.set("a", "1")
 	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1000, TotalBytes: 1 << 40})
-	for !n.disk.full.Load() { // many writes cause an early check of the disk
-		big := n.build("a", strings.Repeat("x", 30000))
-		if err := n.append(big); err == nil {
-			n.next = big.EndOffset()
-		}
+	if err := n.append(n.build("a", "2")); !errors.Is(err, ErrDiskFull) {
+		t.Fatalf("the first change after another program has filled the disk gets %v", err)
 	}
 	if !n.Full() {
 		t.Error("Full returns false on a full disk")
@@ -92,7 +89,7 @@ func TestNearlyFullDiskRefusesWrites(t *testing.T) {
 // size of a snapshot.
 func TestReserveTakesBatchesButNoLargeSnapshot(t *testing.T) {
 	fs := vfs.NewMem()
-	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 80 << 10, TotalBytes: 1 << 40})
+	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 280 << 10, TotalBytes: 1 << 40})
 	n := openNode(t, fs, "d", func(c *Config) { c.MinFreeBytes = 1 << 20 })
 	n.lead()
 	n.checkDisk()
@@ -101,12 +98,9 @@ func TestReserveTakesBatchesButNoLargeSnapshot(t *testing.T) {
 		t.Errorf("full: %t, or a snapshot takes the rest of the reserve", n.Full())
 	}
 	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 500 << 10, TotalBytes: 1 << 40})
-	for range 3 { // a check of the log itself may still store the former value
-		if n.checkDisk(); n.trySnapshot("test") {
-			return
-		}
+	if !n.trySnapshot("test") {
+		t.Error("a snapshot that fits is not taken")
 	}
-	t.Error("a snapshot that fits is not taken")
 }
 
 // TestLeaderStaysIfAllDisksAreNearlyFull needs a leader that lasts longer than a broker's session.

@@ -132,6 +132,9 @@ func (w *sink) create() error {
 		return fmt.Errorf("raftlog: create a snapshot: %w", err)
 	}
 
+	if s.Guard != nil {
+		file = s.Guard(file)
+	}
 	w.file = vfs.NewSyncingFile(file, vfs.SyncingFileOptions{BytesPerSync: syncEvery, NoSyncOnClose: true})
 	w.buf = bufio.NewWriterSize(w.file, writeBufferSize)
 	return nil

@@ -62,6 +62,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // A file without a row, which a crash can leave, and a file that does not match its row are
 // quarantined: they are moved to another folder, see damage.go.
 type Store struct {
+	// Guard, if set, wraps each new file. It must be set before the first snapshot is written.
+	Guard func(vfs.File) vfs.File
+
 	fs vfs.FS
 	// dir is the folder of the checkpoint files.
 	dir string

@@ -127,6 +127,11 @@ func eventListener(s *Store, dir string, logger *slog.Logger) *pebble.EventListe
 		FlushEnd:      func(info pebble.FlushInfo) { flush.set(info.Err) },
 		CompactionEnd: func(info pebble.CompactionInfo) { compaction.set(info.Err) },
 		BackgroundError: func(err error) {
+			if errors.Is(err, errTableRefused) {
+				logger.Debug("raftlog: postponed a flush or a compaction", "err", err)
+				return
+			}
+
 			isFailedFlush := flush.is(err)
 			isFailedWrite := isFailedFlush || compaction.is(err)
 

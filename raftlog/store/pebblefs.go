@@ -37,16 +37,36 @@ func (f pebbleFS) Create(path string, category vfs.DiskWriteCategory) (vfs.File,
 	}
 
 	if strings.HasSuffix(name, tableSuffix) {
-		if err := f.store.checkMayCreateTable(); err != nil {
-			return nil, err
-		}
+		return f.createTable(path, category)
 	}
 	if strings.HasPrefix(name, manifestMarkerPrefix) {
 		if err := SyncDir(f.FS, f.PathDir(path)); err != nil {
 			return nil, err
 		}
 	}
-	return f.FS.Create(path, category)
+	return f.createSparing(path, category)
+}
+
+// createTable creates an SSTable that leaves the last bytes of the disk alone.
+func (f pebbleFS) createTable(path string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	f.store.backOffAfterRefusedTable()
+	if err := f.store.checkMayCreateTable(); err != nil {
+		return nil, err
+	}
+	file, err := f.FS.Create(path, category)
+	if err != nil {
+		return nil, err
+	}
+	return GuardFile(file, f.store.checkRoomForTable), nil
+}
+
+// createSparing creates a sparingFile.
+func (f pebbleFS) createSparing(path string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	file, err := f.FS.Create(path, category)
+	if err != nil {
+		return nil, err
+	}
+	return sparingFile{File: file, store: f.store}, nil
 }
 
 // OpenDir implements vfs.FS.
@@ -60,7 +80,7 @@ func (f pebbleFS) OpenDir(path string) (vfs.File, error) {
 
 // createWAL creates a file, and records the loss if its folder is gone.
 func (f pebbleFS) createWAL(path string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	file, err := f.FS.Create(path, category)
+	file, err := f.createSparing(path, category)
 	if errors.Is(err, os.ErrNotExist) {
 		f.store.failForLoss(&Damage{Path: f.PathDir(path), Problem: fileMissing})
 	}

@@ -22,6 +22,7 @@
 //	waltail.go       works around Pebble 2.1.7, which can overlook damage
 //	usedwals.go      lists the write-ahead logs that must exist; manifest.go says until when
 //	pebblefs.go      guards the steps in which Pebble begins a new file
+//	room.go          keeps SSTables from taking the last bytes of the disk
 //	walerrors.go     keeps the errors of a write-ahead log from Pebble
 //	lostfiles.go     notices files that vanish while the database is open; lastwrite.go tells the next start
 //
@@ -105,6 +106,11 @@ type Store struct {
 	pendingOpen atomic.Pointer[chan error]
 	// blockedSince is when raft's main goroutine began to wait for the disk. It is nil while that does not wait.
 	blockedSince atomic.Pointer[time.Time]
+
+	// roomCheck is the function of LimitGrowth, or nil.
+	roomCheck atomic.Pointer[func(bytes int64) error]
+	// tableWasRefused is set from a refusal by that function until the next SSTable is created.
+	tableWasRefused atomic.Bool
 
 	// writeMu is held during one synced write, so that no two of them overlap.
 	writeMu sync.Mutex
