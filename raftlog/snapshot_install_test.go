@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"yakt/integration/harness/tier"
+	"yakt/integration/harness/windowsfs"
 	"yakt/raftlog/store"
 	"yakt/records"
 )
@@ -26,6 +27,24 @@ func withVoterThatNeedsASnapshot(t *testing.T) (c *cluster, leader *node, laggin
 	leader.compact()
 	leader.set("after", "1")
 	return c, leader, lagging
+}
+
+func TestFollowerOnWindowsInstallsASnapshotAfterOneThatFailsToLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, leader, lagging := withVoterThatNeedsASnapshot(t)
+		c.restart(lagging, func(config *Config) {
+			config.FS = windowsfs.Wrap(config.FS)
+			config.Machine = loadsNothing{config.Machine}
+		})
+		time.Sleep(5 * time.Second)
+		c.stop(lagging)
+		if files, err := c.disks[lagging].List("d/" + store.MetadataDir); err != nil || len(files) > 0 {
+			t.Errorf("the follower has the files %v (%v), expected none", files, err)
+		}
+
+		n := c.restart(lagging, func(config *Config) { config.FS = windowsfs.Wrap(config.FS) })
+		n.awaitEndOf(leader)
+	})
 }
 
 // loadsNothing is a state machine that can read no snapshot.

@@ -393,33 +393,38 @@ func (c *Copy) shorten(offset int64, epoch int32) error {
 // shortenSegment is shorten for one file. It returns how many bytes are left, and removes the file if none are.
 func (c *Copy) shortenSegment(name string, offset int64, epoch int32) (kept int64, err error) {
 	path := c.fs.PathJoin(c.logDir, name)
+	kept, isCopied, err := c.copyBeginning(path, offset, epoch)
+
+	// The segment is closed by now. Windows would neither remove nor replace it otherwise.
+	switch {
+	case err != nil:
+		return kept, err
+	case kept == 0:
+		return 0, c.fs.Remove(path)
+	case isCopied:
+		return kept, c.fs.Rename(path+partSuffix, path)
+	}
+	return kept, nil
+}
+
+// copyBeginning writes the bytes that a segment keeps to a file with partSuffix, since vfs.FS cannot truncate a file. It writes
+// nothing if the segment keeps all or none.
+func (c *Copy) copyBeginning(path string, offset int64, epoch int32) (kept int64, isCopied bool, err error) {
 	file, err := c.fs.Open(path)
 	if err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 
 	kept, err = bytesToKeep(file, offset, epoch)
 	if err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	info, err := file.Stat()
-	if err != nil {
-		return kept, err
+	if err != nil || kept == 0 || kept == info.Size() {
+		return kept, false, err
 	}
-	if kept == 0 {
-		return 0, c.fs.Remove(path)
-	}
-	if kept == info.Size() {
-		return kept, nil
-	}
-
-	// vfs.FS cannot truncate a file, so a copy of its beginning replaces it.
-	beginning := io.NewSectionReader(file, 0, kept)
-	if err := writeFrom(c.fs, path+partSuffix, beginning); err != nil {
-		return kept, err
-	}
-	return kept, c.fs.Rename(path+partSuffix, path)
+	return kept, true, writeFrom(c.fs, path+partSuffix, io.NewSectionReader(file, 0, kept))
 }
 
 // bytesToKeep returns the size of a segment up to the first batch that is damaged, ends after an offset, or is of a

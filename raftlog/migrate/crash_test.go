@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"yakt/integration/harness/tier"
+	"yakt/integration/harness/windowsfs"
 	"yakt/raftlog/offline"
 	"yakt/raftlog/store"
 )
@@ -195,14 +196,15 @@ func halfway(t *testing.T, disk *vfs.MemFS, d direction) (found *vfs.MemFS) {
 }
 
 // crashEverywhere runs a command and calls inspect before each operation that changes a file.
-// crashed returns the disk after a crash at that moment. Each call keeps other unsynced data.
+// crashed returns the disk after a crash at that moment. Each call keeps other unsynced data. The command has to
+// keep the rule of Windows for open files.
 func crashEverywhere(
 	t *testing.T, disk *vfs.MemFS, command func(vfs.FS) error, inspect func(at string, crashed func() *vfs.MemFS),
 ) (crashes int) {
 	t.Helper()
 	random := rand.New(rand.NewPCG(1, 2))
 	var inspecting sync.Mutex // Pebble's goroutines write files too
-	err := command(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	err := command(errorfs.Wrap(windowsfs.Wrap(disk), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind.ReadOrWrite() == errorfs.OpIsRead {
 			return nil
 		}

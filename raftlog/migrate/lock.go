@@ -150,10 +150,14 @@ func (l fileLock) Close() error {
 	if l.lock == nil {
 		return nil
 	}
-	if !l.keepFile {
-		_ = l.fs.Remove(l.path) // If that fails, an empty file remains, which does no harm.
+	if l.keepFile || l.fs.Remove(l.path) == nil {
+		return l.lock.Close()
 	}
-	return l.lock.Close()
+
+	// Windows removes no file that is locked, neither by this process nor by the next. So there it is safe to try again.
+	err := l.lock.Close()
+	_ = l.fs.Remove(l.path) // If that fails, an empty file remains, which does no harm.
+	return err
 }
 
 // checkLock returns an error if this user could not take the lock of a file once that is free. It may be held now,

@@ -6,9 +6,21 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"yakt/integration/harness/tier"
+	"yakt/integration/harness/windowsfs"
 	"yakt/records"
 )
+
+func TestLockLeavesNoFileOnWindows(t *testing.T) {
+	fs := windowsfs.Wrap(vfs.NewMem())
+	lock, err := lockPath(fs, workLock)
+	check(t, err, lock.Close())
+	if _, err := fs.Stat(workLock); !isMissing(err) {
+		t.Errorf("the lock's file remains: %v", err)
+	}
+}
 
 func TestLinksAreRefused(t *testing.T) {
 	t.Chdir(t.TempDir())

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
+	"runtime"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -201,8 +202,8 @@ func (w *sink) finish() error {
 		return err
 	}
 
-	// vfs.FS cannot change a mode, so that is done only on the real disk.
-	if w.store.fs == vfs.Default {
+	// vfs.FS cannot change a mode, so that is done only on the real disk. Windows could not replace a read-only file that is damaged.
+	if w.store.fs == vfs.Default && runtime.GOOS != "windows" {
 		return os.Chmod(w.partPath, readOnlyMode)
 	}
 	return nil

@@ -16,7 +16,11 @@ const StagedID = "staged"
 
 // A Staged snapshot is a raft.SnapshotSink that changes neither the store nor the log before Keep. Until then its file has
 // a temporary name, and Cancel or the next start removes it. One goroutine at a time may use it.
-type Staged struct{ sink sink }
+type Staged struct {
+	sink sink
+	// reader is the file that Open has opened, or nil.
+	reader io.Closer
+}
 
 // Stage begins the snapshot that a row describes. The size and the checksum follow from what is written.
 func (s *Store) Stage(row Row) *Staged { return &Staged{sink: sink{store: s, row: row}} }
@@ -31,12 +35,26 @@ func (s *Staged) Write(p []byte) (int, error) { return s.sink.Write(p) }
 func (s *Staged) Close() error { return s.sink.complete() }
 
 // Cancel implements raft.SnapshotSink. It removes the file, unless the store keeps it.
-func (s *Staged) Cancel() error { return s.sink.Cancel() }
+func (s *Staged) Cancel() error {
+	s.closeReader()
+	return s.sink.Cancel()
+}
 
 // Keep adds the closed snapshot to the store.
-func (s *Staged) Keep() error { return s.sink.keep() }
+func (s *Staged) Keep() error {
+	s.closeReader()
+	return s.sink.keep()
+}
 
-// Open is Store.Open for the closed snapshot.
+// closeReader ends the stream of Open. raft would close it only afterwards, but Windows neither renames nor removes an open file.
+func (s *Staged) closeReader() {
+	if s.reader != nil {
+		_ = s.reader.Close() // Nothing was written through it.
+		s.reader = nil
+	}
+}
+
+// Open is Store.Open for the closed snapshot. The stream stays open until Keep or Cancel, one of which must follow.
 func (s *Staged) Open() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	store := s.sink.store
 	staged := Snapshot{ID: s.sink.id, Row: s.sink.row}
@@ -52,7 +70,8 @@ func (s *Staged) Open() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("raftlog: open a snapshot: %w", err)
 	}
+	s.reader = file
 
 	head := strings.NewReader(preamble(staged.ID))
-	return staged.meta(), streamReader{Reader: io.MultiReader(head, file), Closer: file}, nil
+	return staged.meta(), io.NopCloser(io.MultiReader(head, file)), nil
 }

@@ -109,7 +109,9 @@ func (s *store) framesOf(seg *segment) ([]frame, error) {
 		return frames, nil
 	}
 
+	s.filesMu.RLock()
 	data, err := os.ReadFile(s.path(seg.from))
+	s.filesMu.RUnlock()
 	if err != nil {
 		return nil, err
 	}
@@ -158,6 +160,8 @@ func (s *store) indexOf(seg *segment) (*index, error) {
 		return x, nil
 	}
 
+	s.filesMu.RLock()
+	defer s.filesMu.RUnlock()
 	covers, x, err := readIndex(s.sum, s.path(seg.from))
 	if err != nil {
 		return nil, err

@@ -85,7 +85,9 @@ func (s *store) deleteFiles() error {
 		from := s.filesToDelete[0]
 		s.filesToDelete = s.filesToDelete[1:]
 
+		s.filesMu.Lock()
 		err := os.Remove(s.path(from))
+		s.filesMu.Unlock()
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

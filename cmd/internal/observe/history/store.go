@@ -40,6 +40,9 @@ type store struct {
 	view atomic.Pointer[view]
 	// cache has the frames of the files that were read last.
 	cache frameCache
+	// filesMu is held for reading while a query has a file open, and for writing while a file is replaced or deleted. Windows
+	// refuses that for an open file, and a failed thinning costs the oldest events.
+	filesMu sync.RWMutex
 
 	// mu guards all fields below it. It is held during writes to the disk.
 	mu sync.Mutex

@@ -119,7 +119,11 @@ func (s *store) overwrite(seg *segment) error {
 		_ = os.Remove(temporary)
 		return err
 	}
-	if err := os.Rename(temporary, s.path(seg.from)); err != nil {
+
+	s.filesMu.Lock()
+	err := os.Rename(temporary, s.path(seg.from))
+	s.filesMu.Unlock()
+	if err != nil {
 		return err
 	}
 
