@@ -210,6 +210,7 @@ var controllerCodes = []codeEntry{
 			| the node fails to | consequence |
 			| --- | --- |
 			| take a snapshot, or delete an old one | The disk fills up. Without snapshots, restarts also take longer. |
+			| store the leader's changes | The standby [lacks disk space](reference/failures.md#when-a-controllers-disk-fills-up), and falls behind. |
 			| check its data files or its free disk space | {CONTROLLER_FILES_LOST} or {DISK_FULL} cannot warn you. |
 			| derive, write or compact the event history | {yakt events} loses events. |
 			| fetch the OAuth signing keys, or store their copy | Logins fail after a key rotation, or after a restart while the issuer is down. |
