@@ -33,7 +33,8 @@ type Log interface {
 	//
 	// The log stores authors beside the batch and does not read them.
 	Append(b records.Batch, authors []byte, done func(error))
-	// Full reports whether the disk has only its reserve left. The controller then refuses the changes of users.
+	// Full reports whether the disk has only its reserve left, here or on too many other voters. The controller then refuses
+	// the changes of users.
 	Full() bool
 
 	// Barrier calls done(nil) after everything that was committed before the call is applied here.

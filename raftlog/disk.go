@@ -56,10 +56,12 @@ type diskState struct {
 	lastTransfer time.Time
 }
 
-// Full reports whether the disk is nearly full: less than Config.MinFreeBytes are free. The caller
-// should keep that reserve for the changes that brokers need. Append refuses batches once the
-// reserve is used up. So Full reports the first of this file's two limits, the "low" disk.
-func (l *Log) Full() bool { return l.disk.low.Load() }
+// DiskLow reports whether this node's disk is nearly full: less than Config.MinFreeBytes are free.
+func (l *Log) DiskLow() bool { return l.disk.low.Load() }
+
+// Full reports whether the next change would use the reserve of this node, or of a voter without which nothing is committed. The
+// caller should keep that reserve for the changes that brokers need. Append refuses batches once this node's is used up.
+func (l *Log) Full() bool { return l.DiskLow() || l.contacts.MajorityLacksRoom() }
 
 // FreeBytes returns the free space of the disk at the last check, if it is known.
 func (l *Log) FreeBytes() (uint64, bool) {

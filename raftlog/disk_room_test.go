@@ -208,7 +208,7 @@ func TestFollowerWithoutRoomRunsOnAndCatchesUpLater(t *testing.T) {
 				disk := newSmallDisk(c.disks[i])
 				disk.leave(smallReserve / 2)
 				follower := c.restart(i, disk.use)
-				time.Sleep(time.Minute)
+				time.Sleep(15 * time.Second)
 				follower.mustRunOn()
 				leader.set("a", "1")
 				if !disk.fails(followTask) || disk.snapshotsBegun.Load() > 0 {
@@ -223,6 +223,33 @@ func TestFollowerWithoutRoomRunsOnAndCatchesUpLater(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Otherwise users' changes would fill the followers' disks, until no broker could be fenced.
+func TestLeaderKeepsTheReserveOfTheFollowersThatItNeeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := emptyCluster(t, 3)
+		for i := range c.nodes {
+			c.ids = append(c.ids, initialVoter(i))
+		}
+		for i := range c.nodes {
+			c.restart(i, func(config *Config) { config.MinFreeBytes = smallReserve })
+		}
+		leader := c.leader(0, 1, 2)
+
+		for _, step := range []struct {
+			follower int
+			free     uint64
+			isFull   bool
+		}{{0, smallReserve / 2, false}, {1, smallReserve / 2, true}, {0, plentyOfRoom, false}} {
+			c.disks[c.others(leader)[step.follower]].TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: step.free, TotalBytes: plentyOfRoom})
+			time.Sleep(2 * defaultDiskInterval)
+			if leader.Full() != step.isFull || leader.DiskLow() {
+				t.Errorf("after %+v, Full is %v and DiskLow is %v", step, leader.Full(), leader.DiskLow())
+			}
+			leader.set("a", "1")
+		}
+	})
 }
 
 // Otherwise brokers could not read the metadata while all disks are full.

@@ -53,8 +53,8 @@ func TestDiskIsLowFromItsLimitUntilItHasAMarginAgain(t *testing.T) {
 	for err, want := range map[error]error{vfs.ErrUnsupported: nil, io.EOF: io.EOF} {
 		reported = nil
 		disk.err.Store(&err)
-		if l.checkDisk(); reported != want || l.Full() {
-			t.Errorf("after %v, the report is %v, and the disk is full: %v", err, reported, l.Full())
+		if l.checkDisk(); reported != want || l.DiskLow() {
+			t.Errorf("after %v, the report is %v, and the disk is full: %v", err, reported, l.DiskLow())
 		}
 	}
 }

@@ -154,7 +154,7 @@ func (n contactNode) State() contact.NodeState {
 	state.Term = l.raft.CurrentTerm()
 
 	state.Replayed = l.Replayed()
-	state.DiskFull = l.Full()
+	state.DiskFull = l.DiskLow()
 	state.Applied = l.offsets.extent()
 	state.LastIndex, state.LastTerm = localNode{l}.LastEntry()
 	state.Leader = n.liveLeader()

@@ -98,7 +98,7 @@ func (n *Node) ownFacts() health.Node {
 		StaticVoters:   n.settings.StaticVoters(),
 		FreeBytes:      log.FreeBytes,
 		EndOffset:      log.EndOffset,
-		DiskFull:       n.log.Full(),
+		DiskFull:       n.log.DiskLow(),
 		Certificates:   n.security.Expiries(),
 		OldControllers: n.oldControllers.Found(),
 		Panics:         n.panics.recent(),

@@ -56,7 +56,7 @@ func (n *Node) checkOwnState() error {
 			"before you stop it, and see CONTROLLER_FILES_LOST in docs/health.md")
 	case stuck != "":
 		return errors.New("this node is stuck: " + stuck + n.snapshotsClause())
-	case n.log.Full():
+	case n.log.DiskLow():
 		return errors.New("the data directory's disk is nearly full; free some space")
 	case getsSnapshot: // A new member learns only from the snapshot that it is one.
 		return errors.New("this node " + client.Snapshot(snapshot).Progress())

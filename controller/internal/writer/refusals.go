@@ -49,8 +49,8 @@ var (
 	}
 	ErrDiskFull = &plan.Refusal{
 		Err: kerr.KafkaStorageError,
-		Message: "The disk of the active controller is nearly full, so nothing was changed; " +
-			"free some space on it, then try again.",
+		Message: "The disk of the active controller, or of too many standbys, is nearly full, so nothing was changed; " +
+			"free some space where `yakt status` reports DISK_FULL, then try again.",
 	}
 	// errDiskFullMidway has the same code, so that clients and brokers retry it too.
 	errDiskFullMidway = &plan.Refusal{

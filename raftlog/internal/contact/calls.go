@@ -49,6 +49,7 @@ func (m *Monitor) callLoop(ctx context.Context, start func(func())) {
 			start(func() { m.callAndRecord(ctx, id, periodicCall) })
 		}
 		m.callVacantSeats(ctx, start)
+		m.majorityLacksRoom.Store(m.isMember() && !m.holdsForMajority(memberRecord.mayHaveRoom))
 
 		successor, found := m.betterLeader()
 		if !found {
@@ -234,6 +235,12 @@ func (m *Monitor) isConnected() bool { return m.holdsForMajority(memberRecord.wo
 func (m *Monitor) MayBeCutOff() bool {
 	return !m.holdsForMajority(func(r memberRecord) bool { return r.worksBothWays() && !r.callIsOverdue() })
 }
+
+// MajorityLacksRoom reports whether so many other voters have a nearly full disk that each majority includes one.
+func (m *Monitor) MajorityLacksRoom() bool { return m.majorityLacksRoom.Load() }
+
+// mayHaveRoom reports whether the member has not said that its disk is nearly full.
+func (r memberRecord) mayHaveRoom() bool { return r.state == nil || !r.state.DiskFull }
 
 // holdsForMajority reports whether the voters whose records meet a condition are a majority, together with this node.
 func (m *Monitor) holdsForMajority(condition func(memberRecord) bool) bool {

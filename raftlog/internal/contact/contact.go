@@ -126,6 +126,8 @@ type Monitor struct {
 	undecided atomic.Pointer[RestoreRank]
 	// askingMajority is set while one goroutine asks the voters whether they agree on another log than this node's.
 	askingMajority atomic.Bool
+	// majorityLacksRoom is the result of MajorityLacksRoom, which is asked for each change.
+	majorityLacksRoom atomic.Bool
 
 	// mu guards the two maps.
 	mu sync.Mutex
