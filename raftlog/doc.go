@@ -29,6 +29,7 @@
 //	quorum/         the members: bootstrap, join, add, remove, leadership transfer
 //	internal/contact/  which process runs at a member's address, and whether it has the same log
 //	internal/rpckind/  the numbers of the RPCs that the log answers
+//	internal/windowsfs/  for tests: a file system that treats open files as Windows does
 //	offline/        reads or recovers the directory of a stopped node
 //	migrate/        migrates the log between Apache's directories and YAKt's
 //

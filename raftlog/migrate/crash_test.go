@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"yakt/integration/harness/tier"
-	"yakt/integration/harness/windowsfs"
+	"yakt/raftlog/internal/windowsfs"
 	"yakt/raftlog/offline"
 	"yakt/raftlog/store"
 )

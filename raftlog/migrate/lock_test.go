@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"yakt/integration/harness/tier"
-	"yakt/integration/harness/windowsfs"
+	"yakt/raftlog/internal/windowsfs"
 	"yakt/records"
 )
 

@@ -90,7 +90,8 @@ var waits = []wait{
 
 	{"Changes during", limited, "raftlog", "TestChangesOutlastATransferWhoseSuccessorHangs"},
 	{"Changes, while", unlimited, "raftlog", "TestNearlyFullDiskRefusesWrites"},
-	{"Snapshots", limited, "raftlog", "TestLeaderStopsPostponingSnapshots"},
+	{"Snapshots, and the replication", unlimited, "raftlog", "TestFollowerWithoutRoomRunsOnAndCatchesUpLater"},
+	{"Snapshots, while", limited, "raftlog", "TestLeaderStopsPostponingSnapshots"},
 	{"The log, for a joining controller", unlimited, "integration/quorum", "TestJoiningNeedsTheACLsThatKafkaDemands"},
 	{"The vote of a new controller", unlimited, "raftlog", "TestJoiningNodeVotesOnlyAfterCatchingUp"},
 	{"The vote of a controller at a new address", unlimited, "raftlog", "TestOperatorAdmitsAMoveThatNoLeaderHasSeen"},
