@@ -136,6 +136,7 @@ func TestRealBrokersGoThroughEachFault(t *testing.T) {
 	t.Run("a test that fails and leaves a mess", func(t *testing.T) {
 		log.TB = t
 		cluster := shared.Use(log)
+		cluster.Kill(101)
 		cluster.SetProperties(102, map[string]string{"num.io.threads": "many"})
 		message := fatalMessage(t, func(t testing.TB) { shared.Use(t).Restart(102) })
 		if !strings.Contains(message, "broker 102 has exited") || !strings.Contains(message, "num.io.threads") {

@@ -244,7 +244,7 @@ func (c *Cluster) restore() {
 	c.t.Helper()
 	for id := range c.reconfigured {
 		c.SetProperties(id, nil)
-		c.down[id] = true
+		c.Kill(id) // If its properties have made it exit, the restart of any other broker would report that.
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.down)) {
 		if c.down[id] {
