@@ -151,13 +151,18 @@ func nodeDir(dir, role string, id int) string {
 // checkNoneLeftOut refuses to start fewer nodes of a role than a directory has. The cluster would wait for the others.
 func checkNoneLeftOut(dir, role string, firstID, count int) error {
 	existing := count
-	for exists(filepath.Join(nodeDir(dir, role, firstID+existing), dataFolder)) {
+	for hasData(dir, role, firstID+existing) {
 		existing++
 	}
 	if existing > count {
 		return fmt.Errorf("the cluster in %s has %d %ss; start it with --%[3]ss %[2]d, or choose another --data-dir", dir, existing, role)
 	}
 	return nil
+}
+
+// hasData reports whether a node has been started before.
+func hasData(dir, role string, id int) bool {
+	return exists(filepath.Join(nodeDir(dir, role, id), dataFolder))
 }
 
 func exists(path string) bool {

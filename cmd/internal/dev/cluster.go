@@ -39,10 +39,10 @@ func (c Cluster) Run(ctx context.Context, report func(text string)) error {
 		err = watch(ctx, brokers.processes(), quorum.processes, report)
 	}
 
-	// Only brokers that have been ready get a controlled shutdown. One that is starting may never finish it.
-	isOrderly := err == nil
+	// A controlled shutdown may never end for a broker that is still starting, or without a majority of the controllers.
+	isOrderly := err == nil && quorum.hasMajority()
 	if ctx.Err() != nil {
-		report("Stopping.")
+		report("Stopping. Another Ctrl-C kills the nodes.")
 		err = nil
 	}
 	ctx = context.WithoutCancel(ctx)
@@ -75,6 +75,12 @@ func (c Cluster) start(ctx context.Context, brokers *Brokers, quorum *controller
 	if quorum.metadataVersion > release.MetadataVersion {
 		return fmt.Errorf("the cluster in %s has the metadata.version %v, which Kafka %s does not support; "+
 			"use a newer release, or choose another --data-dir", dir, quorum.metadataVersion, release.Version)
+	}
+	if quorum.metadataVersion < release.MetadataVersion {
+		report(fmt.Sprintf("The cluster keeps its metadata.version %v. `yakt status` says how to raise it.", quorum.metadataVersion))
+	}
+	if hasData(dir, "broker", firstBrokerID) && !hasData(dir, "broker", firstBrokerID+c.Brokers-1) {
+		report("The existing topics, including the internal ones, get no replicas on the new brokers. `yakt status` says how to add them.")
 	}
 
 	report(fmt.Sprintf("Starting %s of Kafka %s with Java %d. The logs are in %s.",

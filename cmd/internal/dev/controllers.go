@@ -37,7 +37,7 @@ func (c *controllers) start(ctx context.Context, dir string, args []string, repo
 		return err
 	}
 	// The first controller creates the cluster, unless a second one has it already.
-	isNew := !exists(filepath.Join(nodeDir(dir, "controller", 2), dataFolder))
+	isNew := !hasData(dir, "controller", 2)
 
 	var targets []target
 	for i, addr := range c.Addrs {
@@ -107,4 +107,10 @@ func (c *controllers) readCluster(ctx context.Context, conn net.Conn) error {
 		}
 	}
 	return errors.New("the cluster has no metadata.version yet")
+}
+
+// hasMajority reports whether enough controllers run to elect a leader.
+func (c *controllers) hasMajority() bool {
+	running := slices.DeleteFunc(slices.Clone(c.processes), (*process).hasExited)
+	return 2*len(running) > len(c.processes)
 }

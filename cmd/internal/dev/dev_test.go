@@ -47,7 +47,7 @@ func TestDurabilityAndFailoverKeepTheirDefaults(t *testing.T) {
 }
 
 func TestPropertiesReachThoseWhoApplyThem(t *testing.T) {
-	bs := someBrokers(t, "4.4", Options{Brokers: 2, Properties: map[string]string{"num.partitions": "7", "broker.rack": "all"}})
+	bs := someBrokers(t, "4.4", Options{Brokers: 2, Properties: map[string]string{"num.partitions": "7", "broker.rack": "all", "yakt.x": "y"}})
 	if err := bs.SetProperties(102, map[string]string{"broker.rack": "own"}); err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestPropertiesReachThoseWhoApplyThem(t *testing.T) {
 	if !slices.Equal(racks, []string{"all", "own"}) {
 		t.Errorf("the racks are %q", racks)
 	}
-	if got, want := strings.Join(bs.ControllerArgs(), " "), "--metadata-version 4.4-IV2 --override num.partitions=7"; got != want {
+	if got, want := strings.Join(bs.ControllerArgs(), " "), "--metadata-version 4.4-IV2 --override num.partitions=7 --override yakt.x=y"; got != want {
 		t.Errorf("the controllers get %q, want %q", got, want)
 	}
 	if err := bs.SetProperties(101, map[string]string{"listeners": "PLAINTEXT://:9092"}); err == nil {

@@ -76,6 +76,7 @@ var controllerKeys = []string{
 	"num.partitions", "default.replication.factor", "min.insync.replicas", "unclean.leader.election.enable", "delete.topic.enable",
 	"broker.session.timeout.ms", "replica.lag.time.max.ms", "auto.leader.rebalance.enable", "leader.imbalance.check.interval.seconds",
 	"authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found",
+	"delegation.token.secret.key", "remote.log.storage.system.enable",
 }
 
 // checkOverrides refuses the properties that a user cannot choose.
@@ -132,8 +133,8 @@ func (bs *Brokers) properties(b *broker) map[string]string {
 // ControllerArgs returns the flags with which `yakt server` suits the brokers.
 func (bs *Brokers) ControllerArgs() []string {
 	properties := bs.options.Security.controllerProperties(bs.clientFile())
-	for _, key := range controllerKeys {
-		if value, isSet := bs.options.Properties[key]; isSet {
+	for key, value := range bs.options.Properties {
+		if slices.Contains(controllerKeys, key) || strings.HasPrefix(key, "yakt.") {
 			properties[key] = value
 		}
 	}
