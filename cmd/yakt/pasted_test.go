@@ -12,11 +12,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alecthomas/kong"
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/connect/client"
+	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
 )
 
@@ -86,11 +88,14 @@ func TestPrintedCommandsHaveTheServerAndTheClientFile(t *testing.T) {
 			"status", "status --wait --timeout 1s", "why orders-0", "can-stop 101", "demote 102", "drain 102 --wait",
 			"topics delete orders --yes", "unregister 103", "events --recreate",
 		} {
-			output, _ := paste(t, "yakt "+line+flags)
-			commands := commandsInOutput(output)
-			if len(commands) == 0 {
-				t.Errorf("%s prints no command:\n%s", line, output)
-			}
+			var commands []string
+			harness.Eventually(t, time.Minute, line, func() error { // A stall can use up a timeout of one second.
+				output, _ := paste(t, "yakt "+line+flags)
+				if commands = commandsInOutput(output); len(commands) == 0 {
+					return fmt.Errorf("it prints no command:\n%s", output)
+				}
+				return nil
+			})
 			for _, command := range commands {
 				parsed := parsePasted(t, numberPlaceholder.ReplaceAllString(command, "1"))
 				if flagOf(parsed, "server") != server || flagOf(parsed, "command-config") != file {

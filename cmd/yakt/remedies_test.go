@@ -67,7 +67,8 @@ func adviceOf(t *testing.T, server, line, code string) (string, error) {
 // awaitAdvice waits until a command reports a check whose advice contains a text, and returns that advice.
 func awaitAdvice(t *testing.T, server, line, code, text string) (advice string) {
 	t.Helper()
-	harness.Eventually(t, time.Minute, code, func() (err error) {
+	// A crashed broker whose listener has never been probed is fenced only when its session ends, which takes a minute here.
+	harness.Eventually(t, 3*time.Minute, code, func() (err error) {
 		advice, err = adviceOf(t, server, line, code)
 		if err == nil && !strings.Contains(advice, text) {
 			return fmt.Errorf("want advice with %q, got %q", text, advice)
