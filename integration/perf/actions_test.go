@@ -250,23 +250,22 @@ func (r kafkaRequest) run(b *testing.B, c *mixedCluster) (cost, error) {
 
 // firstErrorIn returns the first error in a response, at any depth.
 func firstErrorIn(part reflect.Value) error {
-	var children []reflect.Value
 	switch {
 	case part.Kind() == reflect.Struct:
 		if code := part.FieldByName("ErrorCode"); code.IsValid() && code.Int() != 0 {
 			return kerr.ErrorForCode(int16(code.Int()))
 		}
-		for _, field := range part.Fields() {
-			children = append(children, field)
-		}
+		return firstErrorAmong(part.NumField(), part.Field)
 	case part.Kind() == reflect.Slice && part.Type().Elem().Kind() == reflect.Struct:
-		for _, element := range part.Seq2() {
-			children = append(children, element)
-		}
+		return firstErrorAmong(part.Len(), part.Index)
+	default:
+		return nil
 	}
+}
 
-	for _, child := range children {
-		if err := firstErrorIn(child); err != nil {
+func firstErrorAmong(parts int, partAt func(int) reflect.Value) error {
+	for i := range parts {
+		if err := firstErrorIn(partAt(i)); err != nil {
 			return err
 		}
 	}

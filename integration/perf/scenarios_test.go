@@ -25,11 +25,12 @@ type scenario []step
 var scenarios = slices.Concat(readingCommands, readingRoutes, changingCommands, changingRoutes, quorumCommands)
 
 var readingCommands = []scenario{
+	// This row is the first to need the sizes of the replicas. Later ones may find them cached.
+	{{command("topics describe orders"), tool("kafka-topics --describe --topic orders")}},
 	{{command("topics list"), tool("kafka-topics --list")}},
 	{{command("topics list --json"), nil}},
 	{{command("topics list --sort=-size"), nil}},
 	{{command("topics list --state=under-replicated"), nil}},
-	{{command("topics describe orders"), tool("kafka-topics --describe --topic orders")}},
 	{{command("brokers list"), tool("kafka-cluster list-endpoints")}},
 	{{command("brokers describe 101"), tool("kafka-configs --describe --broker 201 --all")}},
 	{{command("brokers configs"), tool("kafka-configs --describe --broker-defaults")}},
@@ -168,7 +169,7 @@ var readingRoutes = []scenario{
 		route("GET /v1/users/user-0"),
 		atBroker(&kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "user-0"}}}),
 	}},
-	{{route("GET /v1/features"), atBroker(&kmsg.ApiVersionsRequest{ClientSoftwareName: "perf", ClientSoftwareVersion: "1"})}},
+	{{route("GET /v1/features"), atBroker(&kmsg.ApiVersionsRequest{ClientSoftwareName: "perf", ClientSoftwareVersion: "1", NodeID: -1})}},
 	{{route("GET /v1/health"), nil}},
 	{{route("GET /v1/why/orders"), nil}},
 	{{route("GET /v1/can-stop?ids=101"), nil}},
