@@ -110,6 +110,16 @@ func (v viewer) brokerSummaries(brokers ...*image.Broker) []api.BrokerSummary {
 
 	markGoals(v.image, byID)
 
+	// The image's counts suffice, unless the caller lacks a topic or a replica may be on a failed disk.
+	allInSync := v.image.NumShortISRs() == 0 && v.image.NumLeaderless() == 0
+	if allInSync && v.authorizer.Trusts(v.caller) {
+		for id, summary := range byID {
+			summary.NumReplicas, _ = v.image.NumReplicas(id)
+			summary.NumLeaders = v.image.NumLed(id)
+		}
+		return summaries
+	}
+
 	// A large cluster takes long to scan, so this waits for its share of the processors.
 	runInTurn(func() { v.countReplicas(byID) })
 	return summaries

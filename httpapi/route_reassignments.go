@@ -156,11 +156,11 @@ func reassigning(img *image.Image, topic *string, from image.Place) iter.Seq[ima
 		from = image.Place{Topic: *topic}
 	}
 	return func(yield func(image.Place) bool) {
-		img.EachPartitionFrom(from, func(t *image.Topic, id int32, p *image.Partition) bool {
+		img.EachReassigning(from, func(t *image.Topic, id int32, _ *image.Partition) bool {
 			if topic != nil && t.Name != *topic {
 				return false
 			}
-			return !p.Reassigning() || yield(image.Place{Topic: t.Name, Partition: id})
+			return yield(image.Place{Topic: t.Name, Partition: id})
 		})
 	}
 }

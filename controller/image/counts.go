@@ -17,7 +17,9 @@ type counts struct {
 	leaderless int
 	// unpreferred is the number of partitions whose leader is not the preferred one, including those without a leader.
 	unpreferred int
-	elections   Elections
+	// shortISRs is the number of partitions whose ISR has fewer brokers than they have replicas.
+	shortISRs int
+	elections Elections
 	// blocks has the counts of the brokers. The key is the broker id divided by loadBlockSize.
 	blocks cow.Map[int32, *loadBlock]
 	// lastBlock is the block that an edit has changed last. It saves most searches in blocks.
@@ -82,6 +84,9 @@ func (i *Image) NumLeaderlessOfBroker(broker int32) int {
 // includes the partitions without a leader.
 func (i *Image) NumUnpreferred() int { return i.topics.counts.unpreferred }
 
+// NumShortISRs returns the number of partitions whose ISR lacks a replica, even one that a reassignment still adds.
+func (i *Image) NumShortISRs() int { return i.topics.counts.shortISRs }
+
 // NumLed returns the number of partitions that the broker leads.
 func (i *Image) NumLed(broker int32) int { return int(i.topics.counts.loadOf(broker).leads) }
 
@@ -99,15 +104,15 @@ func (i *Image) Elections() Elections { return i.topics.counts.elections }
 // use it in the same way.
 func (c *counts) add(o *cow.Owner, p *partition, delta int) {
 	c.partitions += delta
-	c.addLeadership(p, delta)
+	c.addState(p, delta)
 	c.addLoad(o, p, int32(delta))
 	c.addReplicas(o, p, int32(delta))
 }
 
 // change replaces the old state of a partition with the new one in the counts.
 func (c *counts) change(o *cow.Owner, before, after *partition) {
-	c.addLeadership(before, -1)
-	c.addLeadership(after, 1)
+	c.addState(before, -1)
+	c.addState(after, 1)
 
 	// Lists are immutable, so a list that has kept its address has not changed, and needs no new count.
 	loadChanged := before.leader != after.leader || before.isr != after.isr || before.extras != after.extras
@@ -121,13 +126,16 @@ func (c *counts) change(o *cow.Owner, before, after *partition) {
 	}
 }
 
-// addLeadership counts the partition if it has no leader, or not the preferred one.
-func (c *counts) addLeadership(p *partition, delta int) {
+// addState counts the partition if it has no leader, not the preferred one, or a short ISR.
+func (c *counts) addState(p *partition, delta int) {
 	if !p.hasLeader() {
 		c.leaderless += delta
 	}
 	if p.unpreferred() {
 		c.unpreferred += delta
+	}
+	if len(p.isr.all()) < len(p.replicas.all()) {
+		c.shortISRs += delta
 	}
 }
 

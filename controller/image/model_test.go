@@ -276,6 +276,7 @@ func TestImageEqualsItsModel(t *testing.T) {
 			}
 		}
 		checkTopics(t, e.Image())
+		checkReassigning(t, e.Image())
 		for broker := int32(-1); broker < 6; broker++ {
 			checkPartitionsOfBroker(t, e.Image(), broker)
 			checkScanFromAnyPlace(t, e.Image(), broker)
@@ -287,7 +288,7 @@ func TestImageEqualsItsModel(t *testing.T) {
 
 // checkTopics compares counters and indexes with the topics and partitions.
 func checkTopics(t *rapid.T, i *image.Image) {
-	partitions, topics, leaderless, unpreferred := 0, 0, 0, 0
+	partitions, topics, leaderless, unpreferred, shortISRs := 0, 0, 0, 0, 0
 	for topic := range i.Topics() {
 		topics++
 		n := 0
@@ -301,6 +302,9 @@ func checkTopics(t *rapid.T, i *image.Image) {
 			}
 			if p.Leader != p.Preferred() || !p.HasLeader() {
 				unpreferred++
+			}
+			if len(p.ISR) < len(p.Replicas) {
+				shortISRs++
 			}
 			last = id
 			n++
@@ -326,9 +330,30 @@ func checkTopics(t *rapid.T, i *image.Image) {
 	if i.NumPartitions() != partitions || i.NumTopics() != topics {
 		t.Fatalf("%d partitions of %d topics, want %d of %d", i.NumPartitions(), i.NumTopics(), partitions, topics)
 	}
+	if i.NumShortISRs() != shortISRs {
+		t.Fatalf("%d partitions with a short ISR, want %d", i.NumShortISRs(), shortISRs)
+	}
 	if i.NumLeaderless() != leaderless || i.NumUnpreferred() != unpreferred {
 		t.Fatalf("%d partitions without a leader and %d without the preferred one, want %d and %d",
 			i.NumLeaderless(), i.NumUnpreferred(), leaderless, unpreferred)
+	}
+}
+
+// checkReassigning compares the index of reassignments with a scan, from the beginning and from each reassignment.
+func checkReassigning(t *rapid.T, i *image.Image) {
+	placesOf := func(scan func(image.Place, func(*image.Topic, int32, *image.Partition) bool), from image.Place) (places []image.Place) {
+		scan(from, func(topic *image.Topic, id int32, p *image.Partition) bool {
+			if p.Reassigning() {
+				places = append(places, image.Place{Topic: topic.Name, Partition: id})
+			}
+			return true
+		})
+		return places
+	}
+	for _, from := range append(placesOf(i.EachPartitionFrom, image.Place{}), image.Place{}) {
+		if got, want := placesOf(i.EachReassigning, from), placesOf(i.EachPartitionFrom, from); !slices.Equal(got, want) {
+			t.Fatalf("the reassignments from %v are %v, want %v", from, got, want)
+		}
 	}
 }
 

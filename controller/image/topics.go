@@ -132,6 +132,8 @@ type topics struct {
 	// byMetric has the names with a '.' or '_', by metricKey. Metrics replace each '.' with a '_', so different topics
 	// can have the same name there.
 	byMetric cow.Map[string, string]
+	// reassigning has the number of partitions that are being reassigned, by the name of each topic that has any.
+	reassigning cow.Map[string, int]
 	// lists has the lists of brokers and directories that the partitions share.
 	lists listTables
 	// counts summarizes the partitions. Each change of a partition must update it.
@@ -221,6 +223,7 @@ func (e *Edit) replayRemoveTopic(o *cow.Owner, r *records.RemoveTopic, offset in
 
 	all.table.remove(o, index)
 	cow.Delete(&all.byMetric, o, metricKey(t.Name, t.Name))
+	cow.Delete(&all.reassigning, o, t.Name)
 	cow.Delete(&e.head.configs, o, configKey(ConfigTopic, t.Name))
 
 	// Otherwise a later record for the removed topic could still find it there.
@@ -255,6 +258,7 @@ func (e *Edit) replayPartition(o *cow.Owner, r *records.Partition, offset int64)
 		totals.addElection(replaced, r.Leader, r.LeaderRecoveryState)
 	}
 
+	e.head.topics.countReassignment(o, t.Name, &c.partitions[slot], &p)
 	c.partitions[slot] = p
 	totals.add(o, &p, 1)
 	e.head.topics.listTopic(o, t.Name, &p, nil)
@@ -284,6 +288,7 @@ func (e *Edit) replayPartitionChange(o *cow.Owner, r *records.PartitionChange, o
 
 	e.head.topics.counts.change(o, &before, p)
 	e.head.topics.counts.addElection(&before, r.Leader, r.LeaderRecoveryState)
+	e.head.topics.countReassignment(o, t.Name, &before, p)
 	e.head.topics.listTopic(o, t.Name, p, before.replicas)
 }
 

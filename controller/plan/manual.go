@@ -154,6 +154,10 @@ func (v *View) checkRetirement(broker int32) *Refusal {
 // checkOtherCopies refuses if a partition of the broker has no other in-sync replica that serves. Being in sync is not
 // enough, because a dead broker stays among the in-sync replicas until it is fenced.
 func (v *View) checkOtherCopies(broker int32) *Refusal {
+	if replicas, _ := v.Image.NumReplicas(broker); replicas == 0 {
+		return nil // That is usual after a drain, and spares the writer a scan of all partitions.
+	}
+
 	serving := map[int32]bool{}
 	for b := range v.Image.Brokers() {
 		serving[b.ID] = b.ID != broker && b.Active() && v.doubtWeight(b.ID) == 0

@@ -47,10 +47,7 @@ type reassignmentList struct {
 
 // addAll adds all partitions that are being reassigned.
 func (l *reassignmentList) addAll(img *image.Image) {
-	img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
-		if !p.Reassigning() {
-			return true
-		}
+	img.EachReassigning(image.Place{}, func(t *image.Topic, id int32, p *image.Partition) bool {
 		l.add(t.Name, id, p)
 		return !l.size.exceeded()
 	})
