@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/go-chi/chi/v5"
 
 	"yakt/httpapi"
 )
@@ -235,17 +234,17 @@ func commandOf(names []string, line command) string {
 	return ""
 }
 
-// patternOf returns the pattern that a router chooses for a request, such as "GET /v1/topics/{name}", or "".
+// patternOf returns the pattern of a request, such as "GET /v1/topics/{name}", or "". One without parameters comes first.
 func patternOf(patterns []string, r route) string {
-	router := chi.NewRouter()
-	for _, pattern := range patterns {
-		method, path, _ := strings.Cut(pattern, " ")
-		router.MethodFunc(method, path, http.NotFound)
+	request, _, _ := strings.Cut(r.String(), "?")
+	if slices.Contains(patterns, request) {
+		return request
 	}
-	method, target, _ := r.parts()
-	path, _, _ := strings.Cut(target, "?")
-	if found := router.Find(chi.NewRouteContext(), method, path); found != "" {
-		return method + " " + found
+	parameter := regexp.MustCompile(`\{\w+\}`)
+	for _, pattern := range patterns {
+		if matches, _ := path.Match(parameter.ReplaceAllString(pattern, "*"), request); matches {
+			return pattern
+		}
 	}
 	return ""
 }
