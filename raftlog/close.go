@@ -124,9 +124,11 @@ func (l *Log) abandonWithoutMajority() {
 	// With a short timeout, raft steps down in time and answers all futures. But a voter that installs a snapshot keeps
 	// this leader in office, although it stores no entry, perhaps for minutes.
 	stepsDownInTime := l.config.LeaderTimeout <= stopTimeout && len(l.SnapshotTransfers()) == 0
+	isAlone := !stepsDownInTime && !l.majorityStoresEntries()
 
+	// A voter with a full disk keeps this leader in office too: it answers heartbeats, and refuses entries until it has room.
 	_, leads := l.Leading()
-	if leads && !stepsDownInTime && !l.majorityStoresEntries() {
+	if leads && (isAlone || l.contacts.MajorityLacksRoom()) {
 		l.abortWaits()
 	}
 }

@@ -5,10 +5,11 @@ package raftlog
 //
 //	floor, with the default reserve of 64 MiB
 //	16 MiB   a snapshot, of this node or of the leader
-//	 4 MiB   a leader's batch, and the database's flushes and compactions
+//	 5 MiB   the database's flushes and compactions
+//	 4 MiB   a leader's batch
 //	 2 MiB   the entries that a follower gets
 //
-// So a snapshot never keeps a dead broker from being fenced, and a follower takes what a leader with an equal disk has taken.
+// So no large file keeps a dead broker from being fenced, and a follower takes what a leader with an equal disk has taken.
 // Control batches have no floor. Without its LeaderChange no new leader could open its epoch, and brokers could read nothing.
 
 import (
@@ -28,7 +29,8 @@ type floor int64
 
 const (
 	snapshotFloor floor = 4
-	databaseFloor floor = criticalFraction
+	databaseFloor floor = 12
+	leaderFloor   floor = criticalFraction
 	followerFloor floor = 2 * criticalFraction
 )
 
@@ -64,12 +66,13 @@ func (l *Log) checkRoomForProposal(b records.Batch) error {
 
 	l.disk.proposerWaitsSince.Store(new(time.Now()))
 	defer l.disk.proposerWaitsSince.Store(nil)
-	return l.checkRoom("a change", copiesOfAnEntry*int64(len(b)), databaseFloor)
+	return l.checkRoom("a change", copiesOfAnEntry*int64(len(b)), leaderFloor)
 }
 
 // checkRoomForEntries returns an error if this follower must not write its leader's entries. The leader sends them again.
 func (l *Log) checkRoomForEntries(entries []*raft.Log) error {
-	if len(entries) == 0 {
+	// Heartbeats and the leader's probes, whose entry has no index, store nothing. They must not clear the task.
+	if len(entries) == 0 || entries[0].Index == 0 {
 		return nil
 	}
 
@@ -79,7 +82,7 @@ func (l *Log) checkRoomForEntries(entries []*raft.Log) error {
 	}
 	err := l.checkRoom("the leader's request", copiesOfAnEntry*bytes, followerFloor)
 	if err != nil && !slices.ContainsFunc(entries, hasChanges) {
-		err = nil
+		return nil
 	}
 	l.config.OnTask(followTask, err)
 	return err

@@ -249,6 +249,55 @@ func TestLeaderKeepsTheReserveOfTheFollowersThatItNeeds(t *testing.T) {
 			}
 			leader.set("a", "1")
 		}
+
+		c.stop(c.others(leader)[0])
+		time.Sleep(2 * defaultDiskInterval)
+		if !leader.Full() {
+			t.Error("a follower that is down counts as one with room")
+		}
+	})
+}
+
+func TestLeaderStopsAlthoughItsFollowersRefuseItsEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := emptyCluster(t, 3)
+		for i := range c.nodes {
+			c.ids = append(c.ids, initialVoter(i))
+		}
+		var outcomes logBuffer
+		for i := range c.nodes {
+			c.restart(i, func(config *Config) {
+				config.MinFreeBytes = smallReserve
+				config.OnTask = func(task string, err error) {
+					if task == followTask {
+						fmt.Fprintf(&outcomes, "node %d fails: %v\n", i, err != nil)
+					}
+				}
+			})
+		}
+		leader := c.leader(0, 1, 2)
+		c.converge()
+		followers := c.others(leader)
+		for _, i := range followers {
+			c.disks[i].TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1000, TotalBytes: plentyOfRoom})
+		}
+
+		synctest.Wait()
+		success := fmt.Sprintf("node %d fails: false", followers[0])
+		earlierSuccesses := outcomes.count(success)
+
+		result := make(chan error, 1)
+		leader.Append(leader.batch("a", "1"), nil, func(err error) { result <- err })
+		time.Sleep(30 * time.Second)
+		outcomes.mustContain(t, fmt.Sprintf("node %d fails: true", followers[0]), 2)
+		if outcomes.count(success) > earlierSuccesses {
+			t.Error("the follower's task was cleared between its failures")
+		}
+
+		go leader.Close()
+		if !within(time.Minute, func() bool { return len(result) > 0 }) || <-result == nil {
+			t.Fatal("the change still waits, or has succeeded")
+		}
 	})
 }
 

@@ -50,39 +50,42 @@ func TestFullDiskTransfersLeadership(t *testing.T) {
 }
 
 func TestNearlyFullDiskRefusesWrites(t *testing.T) {
-	fs := vfs.NewMem()
-	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 30, TotalBytes: 1 << 40})
-	n := openNode(t, fs, "d", func(c *Config) { c.MinFreeBytes = 1 << 20 })
-	n.lead()
-	n.set("a", "1")
-	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1000, TotalBytes: 1 << 40})
-	if err := n.append(n.build("a", "2")); !errors.Is(err, ErrDiskFull) {
-		t.Fatalf("the first change after another program has filled the disk gets %v", err)
-	}
-	if !n.Full() {
-		t.Error("Full returns false on a full disk")
-	}
-	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 0, TotalBytes: 1 << 40})
-	n.checkDisk()
-	if free := n.Metrics().FreeBytes; free == nil || *free != 0 {
-		t.Error("the metrics do not say that no byte is free")
-	}
-	refused, written := n.build("a", "2"), n.Metrics().Appended
-	if err := n.append(refused); !errors.Is(err, ErrDiskFull) || !strings.Contains(err.Error(), "nearly full") {
-		t.Fatal(err)
-	}
-	if n.Metrics().Appended != written {
-		t.Error("the metrics count a refused record as written")
-	}
-	if _, err := n.Read(0, 1<<20); err != nil {
-		t.Fatal("a read fails on a full disk:", err)
-	}
-	if err := n.append(n.leaderChange()); err != nil {
-		t.Fatal("the node cannot take over, so brokers could not read from it:", err)
-	}
-	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 30, TotalBytes: 1 << 40})
-	n.checkDisk()
-	n.set("a", "3")
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewMem()
+		fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 30, TotalBytes: 1 << 40})
+		n := openNode(t, fs, "d", func(c *Config) { c.MinFreeBytes = 1 << 20 })
+		n.lead()
+		n.set("a", "1")
+		synctest.Wait()
+		fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1000, TotalBytes: 1 << 40})
+		if err := n.append(n.build("a", "2")); !errors.Is(err, ErrDiskFull) {
+			t.Fatalf("the first change after another program has filled the disk gets %v", err)
+		}
+		if !n.Full() {
+			t.Error("Full returns false on a full disk")
+		}
+		fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 0, TotalBytes: 1 << 40})
+		time.Sleep(defaultDiskInterval + time.Second) // virtual
+		if free := n.Metrics().FreeBytes; free == nil || *free != 0 {
+			t.Error("the metrics do not say that no byte is free")
+		}
+		refused, written := n.build("a", "2"), n.Metrics().Appended
+		if err := n.append(refused); !errors.Is(err, ErrDiskFull) || !strings.Contains(err.Error(), "nearly full") {
+			t.Fatal(err)
+		}
+		if n.Metrics().Appended != written {
+			t.Error("the metrics count a refused record as written")
+		}
+		if _, err := n.Read(0, 1<<20); err != nil {
+			t.Fatal("a read fails on a full disk:", err)
+		}
+		if err := n.append(n.leaderChange()); err != nil {
+			t.Fatal("the node cannot take over, so brokers could not read from it:", err)
+		}
+		fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 30, TotalBytes: 1 << 40})
+		time.Sleep(defaultDiskInterval + time.Second) // virtual
+		n.set("a", "3")
+	})
 }
 
 // TestReserveTakesBatchesButNoLargeSnapshot has less than the reserve left, and then less than the

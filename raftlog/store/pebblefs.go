@@ -25,7 +25,10 @@ func (f pebbleFS) ReuseForWrite(oldPath, path string, category vfs.DiskWriteCate
 		if errors.Is(err, os.ErrNotExist) {
 			return f.createWAL(path, category)
 		}
-		return file, err
+		if err != nil {
+			return nil, err
+		}
+		return sparingFile{File: file, store: f.store}, nil
 	})
 }
 

@@ -49,7 +49,7 @@ func (m *Monitor) callLoop(ctx context.Context, start func(func())) {
 			start(func() { m.callAndRecord(ctx, id, periodicCall) })
 		}
 		m.callVacantSeats(ctx, start)
-		m.majorityLacksRoom.Store(m.isMember() && !m.holdsForMajority(memberRecord.mayHaveRoom))
+		m.majorityLacksRoom.Store(m.needsVoterWithoutRoom())
 
 		successor, found := m.betterLeader()
 		if !found {
@@ -236,11 +236,15 @@ func (m *Monitor) MayBeCutOff() bool {
 	return !m.holdsForMajority(func(r memberRecord) bool { return r.worksBothWays() && !r.callIsOverdue() })
 }
 
-// MajorityLacksRoom reports whether so many other voters have a nearly full disk that each majority includes one.
+// MajorityLacksRoom reports whether each majority of the voters that answer includes another one whose disk is nearly full.
 func (m *Monitor) MajorityLacksRoom() bool { return m.majorityLacksRoom.Load() }
 
-// mayHaveRoom reports whether the member has not said that its disk is nearly full.
-func (r memberRecord) mayHaveRoom() bool { return r.state == nil || !r.state.DiskFull }
+// needsVoterWithoutRoom computes MajorityLacksRoom. A majority that is missing for other reasons does not count.
+func (m *Monitor) needsVoterWithoutRoom() bool {
+	answers := func(r memberRecord) bool { return r.state != nil }
+	hasRoom := func(r memberRecord) bool { return answers(r) && !r.state.DiskFull }
+	return m.isMember() && m.holdsForMajority(answers) && !m.holdsForMajority(hasRoom)
+}
 
 // holdsForMajority reports whether the voters whose records meet a condition are a majority, together with this node.
 func (m *Monitor) holdsForMajority(condition func(memberRecord) bool) bool {
