@@ -75,7 +75,7 @@ func (c *Controller) proposeGoals(
 	// The wait for the slot may have been long, so the preview takes a new look at the cluster.
 	balancer := c.balancing.balancer.Load()
 	cluster := c.cluster()
-	if balancer == nil || cluster.Accounts == nil {
+	if balancer == nil || cluster.Statuses == nil {
 		return balance.Proposal{}, errNotController
 	}
 	may := func(op access.Operation, on access.Resource) bool {
@@ -116,7 +116,7 @@ func (b *balancing) endPreview() { <-b.previewSlot }
 // checkMayChangeGoals makes the checks of a change that need no plan.
 func (c *Controller) checkMayChangeGoals(from access.Caller, change report.GoalChange) *plan.Refusal {
 	cluster := c.cluster()
-	if cluster.Accounts == nil {
+	if cluster.Statuses == nil {
 		return errNotController
 	}
 
@@ -213,7 +213,7 @@ func (c *Controller) TryPolicies(
 
 	balancer := c.balancing.balancer.Load()
 	cluster := c.cluster()
-	if balancer == nil || cluster.Accounts == nil {
+	if balancer == nil || cluster.Statuses == nil {
 		return report.PolicyTrial{}, errNotController
 	}
 	trial, refusal := balancer.Try(cluster, *c.settings, &c.balancing.collector, assumed)
@@ -285,7 +285,7 @@ func (c *Controller) GoalProgress() *report.Progress {
 func (c *Controller) BrokerLoads() []report.BrokerLoad {
 	balancer := c.balancing.balancer.Load()
 	cluster := c.cluster()
-	if balancer == nil || cluster.Accounts == nil {
+	if balancer == nil || cluster.Statuses == nil {
 		return nil
 	}
 	return balancer.Loads(cluster, &c.balancing.collector)

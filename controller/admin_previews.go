@@ -72,7 +72,7 @@ func (c *Controller) PlanFeatures(img *image.Image, req *kmsg.UpdateFeaturesRequ
 func (c *Controller) ForecastReassignments(ctx context.Context, orders []report.PartitionOrder) report.Forecast {
 	cluster := c.cluster()
 	return cluster.Forecast(orders, func() *brokerinfo.Sizes {
-		if cluster.Accounts == nil {
+		if cluster.Statuses == nil {
 			return new(brokerinfo.Sizes) // Only the active controller may query the brokers' logs.
 		}
 		const wait = true

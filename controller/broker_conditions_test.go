@@ -10,7 +10,7 @@ import (
 	"yakt/controller/report"
 )
 
-func (b *brokerProcess) condition() report.Condition { return b.c.BrokerAccounts()[b.id].Condition }
+func (b *brokerProcess) condition() report.Condition { return b.c.BrokerStatuses()[b.id].Condition }
 
 func (b *brokerProcess) wantCondition(want report.Condition) {
 	b.t.Helper()
@@ -89,7 +89,7 @@ func TestNewActiveControllerKnowsNoBrokerUntilItFollows(t *testing.T) {
 		s.l.lead(2)
 		s.pass(time.Second)
 		a.wantCondition(report.Unheard)
-		if manual := s.c.BrokerAccounts()[12]; !manual.Condition.Serves() {
+		if manual := s.c.BrokerStatuses()[12]; !manual.Condition.Serves() {
 			s.t.Errorf("a broker without a process is %+v", manual)
 		}
 		a.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.CurrentMetadataOffset = before - 1 })
@@ -129,7 +129,7 @@ func TestAccountNamesABrokerWhoseCrashWouldGoUnnoticed(t *testing.T) {
 		reached, hidden := s.startBroker(11, ""), s.newBroker(12, "")
 		hidden.start()
 		s.run(time.Minute, reached, hidden)
-		if all := s.c.BrokerAccounts(); all[11].Unreachable || !all[12].Unreachable {
+		if all := s.c.BrokerStatuses(); all[11].Unreachable || !all[12].Unreachable {
 			s.t.Errorf("%+v", all)
 		}
 	})
@@ -141,7 +141,7 @@ func TestAccountTellsAStartFromAStop(t *testing.T) {
 		a.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
 		a.wantCondition(report.Starting)
 		a.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.Version, r.OfflineLogDirs = 1, a.registration.LogDirs[:1] })
-		if got := s.c.BrokerAccounts()[11]; !got.Condition.Serves() || got.FailedDirs != 1 {
+		if got := s.c.BrokerStatuses()[11]; !got.Condition.Serves() || got.FailedDirs != 1 {
 			s.t.Errorf("with a failed directory: %+v", got)
 		}
 		a.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true })

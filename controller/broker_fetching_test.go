@@ -26,7 +26,7 @@ func (b *brokerProcess) onlyFetch(d time.Duration) { b.behave(habit{fetches: tru
 
 func (b *brokerProcess) wantFetching(want bool) {
 	b.t.Helper()
-	if status := b.c.BrokerAccounts()[b.id]; status.Fetching != want {
+	if status := b.c.BrokerStatuses()[b.id]; status.Fetching != want {
 		b.t.Fatalf("broker %d is %+v, want Fetching to be %t", b.id, status, want)
 	}
 }

@@ -186,9 +186,9 @@ func (c *Controller) HasBrokers(since int64) bool {
 	return c.brokers.HeardAny()
 }
 
-// BrokerAccounts returns, for each registered broker, whether it serves and what shows that. It returns
+// BrokerStatuses returns, for each registered broker, whether it serves and what shows that. It returns
 // nil unless this node is the active controller.
-func (c *Controller) BrokerAccounts() map[int32]report.Account {
+func (c *Controller) BrokerStatuses() map[int32]report.BrokerStatus {
 	if !c.Active() {
 		return nil
 	}
@@ -196,7 +196,7 @@ func (c *Controller) BrokerAccounts() map[int32]report.Account {
 	now := c.clock()
 	img := c.Image()
 	hasNewReplicas := report.BrokersWithNewReplicas(img)
-	statuses := map[int32]report.Account{}
+	statuses := map[int32]report.BrokerStatus{}
 	for broker := range img.Brokers() {
 		status := c.brokers.Describe(broker, now)
 		status.NewDirectory = hasNewReplicas[broker.ID] && status.FailedDirs == 0

@@ -136,7 +136,7 @@ func TestAcknowledgedAssignmentsOutlastAFailover(t *testing.T) {
 		o.failOver()
 		o.run(2*pruneInterval, o.replaced)
 		o.wantAll(records.NoLeader, oldDisk)
-		if !o.c.BrokerAccounts()[o.replaced.id].NewDirectory {
+		if !o.c.BrokerStatuses()[o.replaced.id].NewDirectory {
 			t.Error("the new controller takes the new disk for a failed one")
 		}
 

@@ -75,7 +75,7 @@ func (c *Controller) ReplicaSizes(ctx context.Context, topic *image.Topic) *repo
 	}
 
 	cluster := c.cluster()
-	if cluster.Accounts == nil {
+	if cluster.Statuses == nil {
 		return sizesOfStandby(cluster.Image)
 	}
 

@@ -119,7 +119,7 @@ func testHungLeader(t *testing.T, duration time.Duration) {
 			}
 		}
 		s.wait(5)
-		if status := s.c.BrokerAccounts()[11]; !status.CanTakeOver() {
+		if status := s.c.BrokerStatuses()[11]; !status.CanTakeOver() {
 			s.t.Errorf("after the repair, the account is %+v", status)
 		}
 	})
@@ -186,7 +186,7 @@ func TestBrokerAtItsConnectionLimitIsNoSuccessorAndIsNotDemoted(t *testing.T) {
 		s.failOver()
 		for range 180 {
 			s.wait(1)
-			if status := s.c.BrokerAccounts()[11]; status.CanTakeOver() {
+			if status := s.c.BrokerStatuses()[11]; status.CanTakeOver() {
 				s.t.Fatalf("a stop may rely on the account %+v", status)
 			}
 		}

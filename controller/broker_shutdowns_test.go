@@ -160,7 +160,7 @@ func (r *rollingSite) setISR(isr ...int32) {
 func (r *rollingSite) wantDelayed(b *brokerProcess, want bool) {
 	r.t.Helper()
 	registration, _ := r.site.c.Image().Broker(b.id)
-	status := r.site.c.BrokerAccounts()[b.id]
+	status := r.site.c.BrokerStatuses()[b.id]
 	if registration.Active() != want || (status.ShutdownDelaySeconds > 0) != want {
 		r.t.Fatalf("broker %d is active: %v, with the account %+v; want a delay: %v", b.id, registration.Active(), status, want)
 	}
@@ -183,10 +183,10 @@ func TestShutdownWaitsUntilAReplicaHasCaughtUp(t *testing.T) {
 		r.terminate(r.b)
 		r.runFor(20 * time.Second)
 		r.wantDelayed(r.b, true)
-		if status := r.site.c.BrokerAccounts()[r.b.id]; !status.Condition.Serves() || status.ShutdownAwaits != r.a.id {
+		if status := r.site.c.BrokerStatuses()[r.b.id]; !status.Condition.Serves() || status.ShutdownAwaits != r.a.id {
 			t.Errorf("the delayed broker has the account %+v", status)
 		}
-		if !r.site.c.BrokerAccounts()[r.b.id].CountsAsStopped() {
+		if !r.site.c.BrokerStatuses()[r.b.id].CountsAsStopped() {
 			t.Error("the stop of another broker would rely on the delayed one")
 		}
 

@@ -162,7 +162,7 @@ func New(cfg Config) *Controller {
 	c.lease.expire() // This creates the channel on which requests learn of the next expiry.
 
 	c.balancing.configure(&cfg, gate, c.brokerConfigs.cache)
-	c.recovering.configure(&cfg, &c.balancing.collector, func(b *image.Broker, now time.Time) report.Account {
+	c.recovering.configure(&cfg, &c.balancing.collector, func(b *image.Broker, now time.Time) report.BrokerStatus {
 		return c.brokers.Describe(b, now)
 	})
 
@@ -232,7 +232,7 @@ func (c *Controller) newWriter(cfg *Config) *writer.Writer {
 		Sessions:      c.viewForWriter,
 		ChangeSession: c.brokers.ChangeSession,
 		Refused:       c.recordRefusal,
-		Planned:       c.noteChanges,
+		Planned:       c.recordChanges,
 		Hurry:         c.observers.Hurry,
 		OwnEnded:      c.reportOperation,
 		OnPanic:       cfg.OnPanic,

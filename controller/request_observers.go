@@ -50,13 +50,13 @@ func describeQuorum(
 	if !wantsRisks || notLeader {
 		return a, nil
 	}
-	statuses := c.BrokerAccounts()
+	statuses := c.BrokerStatuses()
 	if statuses == nil {
 		return a, nil // This node is not the active controller.
 	}
 
 	img := c.Image()
-	isGone := func(status report.Account) bool { return !status.CanTakeOver() }
+	isGone := func(status report.BrokerStatus) bool { return !status.CanTakeOver() }
 	risks := report.FaultsOf(statuses, isGone, c.brokerConfigs.staticMinISRs(img)).StopRisks(img)
 	encoded, err := json.Marshal(risks)
 	resp.UnknownTags.Set(report.StopRisksTag, encoded)

@@ -156,12 +156,12 @@ func (b *balancing) writeStep(w *writer.Writer, decidedBy *balance.Balancer, ste
 	})
 }
 
-// cluster returns what the balancer may know. Its Accounts are nil unless this node is the active controller.
+// cluster returns what the balancer may know. Its Statuses are nil unless this node is the active controller.
 func (c *Controller) cluster() balance.Cluster {
-	accounts := c.BrokerAccounts()
+	statuses := c.BrokerStatuses()
 	img := c.Image()
 	return balance.Cluster{
-		Accounts:         accounts,
+		Statuses:         statuses,
 		Image:            img,
 		Now:              c.clock(),
 		MinISR:           int(c.settings.MinISR),
@@ -200,21 +200,21 @@ func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {
 	return v
 }
 
-// noteChanges shows the balancer the records that the writer has planned for a request, so that it knows which ISRs have
+// recordChanges shows the balancer the records that the writer has planned for a request, so that it knows which ISRs have
 // changed lately. before is the head before those records. They count once the result is called. The tracker of brokers
 // learns of dropped followers here too, and the automatic elections of brokers that rejoin.
-func (c *Controller) noteChanges(req kmsg.Request, recs []records.Record, before *image.Image) (accepted func()) {
+func (c *Controller) recordChanges(req kmsg.Request, recs []records.Record, before *image.Image) (accepted func()) {
 	balancer := c.balancing.balancer.Load()
 	if balancer == nil {
 		return func() {}
 	}
 	_, fromLeader := req.(*kmsg.AlterPartitionRequest)
 	if fromLeader {
-		c.brokers.NoteISRChanges(recs, before)
+		c.brokers.RecordISRChanges(recs, before)
 	}
 	if returner := c.returning.term.Load(); returner != nil {
-		returner.Note(recs, before.EndOffset())
+		returner.Observe(recs, before.EndOffset())
 	}
 	cluster := balance.Cluster{Image: before, Now: c.clock(), MinISR: int(c.settings.MinISR), Configs: c.balancing.collector.Configs}
-	return balancer.PrepareNote(cluster, recs, fromLeader)
+	return balancer.PrepareObservation(cluster, recs, fromLeader)
 }

@@ -45,7 +45,7 @@ type recovering struct {
 
 // configure turns unclean recovery on, if the config allows it.
 func (r *recovering) configure(
-	cfg *Config, collector *brokerinfo.Collector, status func(*image.Broker, time.Time) report.Account,
+	cfg *Config, collector *brokerinfo.Collector, status func(*image.Broker, time.Time) report.BrokerStatus,
 ) {
 	if cfg.Brokers == nil || cfg.RecoveryTimeout <= 0 {
 		return
@@ -56,7 +56,7 @@ func (r *recovering) configure(
 		Limit:      cfg.RecoveryStartupTimeout,
 		ChecksOnce: cfg.NoPeriodicQueries,
 		Collector:  collector,
-		Account:    status,
+		Describe:   status,
 		CanAsk:     cfg.Brokers.CanAsk,
 		MayRead:    cfg.MayReadLogs,
 	}

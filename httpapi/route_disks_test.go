@@ -114,7 +114,7 @@ func TestDisksOfOneBroker(t *testing.T) {
 
 func TestFailedDiskWithoutReplicasMarksItsBroker(t *testing.T) {
 	for _, active := range []health.Node{
-		{Brokers: map[int32]report.Account{1: {FailedDirs: 1}}},
+		{Brokers: map[int32]report.BrokerStatus{1: {FailedDirs: 1}}},
 		{Watch: &report.Watch{FailedDirs: map[int32][]string{1: {"/d"}}}},
 	} {
 		facts := func(context.Context) (health.Facts, error) {

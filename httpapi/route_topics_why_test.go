@@ -31,7 +31,7 @@ func TestTopicsHaveTheStateThatWhyGives(t *testing.T) {
 				ResourceType: image.ConfigTopic, ResourceName: "below", Name: "min.insync.replicas", Value: new("2"),
 			},
 		})...)
-	leader := health.Member{Node: &health.Node{Active: true, Brokers: map[int32]report.Account{
+	leader := health.Member{Node: &health.Node{Active: true, Brokers: map[int32]report.BrokerStatus{
 		1: {Condition: report.Serving}, 2: {Condition: report.Serving}, 3: {Condition: report.Silent},
 	}}}
 	leader.Role, leader.Reachable, leader.CaughtUp = "leader", true, true

@@ -85,9 +85,9 @@ type Config struct {
 	// Committed gets each batch that counts, with the authors that Append was given, just before the
 	// Machine does. It must not block, or change them. It is optional.
 	Committed func(b records.Batch, authors []byte)
-	// Questions has the handlers of the RPCs that other parts of a node send over the connections between controllers,
+	// RPCHandlers has the handlers of the RPCs that other parts of a node send over the connections between controllers,
 	// by their kinds from 128 on. They answer also while Open waits. It is optional.
-	Questions map[byte]Answerer
+	RPCHandlers map[byte]Answerer
 
 	// Advertise is the host:port at which brokers and other nodes reach this node.
 	Advertise string

@@ -60,7 +60,7 @@ func TestNodeWithAnotherLogIsNotAdded(t *testing.T) {
 
 // hideOrigin lets a node claim that it has no log. The leader then adds it.
 func hideOrigin(c *Config) {
-	c.Questions = map[byte]Answerer{rpckind.Origin: func(_ context.Context, conn net.Conn, _ Sender) {
+	c.RPCHandlers = map[byte]Answerer{rpckind.Origin: func(_ context.Context, conn net.Conn, _ Sender) {
 		_ = binary.Write(conn, binary.BigEndian, records.Origin{Empty: true})
 	}}
 	c.Peers = peersOf(2)
@@ -70,7 +70,7 @@ func TestNodeThatHangsUpOnTheQuestionForItsOriginIsNotAdded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader, stale := afterRecovery(t, true, func(c *Config) {
 			hideOrigin(c)
-			c.Questions[rpckind.Origin] = func(context.Context, net.Conn, Sender) {}
+			c.RPCHandlers[rpckind.Origin] = func(context.Context, net.Conn, Sender) {}
 		})
 		if err := leader.AddVoter(t.Context(), 1, stale.self.DirectoryID, address(0)); !mentions(err, "cannot check whether the log") {
 			t.Errorf("the error is %v", err)
@@ -229,7 +229,7 @@ func TestUnknownOriginAdmitsNoNode(t *testing.T) {
 			leader.snapshot()
 			other, err := c.open(1, func(config *Config) {
 				config.ClusterID = leader.ClusterID()
-				config.Questions = map[byte]Answerer{rpckind.Origin: test.answer}
+				config.RPCHandlers = map[byte]Answerer{rpckind.Origin: test.answer}
 			})
 			must(err)
 			armed.Store(test.leaderCannotRead)

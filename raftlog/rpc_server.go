@@ -53,7 +53,7 @@ func (l *Log) serveRequest(ctx context.Context, conn net.Conn, from link.Hello) 
 		return
 	}
 
-	answer := l.config.Questions[kind]
+	answer := l.config.RPCHandlers[kind]
 	switch {
 	case answer != nil:
 		answer(ctx, conn, from.Sender)

@@ -117,7 +117,7 @@ func TestSilentNodeHoldsNoCallerForEver(t *testing.T) {
 		caller := c.nodes[0]
 		_, err := c.open(1, func(config *Config) {
 			config.ClusterID = caller.ClusterID()
-			config.Questions = map[byte]Answerer{byte(quorum.Readmit): staySilent}
+			config.RPCHandlers = map[byte]Answerer{byte(quorum.Readmit): staySilent}
 		})
 		must(err)
 

@@ -18,10 +18,10 @@ import (
 func init() { plan.ReturnLeaders = returnLeaders }
 
 func returnLeaders(v *plan.View) func(*plan.View) plan.Result {
-	cluster := balance.Cluster{Image: v.Image, Now: v.Now, Accounts: map[int32]report.Account{}}
+	cluster := balance.Cluster{Image: v.Image, Now: v.Now, Statuses: map[int32]report.BrokerStatus{}}
 	for b := range v.Image.Brokers() {
 		if !b.Fenced {
-			cluster.Accounts[b.ID] = report.Account{Condition: report.Serving}
+			cluster.Statuses[b.ID] = report.BrokerStatus{Condition: report.Serving}
 		}
 	}
 

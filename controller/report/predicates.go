@@ -1,6 +1,6 @@
 package report
 
-// This file has each question that a feature asks about a broker's Account. The answers differ on purpose, because a wrong
+// This file has each question that a feature asks about a BrokerStatus. The answers differ on purpose, because a wrong
 // one costs each feature something else. predicates_test.go shows them side by side.
 
 import (
@@ -41,45 +41,45 @@ func (c Condition) Known() bool {
 }
 
 // Unusable reports whether the broker is known not to serve. Missing evidence does not count, or each failover would page.
-func (a Account) Unusable() bool { return a.Condition.Known() && !a.Condition.Serves() }
+func (s BrokerStatus) Unusable() bool { return s.Condition.Known() && !s.Condition.Serves() }
 
 // Lifeless reports whether the broker shows no sign of a process, so that the remedy is to start it.
-func (a Account) Lifeless() bool {
-	return a.Condition == Fenced || a.Condition == Crashed || a.Condition == Silent
+func (s BrokerStatus) Lifeless() bool {
+	return s.Condition == Fenced || s.Condition == Crashed || s.Condition == Silent
 }
 
 // LacksMetadata reports whether the broker would not learn of a change in time.
-func (a Account) LacksMetadata() bool { return a.Condition == Lagging || a.StalledSeconds > 0 }
+func (s BrokerStatus) LacksMetadata() bool { return s.Condition == Lagging || s.StalledSeconds > 0 }
 
 // Stalled reports whether the broker keeps its session, but has stopped working. It may still serve some of its partitions.
-func (a Account) Stalled() bool { return a.Hangs() || a.StalledSeconds > 0 }
+func (s BrokerStatus) Stalled() bool { return s.Hangs() || s.StalledSeconds > 0 }
 
 // Hangs reports whether the broker leaves the requests about its logs unanswered. It may still apply metadata.
-func (a Account) Hangs() bool { return a.Condition == Hung }
+func (s BrokerStatus) Hangs() bool { return s.Condition == Hung }
 
 // Stops of other nodes: `yakt can-stop`.
 
 // CountsAsStopped reports whether a stop has to do without the broker. One whose shutdown is delayed still serves, but the
 // delay can run out. If a partition needs such a broker, the answer is no.
-func (a Account) CountsAsStopped() bool { return a.Unusable() || a.ShutdownDelaySeconds > 0 }
+func (s BrokerStatus) CountsAsStopped() bool { return s.Unusable() || s.ShutdownDelaySeconds > 0 }
 
 // Unconfirmed reports whether the broker may be dead in its ISRs, or lead without learning of a stop. While an active broker
 // is like that, the answer is at best unknown.
-func (a Account) Unconfirmed() bool { return !a.Condition.Serves() }
+func (s BrokerStatus) Unconfirmed() bool { return !s.Condition.Serves() }
 
 // CanTakeOver reports whether a stop may rely on the broker. It is for answers that cannot say "unknown".
-func (a Account) CanTakeOver() bool { return !a.CountsAsStopped() && !a.Unconfirmed() }
+func (s BrokerStatus) CanTakeOver() bool { return !s.CountsAsStopped() && !s.Unconfirmed() }
 
 // MayMissFailover reports whether a stop of the active controller puts the broker's partitions at risk. A broker finds the
 // next controller through its fetches, and is fenced if it does not. A dead one gets a new session, and leads for longer.
-func (a Account) MayMissFailover() bool { return a.Impaired() || a.Condition == Unheard }
+func (s BrokerStatus) MayMissFailover() bool { return s.Impaired() || s.Condition == Unheard }
 
 // Elections and unclean recovery.
 
 // Impaired reports whether the broker would be a bad leader, for a reason that the metadata does not show. One that is merely
 // unheard is not impaired, or the first broker to find a new active controller would win all elections.
-func (a Account) Impaired() bool {
-	switch a.Condition {
+func (s BrokerStatus) Impaired() bool {
+	switch s.Condition {
 	case Crashed, Disconnected, Silent, Lagging, Hung, Unresponsive, QueriesSuspended, KnowsLostRecords:
 		return true
 	}
@@ -87,14 +87,14 @@ func (a Account) Impaired() bool {
 }
 
 // MayRun reports whether unclean recovery takes the broker for running. A sick broker counts, since its log may be the best.
-func (a Account) MayRun() bool {
-	return a.SendsHeartbeats() || a.Condition == Unheard || a.Condition == Disconnected || a.MayBeStarting
+func (s BrokerStatus) MayRun() bool {
+	return s.SendsHeartbeats() || s.Condition == Unheard || s.Condition == Disconnected || s.MayBeStarting
 }
 
 // SendsHeartbeats reports whether heartbeats show that the broker runs and will stay. Only then can a failed request to it
 // say something about the network.
-func (a Account) SendsHeartbeats() bool {
-	switch a.Condition {
+func (s BrokerStatus) SendsHeartbeats() bool {
+	switch s.Condition {
 	case Serving, QueryPending, Starting, Lagging, Hung, Unresponsive, QueriesSuspended:
 		return true
 	}
@@ -111,53 +111,53 @@ func IsRecoveringLogs(b *image.Broker, condition Condition) bool {
 
 // Live reports whether nothing speaks against the broker. That is enough for a plan, which would otherwise change with each
 // failover.
-func (a Account) Live() bool {
-	return a.Condition.Serves() || a.Condition == Unheard || a.Condition == QueryPending
+func (s BrokerStatus) Live() bool {
+	return s.Condition.Serves() || s.Condition == Unheard || s.Condition == QueryPending
 }
 
 // MayHaveHungDisk reports whether the broker must not be asked to move replicas between its disks, and whether the drain of a disk
 // sends them to other brokers instead. A restart or a short lag does not count, since that would copy a whole disk over the network.
-func (a Account) MayHaveHungDisk() bool { return a.Stalled() || a.BlocksHandovers() }
+func (s BrokerStatus) MayHaveHungDisk() bool { return s.Stalled() || s.BlocksHandovers() }
 
 // Dead reports whether the broker's time counts towards repair.after. Fetches do not stop that, because they may come from a
 // process that never manages to register.
-func (a Account) Dead() bool { return a.Condition == Fenced }
+func (s BrokerStatus) Dead() bool { return s.Condition == Fenced }
 
 // BlocksHandovers reports whether the broker keeps its leaders even if it is demoted, because its log ends stay unknown.
 // That does not apply to one that is also Stalled.
-func (a Account) BlocksHandovers() bool {
-	return a.Condition == QueriesSuspended || a.Condition == Unresponsive
+func (s BrokerStatus) BlocksHandovers() bool {
+	return s.Condition == QueriesSuspended || s.Condition == Unresponsive
 }
 
 // Automatic preferred leader elections. Nothing depends on them, so any doubt is a reason to wait.
 
 // Steady reports whether the broker serves, keeps up with the metadata, and will stay. Only then does it get leaders back.
-func (a Account) Steady() bool { return a.CanTakeOver() && !a.LooksSick() }
+func (s BrokerStatus) Steady() bool { return s.CanTakeOver() && !s.LooksSick() }
 
 // CanHandOver reports whether the broker would tell its log ends, and learn that it no longer leads. Otherwise it would go on
 // acknowledging acks=1 records that its successor never gets.
-func (a Account) CanHandOver() bool { return !a.LooksSick() && a.Fault == "" }
+func (s BrokerStatus) CanHandOver() bool { return !s.LooksSick() && s.Fault == "" }
 
 // The policy demote.after.
 
 // LooksSick reports whether there is any doubt that the broker works. That keeps others from being demoted, whose partitions
 // could go to a broker that is worse off. One that asks to stop is not sick.
-func (a Account) LooksSick() bool {
-	works := a.Condition.Serves() || a.Condition == Stopping
-	return !works || a.Paused > BriefPause
+func (s BrokerStatus) LooksSick() bool {
+	works := s.Condition.Serves() || s.Condition == Stopping
+	return !works || s.Paused > BriefPause
 }
 
 // The policy max.shutdown.delay.
 
 // MayNeedRestart reports whether the broker's own shutdown must not be delayed. A restart may be its cure, and until then it
 // keeps clients that it cannot serve.
-func (a Account) MayNeedRestart() bool { return a.Fault != "" || a.Stalled() || a.FailedDirs > 0 }
+func (s BrokerStatus) MayNeedRestart() bool { return s.Fault != "" || s.Stalled() || s.FailedDirs > 0 }
 
 // MayCatchUp reports whether the broker is worth delaying another one's shutdown. A shutdown cannot be taken back, so lag, a
 // short silence or a closed connection are no reason to give up: all are normal during a start on a busy machine.
-func (a Account) MayCatchUp() bool {
-	hasLastingFault := a.Stalled() || (a.Fault != "" && a.Fault != Lagging && a.Fault != QueriesSuspended)
-	return a.Present && !hasLastingFault
+func (s BrokerStatus) MayCatchUp() bool {
+	hasLastingFault := s.Stalled() || (s.Fault != "" && s.Fault != Lagging && s.Fault != QueriesSuspended)
+	return s.Present && !hasLastingFault
 }
 
 // HasLocalMoveFixes reports whether a broker runs Kafka 4.2 or later, which has the fixes for KAFKA-19458 and KAFKA-19571. Only such a

@@ -43,8 +43,8 @@ type BrokerFaults struct {
 	StaticMinISR func(broker int32) int
 }
 
-// FaultsOf returns the faults in the brokers' accounts. isGone is the predicate by which a broker counts as stopped.
-func FaultsOf(statuses map[int32]Account, isGone func(Account) bool, staticMinISR func(broker int32) int) BrokerFaults {
+// FaultsOf returns the faults in the brokers' statuses. isGone is the predicate by which a broker counts as stopped.
+func FaultsOf(statuses map[int32]BrokerStatus, isGone func(BrokerStatus) bool, staticMinISR func(broker int32) int) BrokerFaults {
 	faults := BrokerFaults{Gone: map[int32]bool{}, FailedDirectory: map[int32]bool{}, StaticMinISR: staticMinISR}
 	for id, status := range statuses {
 		faults.Gone[id] = isGone(status)

@@ -18,7 +18,7 @@ func TestDelayedBrokerServesButNoStopReliesOnIt(t *testing.T) {
 		t.Fatalf("without a delay: %+v", stop)
 	}
 
-	w.Members[0].Node.Brokers[102] = report.Account{Condition: report.Serving, ShutdownDelaySeconds: 90, ShutdownAwaits: 104}
+	w.Members[0].Node.Brokers[102] = report.BrokerStatus{Condition: report.Serving, ShutdownDelaySeconds: 90, ShutdownAwaits: 104}
 	status := w.Status(w.img)
 	isNote := func(c Check) bool { return c.Code == "SHUTDOWN_DELAYED" && c.Objects[0].Name == "102" }
 	if status.Verdict != OK || !slices.ContainsFunc(status.Checks, isNote) {
@@ -39,14 +39,14 @@ func TestVoterThatLacksAPolicyIsAWarning(t *testing.T) {
 
 func TestSlowBrokerGetsANoteWithTheMeasuredTime(t *testing.T) {
 	for name, test := range map[string]struct {
-		account     report.Account
+		account     report.BrokerStatus
 		verdict     Severity
 		code, words string
 	}{
-		"quick":     {report.Account{Condition: report.Serving}, OK, "", ""},
-		"slow":      {report.Account{Condition: report.Serving, ResponseMillis: 1104}, OK, "BROKER_SLOW", "1.1s"},
-		"throttled": {report.Account{Condition: report.Serving, ResponseMillis: 990, ThrottleMillis: 1000}, OK, "BROKER_THROTTLES_CONTROLLER", "1s"},
-		"hung":      {report.Account{Condition: report.Hung, ResponseMillis: 1104}, Failure, "", ""},
+		"quick":     {report.BrokerStatus{Condition: report.Serving}, OK, "", ""},
+		"slow":      {report.BrokerStatus{Condition: report.Serving, ResponseMillis: 1104}, OK, "BROKER_SLOW", "1.1s"},
+		"throttled": {report.BrokerStatus{Condition: report.Serving, ResponseMillis: 990, ThrottleMillis: 1000}, OK, "BROKER_THROTTLES_CONTROLLER", "1s"},
+		"hung":      {report.BrokerStatus{Condition: report.Hung, ResponseMillis: 1104}, Failure, "", ""},
 	} {
 		w := newWorld(true)
 		w.add(allThree, allThree)

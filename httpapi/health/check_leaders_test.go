@@ -14,7 +14,7 @@ import (
 
 func (w *world) stall(ids ...int32) {
 	for _, id := range ids {
-		w.Members[0].Node.Brokers[id] = report.Account{Condition: report.Lagging, StalledSeconds: 40}
+		w.Members[0].Node.Brokers[id] = report.BrokerStatus{Condition: report.Lagging, StalledSeconds: 40}
 	}
 }
 
@@ -28,7 +28,7 @@ func (w *world) dropFollowers(cause events.Cause, elr ...int32) {
 
 func (w *world) failDisk(id int32) {
 	w.replay(&records.BrokerRegistrationChange{BrokerID: id, LogDirs: dirsOf(id)[1:]})
-	w.Members[0].Node.Brokers[id] = report.Account{Condition: report.Serving, FailedDirs: 1}
+	w.Members[0].Node.Brokers[id] = report.BrokerStatus{Condition: report.Serving, FailedDirs: 1}
 }
 
 func TestSickLeaderIsTheFirstFinding(t *testing.T) {

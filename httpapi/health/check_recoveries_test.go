@@ -180,20 +180,20 @@ func TestStatusAndWhySayHowAWaitEnds(t *testing.T) {
 	required := report.Recovery{Required: []int32{101}}
 	limited := report.Recovery{Required: []int32{101}, Until: now, ForStartup: true}
 	ofOlderRelease := report.Recovery{Until: now, ForStartup: true}
-	down := report.Account{Condition: report.Fenced}
+	down := report.BrokerStatus{Condition: report.Fenced}
 
 	for name, test := range map[string]struct {
 		report.Recovery
-		account report.Account
+		account report.BrokerStatus
 		// limits has the words for the listed partition, and for the one that the report leaves out.
 		limits       [2]string
 		steps, flags string
 	}{
 		"down":             {required, down, [2]string{"with no time limit", "with no time limit"}, start, plain},
-		"sends heartbeats": {required, report.Account{Condition: report.Starting}, [2]string{"with no", "with no"}, wait, named},
-		"only fetches":     {required, report.Account{Condition: report.Fenced, Fetching: true}, [2]string{"with no", "with no"}, wait, named},
+		"sends heartbeats": {required, report.BrokerStatus{Condition: report.Starting}, [2]string{"with no", "with no"}, wait, named},
+		"only fetches":     {required, report.BrokerStatus{Condition: report.Fenced, Fetching: true}, [2]string{"with no", "with no"}, wait, named},
 		"optional limit":   {limited, down, [2]string{"until 2026", "until a timeout"}, start, plain},
-		"older release":    {ofOlderRelease, report.Account{Condition: report.Lagging}, [2]string{"until 2026", "until a timeout"}, wait, named},
+		"older release":    {ofOlderRelease, report.BrokerStatus{Condition: report.Lagging}, [2]string{"until 2026", "until a timeout"}, wait, named},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := waitingWorld(2)
@@ -248,7 +248,7 @@ func TestOperatorDoesNotWaitForARequiredBrokerThatGetsNoMetadata(t *testing.T) {
 	w := waitingWorld(1)
 	wait := report.Recovery{TopicID: topicID, Awaited: []int32{101}, Required: []int32{101}}
 	w.Members[0].Node.Recoveries = &report.Recoveries{Total: 1, Partitions: []report.Recovery{wait}}
-	w.Members[0].Node.Brokers[101] = report.Account{Condition: report.Lagging}
+	w.Members[0].Node.Brokers[101] = report.BrokerStatus{Condition: report.Lagging}
 	if steps := fmt.Sprint(w.why().Steps); steps != "[{reconnect broker [101]}]" {
 		t.Errorf("expected a check of the broker's connection, but the steps are %s", steps)
 	}
@@ -268,7 +268,7 @@ func TestBrokerThatKeepsFetchingIsNotDown(t *testing.T) {
 		w := newWorld(true)
 		w.add(allThree, allThree)
 		w.fence(true, 101)
-		w.Members[0].Node.Brokers[101] = report.Account{Condition: condition, Fetching: true}
+		w.Members[0].Node.Brokers[101] = report.BrokerStatus{Condition: condition, Fetching: true}
 		w.Members[0].Node.OnlyFetching = []Fetcher{{ID: 101, Host: "192.0.2.2", AdvertisedHost: "192.0.2.1"}} // as after a failover
 
 		status := w.Status(w.img)

@@ -83,7 +83,7 @@ func TestShutdownAcrossAFailoverBlamesNoAddress(t *testing.T) {
 func TestAddressStaysSuspectWhileAllBrokersOnlyFetch(t *testing.T) {
 	w := newWorld(true)
 	w.fence(true, 101, 102, 103, 104, 105)
-	w.Members[0].Node.Brokers[101] = report.Account{Condition: report.Fenced, Fetching: true}
+	w.Members[0].Node.Brokers[101] = report.BrokerStatus{Condition: report.Fenced, Fetching: true}
 	w.Members[0].Node.OnlyFetching = []Fetcher{{ID: 101, Host: "192.0.2.2", AdvertisedHost: "192.0.2.1"}}
 	if got := codes(w.Status(w.img).Checks); !strings.Contains(got, "BROKER_ONLY_FETCHES") {
 		t.Errorf("want BROKER_ONLY_FETCHES, got %s", got)

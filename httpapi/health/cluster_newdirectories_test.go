@@ -33,7 +33,7 @@ func TestReplacedDiskLeadsToAnUncleanElection(t *testing.T) {
 		w.fence(false, 102)
 		expectSteps("[{repair-disk broker [102]}]")
 
-		w.Members[0].Node.Brokers[102] = report.Account{Condition: report.Serving, NewDirectory: true}
+		w.Members[0].Node.Brokers[102] = report.BrokerStatus{Condition: report.Serving, NewDirectory: true}
 		expectSteps("[{return-disk broker [102]} {start broker [101]} {elect-unclean  []}]")
 		if why := w.why(); !strings.HasPrefix(numbersIn(why.UncleanElection), "102") || !strings.Contains(why.UncleanElection, "empty") {
 			t.Errorf("ELR %v: expected a warning of the empty replica in %q", elr, why.UncleanElection)

@@ -145,7 +145,7 @@ func (c *cluster) isEmptied(broker int32) bool {
 }
 
 // statusOf returns the active controller's account of a broker, with the condition that this package has decided on.
-func (c *cluster) statusOf(broker int32) report.Account {
+func (c *cluster) statusOf(broker int32) report.BrokerStatus {
 	account := c.active.Brokers[broker]
 	account.Condition = c.brokerConditions[broker]
 	return account

@@ -207,7 +207,7 @@ type Node struct {
 	WaitingBrokers []int32 `json:"waitingBrokers"`
 
 	// Brokers has what the node knows about each broker. It is nil if the node runs an earlier release.
-	Brokers map[int32]report.Account `json:"brokers"`
+	Brokers map[int32]report.BrokerStatus `json:"brokers"`
 	// LeaderReturns has the running brokers that wait for automatic preferred leader elections.
 	LeaderReturns []report.LeaderReturn `json:"leaderReturns,omitempty"`
 	// Goals says how far the balancer is. It is nil if the node runs an earlier release.

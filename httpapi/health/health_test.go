@@ -39,7 +39,7 @@ func newWorld(elr bool) *world {
 	for id := int32(1); id <= 3; id++ {
 		w.Members = append(w.Members, Member{
 			Controller: Controller{ID: id, Role: "voter", Reachable: true, CaughtUp: true},
-			Node:       &Node{ID: id, Active: id == 1, Brokers: map[int32]report.Account{}},
+			Node:       &Node{ID: id, Active: id == 1, Brokers: map[int32]report.BrokerStatus{}},
 		})
 	}
 	w.replay(&records.FeatureLevel{Name: "metadata.version", Level: int16(records.LatestMetadataVersion)},
@@ -63,7 +63,7 @@ func dirsOf(broker int32) []records.UUID { return []records.UUID{{1, byte(broker
 // seen sets the active controller's account of some brokers.
 func (w *world) seen(condition report.Condition, ids ...int32) {
 	for _, id := range ids {
-		w.Members[0].Node.Brokers[id] = report.Account{Condition: condition}
+		w.Members[0].Node.Brokers[id] = report.BrokerStatus{Condition: condition}
 	}
 }
 
@@ -251,11 +251,11 @@ func TestStatusNamesEachFault(t *testing.T) {
 		{func(w *world) { w.Members[1].Address = "localhost:105" },
 			Warning, "BROKER_ADDRESS_SHARED", "[{fix-address broker [105]}]"},
 		{func(w *world) {
-			w.Members[0].Node.Brokers[105] = report.Account{Condition: report.Serving, FailedDirs: 1}
+			w.Members[0].Node.Brokers[105] = report.BrokerStatus{Condition: report.Serving, FailedDirs: 1}
 		},
 			Warning, "BROKER_DISK_FAILED", "[{repair-disk broker [105]}]"},
 		{func(w *world) {
-			w.Members[0].Node.Brokers[105] = report.Account{Condition: report.Serving, Unreachable: true}
+			w.Members[0].Node.Brokers[105] = report.BrokerStatus{Condition: report.Serving, Unreachable: true}
 		},
 			OK, "EARLY_FENCING_OFF", "[{open-listener broker [105]}]"},
 		{func(w *world) { w.Members[0].Node.Settings = map[string]string{earlyFencingKey: "false"} },

@@ -87,7 +87,7 @@ func TestCautionPrecedesEachStepThatWouldTruncateTheLastCopy(t *testing.T) {
 			h.fencedAgo, h.loss.Broker = week-time.Hour, new(int32(101))
 		}, copyOf},
 		"starting": {func(w *world, _ *lossHistory) {
-			w.Members[0].Node.Brokers[101] = report.Account{Condition: report.Starting, Fetching: true}
+			w.Members[0].Node.Brokers[101] = report.BrokerStatus{Condition: report.Starting, Fetching: true}
 		}, copyOf + " {interrupt-start broker [101]}"},
 		"a failed disk":             {func(w *world, h *lossHistory) { failDisk(w); h.unfencedAgo = time.Hour }, copyOf},
 		"a hung disk":               {func(w *world, _ *lossHistory) { w.fence(false, 101); w.seen(report.Lagging, 101) }, copyOf},

@@ -123,11 +123,11 @@ type stopHarm struct {
 
 // brokerFaults returns the faults of the brokers that a stop has to allow for.
 func (c *cluster) brokerFaults() report.BrokerFaults {
-	accounts := map[int32]report.Account{}
+	accounts := map[int32]report.BrokerStatus{}
 	for b := range c.img.Brokers() {
 		accounts[b.ID] = c.statusOf(b.ID)
 	}
-	return report.FaultsOf(accounts, report.Account.CountsAsStopped, c.staticMinISR)
+	return report.FaultsOf(accounts, report.BrokerStatus.CountsAsStopped, c.staticMinISR)
 }
 
 // findHarm passes over all partitions, and collects those that would suffer if some brokers stopped together.

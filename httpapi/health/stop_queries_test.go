@@ -10,19 +10,19 @@ import (
 func TestNoStopReliesOnABrokerThatDoesNotAnswerQueries(t *testing.T) {
 	for name, test := range map[string]struct {
 		broker  int32
-		account report.Account
+		account report.BrokerStatus
 		verdict Severity
 		// The first check has the code, and mentions the words.
 		code, words string
 		answer      Answer
 	}{
-		"it answers":      {101, report.Account{Condition: report.Serving}, OK, "", "", Yes},
-		"its first query": {101, report.Account{Condition: report.QueryPending}, Warning, "BROKER_UNKNOWN", "", Unknown},
-		"only the mark": {101, report.Account{Condition: report.QueriesSuspended},
+		"it answers":      {101, report.BrokerStatus{Condition: report.Serving}, OK, "", "", Yes},
+		"its first query": {101, report.BrokerStatus{Condition: report.QueryPending}, Warning, "BROKER_UNKNOWN", "", Unknown},
+		"only the mark": {101, report.BrokerStatus{Condition: report.QueriesSuspended},
 			Warning, "BROKER_QUERIES_SUSPENDED", "`yakt brokers resume-queries 101`", Unknown},
-		"an unresponsive leader": {101, report.Account{Condition: report.Unresponsive},
+		"an unresponsive leader": {101, report.BrokerStatus{Condition: report.Unresponsive},
 			Failure, "BROKER_UNRESPONSIVE", "request handlers are blocked, or it is at its connection limit", No},
-		"an unresponsive follower": {102, report.Account{Condition: report.Unresponsive},
+		"an unresponsive follower": {102, report.BrokerStatus{Condition: report.Unresponsive},
 			Warning, "BROKER_UNRESPONSIVE", "max.connections", No},
 	} {
 		w := newWorld(true)

@@ -80,7 +80,7 @@ func TestReasonAgainstAStopNamesWhoIsMissingAndWhatToDo(t *testing.T) {
 		"a move to a failed disk":  {moving(func(*report.RunningMove) {}), []int32{101}, Unknown, "STOP_DURING_MOVE [104] [{pause-goals  []}]"},
 		"another disk of a replica that stays has failed": {func(w *world) {
 			w.move(101, 102)
-			w.Members[0].Node.Brokers[102] = report.Account{Condition: report.Serving, FailedDirs: 1}
+			w.Members[0].Node.Brokers[102] = report.BrokerStatus{Condition: report.Serving, FailedDirs: 1}
 		}, []int32{101}, Yes, ""},
 		"the stop harms it even before its move": {func(w *world) { w.move(101) }, []int32{101}, No,
 			"STOP_BELOW_MIN_ISR [t-0] [{wait broker [104]}]"},

@@ -26,7 +26,7 @@ func TestReplicaThatMayBeOnAFailedDiskIsNoSuccessor(t *testing.T) {
 		change := records.NewPartitionChange(topicID, 0)
 		change.Directories = []records.UUID{dirsOf(101)[0], test.dir}
 		w.replay(change)
-		w.Members[0].Node.Brokers[102] = report.Account{Condition: report.Serving, FailedDirs: test.failedDirs}
+		w.Members[0].Node.Brokers[102] = report.BrokerStatus{Condition: report.Serving, FailedDirs: test.failedDirs}
 
 		stop := w.CanStop(w.img, 101)
 		if brief := w.Stops(w.img)[101]; stop.Answer != test.want || brief.Answer != test.want {

@@ -267,7 +267,7 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "forget-starting-brokers", // a new active controller takes a fenced broker for down before it could hear it
 		File: "controller/report/predicates.go",
-		Old:  " || a.MayBeStarting",
+		Old:  " || s.MayBeStarting",
 		New:  "",
 	}, "starting-brokers-are-awaited"},
 	{harness.Defect{

@@ -72,7 +72,7 @@ func (w *world) survey() (health.Facts, *image.Image) {
 		var m health.Member
 		m.ID, m.Role, m.Lag = n.id, "voter", -1
 		if m.Reachable = n == asked || asked.connected(n); m.Reachable {
-			m.Node = &health.Node{ID: n.id, ClusterID: clusterID, Active: n.ctl.Active(), Brokers: n.ctl.BrokerAccounts()}
+			m.Node = &health.Node{ID: n.id, ClusterID: clusterID, Active: n.ctl.Active(), Brokers: n.ctl.BrokerStatuses()}
 			m.Node.Recoveries = n.ctl.Recoveries()
 			if w.drains != nil || w.policies != nil {
 				m.Node.Goals = n.ctl.GoalProgress()

@@ -142,7 +142,7 @@ func (w *world) brokerIDs() (ids []int32) {
 // isDelayed reports whether the active controller says that it delays the broker's shutdown.
 func (b *broker) isDelayed() bool {
 	n := b.w.leader()
-	return n != nil && n.ctl.BrokerAccounts()[b.id].ShutdownDelaySeconds > 0
+	return n != nil && n.ctl.BrokerStatuses()[b.id].ShutdownDelaySeconds > 0
 }
 
 // hasStoredDelay reports whether the metadata says that the shutdown of a broker's present process is delayed.

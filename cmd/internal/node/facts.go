@@ -200,7 +200,7 @@ func (n *Node) describeRefusedPeers(standing raftlog.Standing) []health.Stranger
 // and of the policies, and the members that do not vote yet.
 func (n *Node) addActiveControllerFacts(facts *health.Node) {
 	facts.WaitingBrokers = n.controller.WaitingBrokers()
-	facts.Brokers = n.controller.BrokerAccounts()
+	facts.Brokers = n.controller.BrokerStatuses()
 	facts.OnlyFetching = n.onlyFetching()
 	facts.BrokersWithoutACL = n.refusals.BrokersWithoutACL(n.settings.Authorizer)
 	facts.AuthorizingBrokers = n.controller.AuthorizingBrokers()

@@ -135,7 +135,7 @@ func (n *Node) logConfig(
 		Awaits:           onWait,
 		Sender:           n.identifySender,
 		Opened:           func(log *raftlog.Log) { n.security.Users.SetStoredLog(log) },
-		Questions:        handlers,
+		RPCHandlers:      handlers,
 		HandedBack:       n.rollback.Committed,
 		Mistaken:         onMistaken,
 		HasBrokers:       n.controller.HasBrokers,

@@ -45,7 +45,7 @@ func (n *Node) History() events.History {
 func (n *Node) withHistory(cfg raftlog.Config) raftlog.Config {
 	if n.history != nil {
 		cfg.Committed = n.history.Committed
-		cfg.Questions[history.RPCKind] = n.history.Answer
+		cfg.RPCHandlers[history.RPCKind] = n.history.Answer
 	}
 	return cfg
 }

@@ -102,8 +102,8 @@ func (r *round) whyPolicyGivesUp(p partition, m goals.Move, progress *moveProgre
 	return ""
 }
 
-// noteFailure tells the policies that a move is cancelled, and has the next round plan their moves again.
-func (r *round) noteFailure(p partition, m goals.Move, cause string) {
+// recordFailure tells the policies that a move is cancelled, and has the next round plan their moves again.
+func (r *round) recordFailure(p partition, m goals.Move, cause string) {
 	r.balancer.policies.Setbacks.RecordFailure(p.at, m.Add, cause, r.cluster.Now)
 	r.balancer.scannedAt = time.Time{}
 }

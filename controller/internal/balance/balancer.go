@@ -139,8 +139,8 @@ func New(img *image.Image, now time.Time, lagTime time.Duration) *Balancer {
 	return b
 }
 
-// PrepareNote is that of the term's handover.ISRHistory.
-func (b *Balancer) PrepareNote(before Cluster, recs []records.Record, fromLeader bool) (note func()) {
+// PrepareObservation is that of the term's handover.ISRHistory.
+func (b *Balancer) PrepareObservation(before Cluster, recs []records.Record, fromLeader bool) (note func()) {
 	return b.isrHistory.PrepareObservation(before, recs, fromLeader)
 }
 
@@ -148,7 +148,7 @@ func (b *Balancer) PrepareNote(before Cluster, recs []records.Record, fromLeader
 // A round may take seconds, because it plans and waits for the brokers' answers.
 func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *goals.Step {
 	c := look()
-	if c.Accounts == nil {
+	if c.Statuses == nil {
 		return nil
 	}
 	s := goals.Read(c.Image)
@@ -175,7 +175,7 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 
 		// Planning may have taken seconds, and moves must not rest on what the brokers were doing before that.
 		c = look()
-		if c.Accounts == nil {
+		if c.Statuses == nil {
 			return nil
 		}
 		b.scannedAt = c.Now
@@ -263,7 +263,7 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 			v.BlockedTopics[t.ID] = true
 		}
 	}
-	nameObstacles(c, s, &b.blocked, b.automatic)
+	nameBlockers(c, s, &b.blocked, b.automatic)
 
 	// A plan that waits has no tasks, which does not mean that they are done.
 	earlier := b.workLeft
@@ -277,9 +277,9 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 	}
 }
 
-// nameObstacles adds the partitions that a repair cannot move to a list.
-func nameObstacles(c *Cluster, s goals.State, list *report.NamedPartitions, automatic policies.Work) {
-	for _, obstacle := range automatic.Obstacles {
+// nameBlockers adds the partitions that a repair cannot move to a list.
+func nameBlockers(c *Cluster, s goals.State, list *report.NamedPartitions, automatic policies.Work) {
+	for _, obstacle := range automatic.Blockers {
 		t, p := c.Partition(obstacle.PartitionKey)
 		if move, _ := workplan.BegunMove(s, obstacle.PartitionKey, p); move.Automatic && c.MayHaveSecondCopy(t, p, move) {
 			continue // Its stranded move names the partition, with this reason.
@@ -315,7 +315,7 @@ func workLeft(c *Cluster, s goals.State, sizes *brokerinfo.Sizes, work workplan.
 	for _, blocked := range work.Blocked {
 		addBlocked(blocked.PartitionKey)
 	}
-	for _, obstacle := range automatic.Obstacles {
+	for _, obstacle := range automatic.Blockers {
 		addBlocked(obstacle.PartitionKey)
 	}
 	return left

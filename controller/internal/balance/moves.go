@@ -131,7 +131,7 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 	}
 	if (unwanted || failure != "") && r.cluster.Serves(p.Leader) {
 		if !unwanted {
-			r.noteFailure(p, m, failure)
+			r.recordFailure(p, m, failure)
 		}
 
 		// If the new replica has joined the ISR and left it again, its reassignment has ended, and cannot be cancelled.

@@ -156,12 +156,12 @@ func (v *previewer) topicsToThrottle() []string {
 // notesOnStalledBrokers warns of each demotion that its broker may never learn of, or that has to wait for its answers.
 func (v *previewer) notesOnStalledBrokers() (notes []string) {
 	for b := range v.cluster.Image.Brokers() {
-		switch account := v.cluster.Accounts[b.ID]; {
+		switch status := v.cluster.Statuses[b.ID]; {
 		case !v.state.Demote[b.ID]:
-		case account.Stalled():
+		case status.Stalled():
 			notes = append(notes, fmt.Sprintf("Broker %d is stalled, so it may keep its clients after the demotion. Its consumers then "+
 				"get nothing, and the acks=1 messages that it accepts are lost. `yakt status` says whether to stop it instead.", b.ID))
-		case account.BlocksHandovers():
+		case status.BlocksHandovers():
 			notes = append(notes, fmt.Sprintf("Broker %d keeps its leaders until it answers the controller's queries again. "+
 				"`yakt status` has the remedy.", b.ID))
 		}

@@ -91,7 +91,7 @@ func (b *Balancer) Propose(
 	}
 	preview := previewed.preview(change.ListMoves)
 	preview.Placed = placed
-	nameObstacles(&c, s, &preview.Blocked, automatic)
+	nameBlockers(&c, s, &preview.Blocked, automatic)
 	preview.Notes = append(preview.Notes, notesOnFactors(&c, change.Add)...)
 	if before.Rebalance && s.Rebalance && before.Scope != s.Scope {
 		replaced := report.Goal{Kind: report.GoalRebalance, Topics: before.Scope.Topics, Except: before.Scope.Except}
@@ -117,7 +117,7 @@ func (b *Balancer) Propose(
 	// An undo leaves less work, so it renews the totals too, unless it lacks the sizes that they were made with.
 	lacksAgreedSizes := s.Planned.Sized && !preview.Sized
 	if agrees || (len(change.Undo) > 0 && !lacksAgreedSizes) {
-		s.Planned.Moves = preview.Moves + len(work.Blocked) + len(automatic.Obstacles)
+		s.Planned.Moves = preview.Moves + len(work.Blocked) + len(automatic.Blockers)
 		s.Planned.Bytes = preview.Bytes
 	}
 

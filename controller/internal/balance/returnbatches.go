@@ -92,7 +92,7 @@ func (b *returningBroker) handoverOf(c *Cluster, at image.PartitionKey) *handove
 	switch {
 	case !c.IsServingCopy(p, b.id):
 		b.blocker = "Some of its replicas are out of sync or offline."
-	case !c.Accounts[p.Leader].CanHandOver():
+	case !c.Statuses[p.Leader].CanHandOver():
 		b.blocker = fmt.Sprintf("Broker %d leads some of them, and is not known to be healthy.", p.Leader)
 	case b.phase == returningEarly && troubled != goals.None:
 		b.blocker = fmt.Sprintf("Broker %d has replicas of some of them, and is not known to be healthy.", troubled)
@@ -110,7 +110,7 @@ func (b *returningBroker) handoverOf(c *Cluster, at image.PartitionKey) *handove
 // would stall writes that work now.
 func troubledReplica(c *Cluster, p *image.Partition) int32 {
 	for _, id := range p.Replicas {
-		if b, registered := c.Image.Broker(id); registered && !b.Fenced && !c.Accounts[id].Steady() {
+		if b, registered := c.Image.Broker(id); registered && !b.Fenced && !c.Statuses[id].Steady() {
 			return id
 		}
 	}

@@ -121,8 +121,8 @@ func (b *Balancer) NewLeaderReturner(img *image.Image, settings *plan.Settings) 
 	return r
 }
 
-// Note takes the records that the writer has planned at an offset. A survey alone would miss a short absence of a broker.
-func (r *LeaderReturner) Note(recs []records.Record, offset int64) {
+// Observe takes the records that the writer has planned at an offset. A survey alone would miss a short absence of a broker.
+func (r *LeaderReturner) Observe(recs []records.Record, offset int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, record := range recs {
@@ -159,7 +159,7 @@ func (r *LeaderReturner) Report() []report.LeaderReturn {
 
 // Round returns the plan for the next batch of elections, or nil. It may wait for the brokers' answers.
 func (r *LeaderReturner) Round(c Cluster, collector *brokerinfo.Collector) func(*plan.View) plan.Result {
-	if c.Accounts == nil {
+	if c.Statuses == nil {
 		return nil
 	}
 
@@ -187,7 +187,7 @@ func (r *LeaderReturner) Round(c Cluster, collector *brokerinfo.Collector) func(
 		if wait == "" {
 			ready = append(ready, b)
 		}
-		if c.Accounts[id].Lifeless() {
+		if c.Statuses[id].Lifeless() {
 			continue // It has lost its leaders to early fencing, and needs a start rather than an election.
 		}
 		_, preferred := c.Image.NumReplicas(id)
@@ -336,7 +336,7 @@ func replicasBehind(c *Cluster) map[int32]int {
 // stoppingBroker returns an unfenced broker that is shutting down, or None. Its leaders are then moving, which interrupts enough clients.
 func stoppingBroker(c *Cluster) int32 {
 	for b := range c.Image.Brokers() {
-		if account := c.Accounts[b.ID]; !b.Fenced && (account.Condition == report.Stopping || account.ShutdownDelaySeconds > 0) {
+		if status := c.Statuses[b.ID]; !b.Fenced && (status.Condition == report.Stopping || status.ShutdownDelaySeconds > 0) {
 			return b.ID
 		}
 	}
@@ -352,7 +352,7 @@ func (r *LeaderReturner) advance(c *Cluster, b *returningBroker, stopping int32)
 		b.responseTime = 0
 	}
 
-	if !c.Accounts[b.id].Steady() {
+	if !c.Statuses[b.id].Steady() {
 		b.readiness = readiness{}
 		return "It is shutting down, or is not known to be healthy."
 	}

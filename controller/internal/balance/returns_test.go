@@ -26,7 +26,7 @@ const timerInterval = 5 * time.Minute
 type returnWorld struct {
 	*world
 	// accounts replaces those of some brokers.
-	accounts map[int32]report.Account
+	accounts map[int32]report.BrokerStatus
 	// lag returns how far the followers of a partition are behind. Each leader gets a record a millisecond.
 	lag      func(partition int32) time.Duration
 	requests atomic.Int64
@@ -35,7 +35,7 @@ type returnWorld struct {
 }
 
 func newReturnWorld(t testing.TB, numBrokers int) *returnWorld {
-	w := &returnWorld{world: newWorld(t, brokers(numBrokers)...), accounts: map[int32]report.Account{}}
+	w := &returnWorld{world: newWorld(t, brokers(numBrokers)...), accounts: map[int32]report.BrokerStatus{}}
 	w.lag = func(int32) time.Duration { return 100 * time.Millisecond }
 	w.settings.LeaderImbalanceInterval, w.settings.EarlyLeaderReturn = timerInterval, true
 	w.beginTerm()
@@ -80,7 +80,7 @@ func (w *returnWorld) restart(ids ...int32) {
 	}
 	for _, id := range ids {
 		unfencing := []records.Record{&records.BrokerRegistrationChange{BrokerID: id, BrokerEpoch: 1, Fenced: -1}}
-		w.returner.Note(unfencing, w.img.EndOffset())
+		w.returner.Observe(unfencing, w.img.EndOffset())
 		w.write(unfencing...)
 	}
 	w.leaveBehind(0)
@@ -107,7 +107,7 @@ func (w *returnWorld) round() func(*plan.View) plan.Result {
 	w.now = w.now.Add(ReturnRoundInterval)
 	c := w.cluster()
 	for id, account := range w.accounts {
-		c.Accounts[id] = account
+		c.Statuses[id] = account
 	}
 	return w.returner.Round(c, w.collector)
 }
@@ -280,7 +280,7 @@ func TestSetIntervalAloneStartsReturns(t *testing.T) {
 	}
 }
 
-var unsteadyStatuses = map[string]report.Account{
+var unsteadyStatuses = map[string]report.BrokerStatus{
 	"stopping":          {Condition: report.Stopping},
 	"delayed shutdown":  {Condition: report.Serving, ShutdownDelaySeconds: 60},
 	"paused":            {Condition: report.Serving, Paused: report.LongPause},
@@ -323,7 +323,7 @@ func TestCrashedBrokerIsNotReportedAsWaitingForLeaders(t *testing.T) {
 	w.wantAwayAfter(brokerSettleTime, 100)
 	w.wantReason("stay in sync")
 
-	w.accounts[1] = report.Account{Condition: report.Crashed}
+	w.accounts[1] = report.BrokerStatus{Condition: report.Crashed}
 	w.wantAwayAfter(time.Second, 100)
 	if returns := w.returner.Report(); len(returns) > 0 {
 		t.Errorf("the report is %+v", returns)

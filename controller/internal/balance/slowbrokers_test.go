@@ -284,7 +284,7 @@ func TestSickBrokerHoldsOnlyTheEarlyReturnOfItsOwnPartitions(t *testing.T) {
 	w.topic("orders", 0, []int32{1, 2}, []int32{1, 2, 3})
 	w.wait(time.Second)
 	w.restart(1)
-	w.accounts[3] = report.Account{Condition: report.QueryPending}
+	w.accounts[3] = report.BrokerStatus{Condition: report.QueryPending}
 	w.wantAwayAfter(time.Minute, 1)
 	w.wantPartition("orders", 1, 1, 2)
 }

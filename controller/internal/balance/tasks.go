@@ -257,7 +257,7 @@ func (r *round) awaitSharedDisk(p partition, m goals.Move) action {
 	reason := fmt.Sprintf("Broker %d may share its disk with brokers whose replicas are catching up, "+
 		"and that disk would have no room for all the new replicas.", m.Add)
 	if m.Automatic {
-		r.noteFailure(p, m, reason) // The next plan tries another broker.
+		r.recordFailure(p, m, reason) // The next plan tries another broker.
 	}
 	return block(reason)
 }

@@ -150,8 +150,8 @@ func (s *scratch) kill(broker int32) *plan.Refusal {
 	if _, registered := s.Image.Broker(broker); !registered {
 		return refuseUnknownBroker(broker)
 	}
-	s.Accounts = maps.Clone(s.Accounts)
-	s.Accounts[broker] = report.Account{Condition: report.Fenced}
+	s.Statuses = maps.Clone(s.Statuses)
+	s.Statuses[broker] = report.BrokerStatus{Condition: report.Fenced}
 	return s.run(func(v *plan.View) plan.Result { return plan.FenceBroker(v, broker) })
 }
 
@@ -168,7 +168,7 @@ func describeTrial(c *Cluster, sizes *brokerinfo.Sizes, setbacks *policies.Setba
 		First:   []report.PlannedMove{},
 		Blocked: report.NamedPartitions{First: []report.NamedPartition{}},
 	}
-	nameObstacles(c, s, &trial.Blocked, work)
+	nameBlockers(c, s, &trial.Blocked, work)
 
 	waits := map[int32]string{}
 	for _, g := range trial.Goals {

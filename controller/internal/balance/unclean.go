@@ -187,9 +187,9 @@ func newCandidate(
 
 	// A broker in log recovery answers no request, and may send no heartbeats. It must not pass for gone: it may have the
 	// only copy of acknowledged records.
-	account := c.Accounts[broker]
+	status := c.Statuses[broker]
 	switch {
-	case report.IsRecoveringLogs(b, account.Condition), b.Fenced && account.Fetching:
+	case report.IsRecoveringLogs(b, status.Condition), b.Fenced && status.Fetching:
 		one.blocker = brokerStarting
 	case b.Fenced && (end.Responded || brokerinfo.IsWithheld(end.Err)):
 		one.blocker = brokerFenced

@@ -18,7 +18,7 @@ const WatchInterval = policies.Interval
 // Watch asks the brokers about their disks, and returns the step with which a policy sets or removes a goal, or
 // nil. It must not overlap with Round.
 func (b *Balancer) Watch(c Cluster, collector *brokerinfo.Collector) *goals.Step {
-	if c.Accounts == nil {
+	if c.Statuses == nil {
 		return nil
 	}
 	before := goals.Read(c.Image)

@@ -120,7 +120,7 @@ func (w *world) write(recs ...records.Record) { w.writeFor(false, recs) }
 // writeFor commits records. reported marks those of a partition's leader.
 func (w *world) writeFor(reported bool, recs []records.Record) {
 	if w.balancer != nil {
-		note := w.balancer.PrepareNote(w.cluster(), recs, reported)
+		note := w.balancer.PrepareObservation(w.cluster(), recs, reported)
 		note()
 	}
 	edit := w.img.Edit()
@@ -230,15 +230,15 @@ func (w *world) reassign(topic string, id int32, replicas ...int32) {
 }
 
 func (w *world) cluster() Cluster {
-	c := Cluster{Image: w.img, Now: w.now, Accounts: map[int32]report.Account{}, MinISR: int(w.settings.MinISR)}
+	c := Cluster{Image: w.img, Now: w.now, Statuses: map[int32]report.BrokerStatus{}, MinISR: int(w.settings.MinISR)}
 	c.Configs = w.collector.Configs
 	c.AbsentVoters, c.WithoutDiskGoals = w.absentVoters, w.withoutDiskGoals
 	for b := range w.img.Brokers() {
-		c.Accounts[b.ID] = report.Account{Condition: report.Serving}
+		c.Statuses[b.ID] = report.BrokerStatus{Condition: report.Serving}
 		if condition := w.conditions[b.ID]; condition != "" {
-			c.Accounts[b.ID] = report.Account{Condition: condition, Fetching: w.fetching == b.ID}
+			c.Statuses[b.ID] = report.BrokerStatus{Condition: condition, Fetching: w.fetching == b.ID}
 		} else if slices.Contains(w.failedDisk, b.ID) {
-			c.Accounts[b.ID] = report.Account{Condition: report.Serving, FailedDirs: 1}
+			c.Statuses[b.ID] = report.BrokerStatus{Condition: report.Serving, FailedDirs: 1}
 		}
 	}
 	return c

@@ -57,8 +57,8 @@ type client struct {
 	wantsControllers bool
 }
 
-// Note takes each request as it arrives.
-func (v *Visitors) Note(ctx context.Context, from access.Caller, req kmsg.Request) {
+// Observe takes each request as it arrives.
+func (v *Visitors) Observe(ctx context.Context, from access.Caller, req kmsg.Request) {
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
 		v.with(ctx, from, func(conn *connection, _ *client) { conn.library = libraryOf(req, from.ClientID) })

@@ -20,7 +20,7 @@ import (
 // Status says what an election may expect of a broker, without the evidence that a term gathers.
 func (cfg *Config) Status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
 	return bestlog.BrokerStatus{
-		Runs:    cfg.Account(b, now).MayRun(),
+		Runs:    cfg.Describe(b, now).MayRun(),
 		Askable: !b.Manual() && cfg.CanAsk(b) == nil,
 	}
 }
@@ -40,7 +40,7 @@ func (r *Recovery) Status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
 // observeBrokers updates what the term knows about the brokers of an image.
 func (r *Recovery) observeBrokers(img *image.Image, now time.Time) {
 	for b := range img.Brokers() {
-		status := r.cfg.Account(b, now)
+		status := r.cfg.Describe(b, now)
 		reach := r.cfg.Collector.ReachabilityIn(img, b.ID)
 
 		r.mu.Lock()

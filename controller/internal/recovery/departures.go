@@ -42,7 +42,7 @@ func (r *Recovery) expiredDepartures(v *plan.View) (expired []lastknown.Departur
 // which the metadata shows only after its fencing. The controller can postpone that for longer than a session.
 func (r *Recovery) mayHaveDeadLeader(v *plan.View) bool {
 	for b := range v.Image.Brokers() {
-		if b.Active() && !b.Manual() && !r.cfg.Account(b, v.Now).SendsHeartbeats() {
+		if b.Active() && !b.Manual() && !r.cfg.Describe(b, v.Now).SendsHeartbeats() {
 			return true
 		}
 	}

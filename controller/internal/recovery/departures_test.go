@@ -41,7 +41,7 @@ func TestDepartureOutlastsTwoSessionsOnlyForAnOutage(t *testing.T) {
 	} {
 		v := afterDeparture(new(image.Image).Edit(), test.partition)
 		r := newWithSilentBrokers(v)
-		r.cfg.Account = func(*image.Broker, time.Time) report.Account { return report.Account{Condition: test.leader} }
+		r.cfg.Describe = func(*image.Broker, time.Time) report.BrokerStatus { return report.BrokerStatus{Condition: test.leader} }
 		if runUntilPlan(r, v, 18) != nil {
 			t.Errorf("%s: the mark is cleared within two sessions", name)
 		}

@@ -65,7 +65,7 @@ type reachability struct {
 }
 
 // observe takes the state of the broker and the results of all requests into account. Each round calls it.
-func (a *reachability) observe(img *image.Image, b *image.Broker, status report.Account, reach brokerinfo.Reachability, now time.Time) {
+func (a *reachability) observe(img *image.Image, b *image.Broker, status report.BrokerStatus, reach brokerinfo.Reachability, now time.Time) {
 	if a.epoch != b.Epoch {
 		*a = reachability{
 			excusedAt: a.excusedAt, lastErr: a.lastErr, missingPermission: a.missingPermission,

@@ -44,7 +44,7 @@ func newWatchedBroker() *watchedBroker {
 	w.gate = brokergate.New(brokergate.Config{Brokers: &brokerstub.Brokers{Offsets: listOffsets}, Clock: func() time.Time { return w.now }})
 	w.Recovery = New(Config{
 		Collector: &brokerinfo.Collector{Reachability: w.gate.Reachability},
-		Account:   func(*image.Broker, time.Time) report.Account { return report.Account{Condition: w.condition} },
+		Describe:  func(*image.Broker, time.Time) report.BrokerStatus { return report.BrokerStatus{Condition: w.condition} },
 		CanAsk:    func(*image.Broker) error { return nil },
 	}, w.now)
 	w.replay(registration(1, 1), registration(2, 2), &records.Topic{Name: "calm", TopicID: records.UUID{9}},

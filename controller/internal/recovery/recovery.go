@@ -42,8 +42,8 @@ type Config struct {
 	ChecksOnce bool
 
 	Collector *brokerinfo.Collector
-	// Account returns what the controller knows about a broker.
-	Account func(*image.Broker, time.Time) report.Account
+	// Describe returns what the controller knows about a broker.
+	Describe func(*image.Broker, time.Time) report.BrokerStatus
 	// CanAsk returns an error if the settings allow no request to a broker.
 	CanAsk func(*image.Broker) error
 	// MayRead returns false if a broker is known to deny the controller the logs of a topic. It may be nil.

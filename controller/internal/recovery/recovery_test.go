@@ -25,8 +25,10 @@ import (
 var withoutRequests = Config{
 	Timeout:   time.Minute,
 	Collector: new(brokerinfo.Collector),
-	Account:   func(*image.Broker, time.Time) report.Account { return report.Account{Condition: report.Serving} },
-	CanAsk:    func(*image.Broker) error { return transport.ErrNotAsked },
+	Describe: func(*image.Broker, time.Time) report.BrokerStatus {
+		return report.BrokerStatus{Condition: report.Serving}
+	},
+	CanAsk: func(*image.Broker) error { return transport.ErrNotAsked },
 }
 
 func TestPlanElectsOnlyWithAnswersThatStillHold(t *testing.T) {

@@ -30,7 +30,7 @@ const (
 	// KindCombined asks a node that waits beside combined nodes to rehearse, check or begin a take-over.
 	//
 	// rpckind.Contact has the same number, and both are released. A node answers only one of them: this one while it
-	// waits, and the other one once it has a log. So this kind must never be in raftlog.Config.Questions.
+	// waits, and the other one once it has a log. So this kind must never be in raftlog.Config.RPCHandlers.
 	KindCombined = 162
 	// KindTakeOver asks a node how far it is in a take-over from Apache's controllers. Any authenticated caller may ask.
 	// No node joins through a member that answers "replaying".

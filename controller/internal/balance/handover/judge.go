@@ -144,7 +144,7 @@ func (q *Queue) judgeLate(c *workplan.Cluster, h *Handover, e *evidence, slowest
 	}
 	h.Slow = true
 	cause := slowest.describe()
-	isStalled := func(id int32) bool { return c.Accounts[id].Stalled() }
+	isStalled := func(id int32) bool { return c.Statuses[id].Stalled() }
 	wait := max(q.history.timeToSettle(h.Key(), c.Now), fallbackDelay-c.Now.Sub(e.lateSince).Abs())
 
 	switch {

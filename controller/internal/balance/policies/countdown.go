@@ -39,7 +39,7 @@ type countdown struct {
 
 // isDead reports whether a broker is fenced and sends no heartbeats, or has been unregistered.
 func isDead(c *workplan.Cluster, broker int32) bool {
-	status, registered := c.Accounts[broker]
+	status, registered := c.Statuses[broker]
 	return !registered || status.Dead()
 }
 

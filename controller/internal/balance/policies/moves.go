@@ -30,8 +30,8 @@ type Work struct {
 	Tasks []workplan.Task
 	// Local has the moves of reliefs between the directories of a broker.
 	Local []workplan.LocalTask
-	// Obstacles has the partitions that a repair cannot move. A relief takes other partitions instead.
-	Obstacles []Blocker
+	// Blockers has the partitions that a repair cannot move. A relief takes other partitions instead.
+	Blockers []Blocker
 	// WaitReason says why nothing could be planned. It is empty otherwise.
 	WaitReason string
 }
@@ -62,7 +62,7 @@ func (o Blocker) ReasonNaming(topic string, s goals.State) string {
 
 // blockersOf counts the partitions that cannot leave a broker, and returns the reason of the first.
 func (w Work) blockersOf(broker int32) (count int, example string) {
-	for _, blocker := range slices.Backward(w.Obstacles) {
+	for _, blocker := range slices.Backward(w.Blockers) {
 		if blocker.Source == broker {
 			count++
 			example = blocker.Reason
@@ -73,7 +73,7 @@ func (w Work) blockersOf(broker int32) (count int, example string) {
 
 // BlockerAt returns the reason why a repair cannot move a partition, or "".
 func (w Work) BlockerAt(at image.PartitionKey) string {
-	for _, blocker := range w.Obstacles {
+	for _, blocker := range w.Blockers {
 		if blocker.PartitionKey == at {
 			return blocker.Reason
 		}

@@ -215,7 +215,7 @@ func (p *pass) prepareGoal(v *workplan.Scan, work Work) {
 
 	moves, bytes := p.Cluster.CopiesLeft(goals.State{}, v.Sizes, work.Tasks)
 	localMoves, localBytes := p.Cluster.LocalCopiesLeft(goals.State{}, v.Sizes, work.Local)
-	s.Planned.Moves += moves + localMoves + len(work.Obstacles)
+	s.Planned.Moves += moves + localMoves + len(work.Blockers)
 	s.Planned.Bytes += bytes + localBytes
 	s.Planned.Offset = p.Cluster.Image.EndOffset()
 }

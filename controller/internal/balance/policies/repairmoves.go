@@ -53,7 +53,7 @@ func (p *placer) repair(dead int32) {
 			reason = p.replace(lost.at, partition, dead, rooms, countsByTopic[topic.Name])
 		}
 		if reason != "" {
-			p.work.Obstacles = append(p.work.Obstacles, Blocker{PartitionKey: lost.at, Source: dead, Reason: reason})
+			p.work.Blockers = append(p.work.Blockers, Blocker{PartitionKey: lost.at, Source: dead, Reason: reason})
 		}
 	}
 }

@@ -35,8 +35,8 @@ import (
 type Cluster struct {
 	Image *image.Image
 	Now   time.Time
-	// Accounts has the condition of each registered broker. It is nil if this node is no longer the active controller.
-	Accounts map[int32]report.Account
+	// Statuses has the condition of each registered broker. It is nil if this node is no longer the active controller.
+	Statuses map[int32]report.BrokerStatus
 	// MinISR is the min.insync.replicas of the controller's properties.
 	MinISR int
 	// Configs has the brokers' static configs. It is nil if this controller asks for none.
@@ -52,10 +52,10 @@ type Cluster struct {
 }
 
 // Serves reports whether there is evidence that a broker serves. Each move needs that.
-func (c *Cluster) Serves(broker int32) bool { return c.Accounts[broker].Condition.Serves() }
+func (c *Cluster) Serves(broker int32) bool { return c.Statuses[broker].Condition.Serves() }
 
 // Live reports whether nothing speaks against a broker: it serves, or has yet to report to this active controller.
-func (c *Cluster) Live(broker int32) bool { return c.Accounts[broker].Live() }
+func (c *Cluster) Live(broker int32) bool { return c.Statuses[broker].Live() }
 
 // AnyUnheard reports whether one of some brokers is live, but has yet to show that it serves.
 func (c *Cluster) AnyUnheard(brokers ...int32) bool {
@@ -72,7 +72,7 @@ func (c *Cluster) HasProcess(broker int32) bool {
 // DirectoryOnline reports whether the log directory of a broker's replica is known to work. An unknown one may be any
 // that has failed.
 func (c *Cluster) DirectoryOnline(p *image.Partition, broker int32) bool {
-	hasFailedDir := func(id int32) bool { return c.Accounts[id].FailedDirs > 0 }
+	hasFailedDir := func(id int32) bool { return c.Statuses[id].FailedDirs > 0 }
 	if p.MayBeOnFailedDisk(broker, hasFailedDir) {
 		return false
 	}

@@ -142,7 +142,7 @@ func (c *Cluster) recordDrainedDisks(s goals.State, v *Scan, at image.PartitionK
 
 		isUnassigned := assigned == records.DirectoryUnassigned || assigned == records.DirectoryMigrating
 		// The broker creates the replicas of a replaced disk again, in a directory of its own choice.
-		runs := d.Answered || c.Accounts[d.Broker].MayRun()
+		runs := d.Answered || c.Statuses[d.Broker].MayRun()
 		mayBeCreated := listedIn == "" && (isUnassigned || (runs && !c.DirectoryOnline(p, d.Broker) && !d.besideFailed))
 		switch {
 		case isOnDisk:

@@ -41,7 +41,7 @@ func (c *Cluster) OustsLeader(s goals.State, p *image.Partition) bool {
 	if !s.Demote[p.Leader] {
 		return false
 	}
-	status := c.Accounts[p.Leader]
+	status := c.Statuses[p.Leader]
 	return status.Stalled() || (status.FailedDirs > 0 && !c.DirectoryOnline(p, p.Leader))
 }
 

@@ -36,11 +36,11 @@ type LocalTask struct {
 }
 
 // MayHang reports whether a broker shows a sign of a hung disk.
-func (c *Cluster) MayHang(broker int32) bool { return c.Accounts[broker].MayHaveHungDisk() }
+func (c *Cluster) MayHang(broker int32) bool { return c.Statuses[broker].MayHaveHungDisk() }
 
 // hasBadDisk reports whether a disk of a broker has failed, or may hang.
 func (c *Cluster) hasBadDisk(sizes *brokerinfo.Sizes, broker int32) bool {
-	return c.MayHang(broker) || c.Accounts[broker].FailedDirs > 0 || slices.ContainsFunc(c.DirectoriesOf(sizes, broker), isFailed)
+	return c.MayHang(broker) || c.Statuses[broker].FailedDirs > 0 || slices.ContainsFunc(c.DirectoriesOf(sizes, broker), isFailed)
 }
 
 // WhyNoAlter says why a broker must not get AlterReplicaLogDirs, whatever an operator accepts, or returns "". Its handler holds a lock

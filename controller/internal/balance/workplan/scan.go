@@ -175,7 +175,7 @@ func (v *Scan) recordReplicasBehind(at image.PartitionKey, p *image.Partition) {
 // recordUnregistered adds the brokers of a partition that are not registered to Unregistered, each once.
 func (v *Scan) recordUnregistered(c *Cluster, p *image.Partition) {
 	for _, broker := range collections.Without(p.Replicas, v.Unregistered...) {
-		if _, registered := c.Accounts[broker]; !registered {
+		if _, registered := c.Statuses[broker]; !registered {
 			v.Unregistered = append(v.Unregistered, broker)
 		}
 	}

@@ -30,7 +30,7 @@ const Interval = 2 * time.Second
 
 // Liveness has what the brokers' heartbeats show.
 type Liveness interface {
-	Describe(b *image.Broker, now time.Time) report.Account
+	Describe(b *image.Broker, now time.Time) report.BrokerStatus
 	// MetadataOffset returns the last offset that a broker has applied in an epoch.
 	MetadataOffset(id int32, epoch int64) int64
 }

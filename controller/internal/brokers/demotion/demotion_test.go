@@ -177,9 +177,9 @@ func TestDemotedBrokerIsNotPreferred(t *testing.T) {
 
 // returnLeaders runs one round of the automatic preferred leader elections, in which their timer fires.
 func (w *world) returnLeaders() {
-	cluster := balance.Cluster{Image: w.img, Now: w.now, Accounts: map[int32]report.Account{}}
+	cluster := balance.Cluster{Image: w.img, Now: w.now, Statuses: map[int32]report.BrokerStatus{}}
 	for b := range w.img.Brokers() {
-		cluster.Accounts[b.ID] = report.Account{Condition: report.Serving}
+		cluster.Statuses[b.ID] = report.BrokerStatus{Condition: report.Serving}
 	}
 	returner := balance.New(w.img, w.now, time.Minute).NewLeaderReturner(w.img, &w.settings)
 	if elections := returner.Round(cluster, &brokerinfo.Collector{Client: w, Runner: w}); elections != nil {

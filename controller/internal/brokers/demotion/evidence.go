@@ -112,4 +112,4 @@ func (c *cluster) otherSickBroker(suspect int32) string {
 }
 
 // status returns what the controller knows about a broker.
-func (c *cluster) status(b *image.Broker) report.Account { return c.liveness.Describe(b, c.now) }
+func (c *cluster) status(b *image.Broker) report.BrokerStatus { return c.liveness.Describe(b, c.now) }

@@ -236,8 +236,8 @@ func (w *world) demoted() int32 {
 
 // The methods below implement Liveness.
 
-func (w *world) Describe(b *image.Broker, now time.Time) report.Account {
-	status := report.Account{Condition: report.Serving, AnswersNothing: w.answersNothing(b.ID)}
+func (w *world) Describe(b *image.Broker, now time.Time) report.BrokerStatus {
+	status := report.BrokerStatus{Condition: report.Serving, AnswersNothing: w.answersNothing(b.ID)}
 	if condition, set := w.conditions[b.ID]; set {
 		status.Condition = condition
 	}

@@ -51,11 +51,11 @@ type catchUpRule struct {
 // broker counts as starting until this node has been active for long enough to have heard it.
 func (t *Tracker) newCatchUpRule(img *image.Image, dead []int32, awaitsUnheard bool, now time.Time) *catchUpRule {
 	rule := &catchUpRule{img: img, prospects: map[int32]prospect{}, isolated: map[int32]bool{}}
-	statuses := map[int32]report.Account{}
+	statuses := map[int32]report.BrokerStatus{}
 	for b := range img.Brokers() {
 		status := t.Describe(b, now)
 		if slices.Contains(dead, b.ID) {
-			status = report.Account{Condition: report.Crashed}
+			status = report.BrokerStatus{Condition: report.Crashed}
 		} else if awaitsUnheard && t.mayStartUnheard(b, now) {
 			status.Present = true
 		}
@@ -64,7 +64,7 @@ func (t *Tracker) newCatchUpRule(img *image.Image, dead []int32, awaitsUnheard b
 	}
 
 	staticMinISR := func(broker int32) int { return t.cfg.StaticMinISR(img, broker) }
-	rule.faults = report.FaultsOf(statuses, report.Account.Impaired, staticMinISR)
+	rule.faults = report.FaultsOf(statuses, report.BrokerStatus.Impaired, staticMinISR)
 	rule.marginOf = rule.faults.Margins(img)
 	return rule
 }
@@ -80,7 +80,7 @@ func (t *Tracker) mayStartUnheard(b *image.Broker, now time.Time) bool {
 	return t.latestSessionOf(b) == nil && now.Sub(t.activatedAt) < t.startingTimeout()
 }
 
-func prospectOf(status report.Account) prospect {
+func prospectOf(status report.BrokerStatus) prospect {
 	switch {
 	case !status.MayCatchUp():
 		return away
@@ -90,9 +90,9 @@ func prospectOf(status report.Account) prospect {
 	return running
 }
 
-// NoteISRChanges takes the records of a leader's AlterPartition request, and the image before them. A follower that is dropped
+// RecordISRChanges takes the records of a leader's AlterPartition request, and the image before them. A follower that is dropped
 // has been in sync, so an earlier restart does not explain why it is behind now, and does not promise that it will catch up.
-func (t *Tracker) NoteISRChanges(recs []records.Record, before *image.Image) {
+func (t *Tracker) RecordISRChanges(recs []records.Record, before *image.Image) {
 	if maxShutdownDelay(before) == 0 {
 		return
 	}

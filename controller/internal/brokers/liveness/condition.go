@@ -16,11 +16,11 @@ import (
 const restartPeriod = 10 * time.Minute
 
 // Describe returns the account of a broker, by which all features judge it. It means something only on the active controller.
-func (t *Tracker) Describe(b *image.Broker, now time.Time) report.Account {
+func (t *Tracker) Describe(b *image.Broker, now time.Time) report.BrokerStatus {
 	replicas, _ := t.writer.Image().NumReplicas(b.ID)
 	fencedFetch := t.fetchWhileStarting(b)
 	queries := t.queriesTo(b)
-	status := report.Account{
+	status := report.BrokerStatus{
 		Fault:          t.faultOf(b, queries, now),
 		AnswersNothing: queries.Unresponsive,
 		Fetching:       t.keepsFetching(fencedFetch, now),
@@ -131,7 +131,7 @@ func (t *Tracker) observedCondition(b *image.Broker, fault report.Condition, now
 	return report.Serving
 }
 
-// mayBeStarting returns report.Account.MayBeStarting. A failover or a stall of this node interrupts the heartbeats of a
+// mayBeStarting returns report.BrokerStatus.MayBeStarting. A failover or a stall of this node interrupts the heartbeats of a
 // broker that recovers its logs. If it counted as down then, an unclean election would truncate the records that only
 // it has. The caller holds mu.
 func (t *Tracker) mayBeStarting(b *image.Broker, fault report.Condition, now time.Time) bool {
@@ -144,7 +144,7 @@ func (t *Tracker) mayBeStarting(b *image.Broker, fault report.Condition, now tim
 	return now.Sub(t.activatedAt) < t.cfg.SessionTimeout // An unfenced broker gets the same time to find this node.
 }
 
-// isPresent returns report.Account.Present. The caller holds mu.
+// isPresent returns report.BrokerStatus.Present. The caller holds mu.
 func (t *Tracker) isPresent(b *image.Broker, fencedFetch lastFetch, now time.Time) bool {
 	s := t.latestSessionOf(b)
 	heard := s != nil && s.activity.heartbeatSeen

@@ -8,7 +8,7 @@
 //	sessions.go      heartbeats keep a session, and plans read it
 //	stalls.go        extends the sessions while this node is stalled or short of CPU
 //	starting.go      slows the heartbeats of many brokers that start at once
-//	condition.go     a broker's account: whether it serves, long before its session ends
+//	condition.go     a broker's status: whether it serves, long before its session ends
 //	activity.go      how regularly it sends heartbeats and fetches, and whether it keeps up with the log
 //	progress.go      for how long it has applied no metadata at all
 //	fetching.go      whether a fenced broker follows the log, with or without heartbeats

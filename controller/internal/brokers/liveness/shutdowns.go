@@ -115,8 +115,8 @@ func (s *session) isLeaving(b *image.Broker) bool { return s.activity.wantsShutd
 // isDelayed reports whether a broker's shutdown is held back. A fencing ends that without another decision.
 func (s *session) isDelayed(b *image.Broker) bool { return s.shutdown.delayed && b.Active() }
 
-// describeDelay adds the delay of a broker's shutdown to its account, if it has one. The caller holds mu.
-func (t *Tracker) describeDelay(status *report.Account, b *image.Broker, s *session, now time.Time) {
+// describeDelay adds the delay of a broker's shutdown to its status, if it has one. The caller holds mu.
+func (t *Tracker) describeDelay(status *report.BrokerStatus, b *image.Broker, s *session, now time.Time) {
 	if !s.isDelayed(b) {
 		return
 	}

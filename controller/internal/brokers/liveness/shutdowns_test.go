@@ -98,7 +98,7 @@ func TestLastMemberWaitsOnlyForARestartedReplica(t *testing.T) {
 	dropped := func(c *cluster, topic records.UUID, isr []int32) {
 		change := records.NewPartitionChange(topic, 0)
 		change.ISR = isr
-		c.NoteISRChanges([]records.Record{&records.NoOp{}, change}, c.writer.Head())
+		c.RecordISRChanges([]records.Record{&records.NoOp{}, change}, c.writer.Head())
 	}
 	for name, test := range map[string]struct {
 		story func(c *cluster, healthy records.UUID)

@@ -10,9 +10,9 @@ import (
 	"yakt/controller/internal/stored/deferred"
 )
 
-// Account is what the active controller knows about the registered process of a broker, from all evidence. Each feature
+// BrokerStatus is what the active controller knows about the registered process of a broker, from all evidence. Each feature
 // judges a broker by one of the methods in predicates.go. Controllers exchange it as JSON.
-type Account struct {
+type BrokerStatus struct {
 	Condition Condition `json:"condition"`
 	// Fetching is set if the broker is fenced and keeps fetching metadata. It is then starting, even if it sends no heartbeats.
 	// Condition ignores this, because automatic decisions go by heartbeats.
@@ -83,7 +83,7 @@ const (
 
 	// Fenced means that the broker is registered, but may neither lead nor join an ISR.
 	Fenced Condition = "fenced"
-	// Starting means that the broker is fenced, but sends heartbeats. The health checks also use it for Account.Fetching.
+	// Starting means that the broker is fenced, but sends heartbeats. The health checks also use it for BrokerStatus.Fetching.
 	Starting Condition = "starting"
 	// Stopping means that the broker is in a controlled shutdown, or has asked for one that is not delayed.
 	Stopping Condition = "stopping"
