@@ -84,8 +84,10 @@ func (c *changeCheck) checkOrderOfDeaths(now *image.Image) {
 		return
 	}
 	for _, id := range without(c.before.ISR, c.isr) {
+		// A fencing that is called off ends with the usual elections of offline partitions, which may drop a fenced broker.
+		isElection := c.before.Leader == records.NoLeader
 		b, ok := now.Broker(id)
-		if !ok || b.Fenced && c.api == "BrokerRegistration" {
+		if !ok || b.Fenced && (c.api == "BrokerRegistration" || isElection) {
 			continue
 		}
 		l := w.life(b.IncarnationID)
