@@ -49,7 +49,8 @@ def admin(name, bootstrap):
 
     def work():
         client.list_topics(timeout=60)  # By default it waits for ever.
-        if hasattr(client, "describe_topics"):  # since 2.3
+        # 2.3 has this call too, but crashes on a replica whose broker is not listed (confluent-kafka-python, pull request 1692).
+        if confluent_kafka.libversion()[1] >= 0x02040000:
             topics = confluent_kafka.TopicCollection(["consumed"])
             wait(client.describe_topics(topics)["consumed"], KafkaError.UNKNOWN_TOPIC_OR_PART)
         wait(client.create_topics([NewTopic("refused", 1, 9)])["refused"], KafkaError.INVALID_REPLICATION_FACTOR)
