@@ -102,6 +102,9 @@ func (c *cluster) describe(b *testing.B) (p kmsg.DescribeQuorumResponseTopicPart
 	return p
 }
 
+// findLeader updates the address of the active controller.
+func (c *cluster) findLeader(b *testing.B) { c.leader = c.Addrs[c.describe(b).LeaderID-1] }
+
 // cpuTime returns the processor time that all nodes have used so far.
 func (c *cluster) cpuTime(b *testing.B) time.Duration {
 	b.Helper()

@@ -89,7 +89,7 @@ func (c *mixedCluster) repeat(b *testing.B, s scenario, all costs) error {
 
 	began := time.Now()
 	for done := 0; !c.hasEnough(done, time.Since(began), len(s)); done++ {
-		c.leader = c.Addrs[c.describe(b).LeaderID-1]
+		c.findLeader(b)
 		for _, row := range s {
 			a := row.ours
 			if c.ofApache {
