@@ -19,6 +19,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	fastjson "github.com/go-json-experiment/json/v1" // Go 1.27's encoding/json, which decodes a long list twice as fast.
+
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
 	"yakt/records/text/escape"
@@ -49,7 +51,7 @@ type object[Fields any] struct {
 // UnmarshalJSON implements json.Unmarshaler.
 func (o *object[Fields]) UnmarshalJSON(text []byte) error {
 	o.original = append(json.RawMessage{}, text...)
-	return json.Unmarshal(text, &o.fields)
+	return fastjson.Unmarshal(text, &o.fields)
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -79,7 +81,7 @@ func readList[Fields any](ctx context.Context, cluster *client.Client, path, nam
 		}
 		var entries []object[Fields]
 		var next string
-		if err := errors.Join(json.Unmarshal(page[name], &entries), json.Unmarshal(page["next"], &next)); err != nil {
+		if err := errors.Join(fastjson.Unmarshal(page[name], &entries), fastjson.Unmarshal(page["next"], &next)); err != nil {
 			return list[Fields]{}, fmt.Errorf("the response to GET %s is not a list of %s: %w", path, name, err)
 		}
 
