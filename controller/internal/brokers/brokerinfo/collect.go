@@ -132,6 +132,7 @@ func newSizes(img *image.Image, now time.Time, brokers []int32) *Sizes {
 	return &Sizes{
 		collectedAt: now,
 		image:       img,
+		topicNamed:  img.TopicByName,
 		asked:       brokers,
 		topics:      map[records.UUID]*topicSizes{},
 		allDirs:     map[int32][]Directory{},
@@ -160,6 +161,8 @@ func (c *Collector) collect(running, earlier *collection) {
 	sizes := running.sizes
 	img, now, brokers := sizes.image, sizes.collectedAt, sizes.asked
 
+	sizes.topicNamed = indexByName(img)
+
 	// All brokers share one timeout, because their answers share this node's link.
 	ctx, cancel := c.Tasks().WithTimeout(c.Runner.Context(), describeTimeout)
 	defer cancel()
@@ -177,6 +180,7 @@ func (c *Collector) collect(running, earlier *collection) {
 	})
 	sizes.moveOffsets = c.askMoveOffsets(img, now)
 	c.Tasks().Wait(allAnswered, nil)
+	sizes.topicNamed = img.TopicByName // This frees the index.
 
 	someAreMissing := len(sizes.failures) > 0 || len(brokers) < img.NumBrokers()
 	if earlier != nil && someAreMissing {
@@ -190,6 +194,21 @@ func (c *Collector) collect(running, earlier *collection) {
 	close(running.done)
 	c.collecting = nil
 	c.latest = running
+}
+
+// topicLookup returns the topic with a name.
+type topicLookup func(name string) (_ *image.Topic, exists bool)
+
+// indexByName returns a lookup in a hash table. Brokers list their topics in no order, which makes the image's tree slow.
+func indexByName(img *image.Image) topicLookup {
+	index := make(map[string]*image.Topic, img.NumTopics())
+	for t := range img.Topics() {
+		index[t.Name] = t
+	}
+	return func(name string) (*image.Topic, bool) {
+		t, exists := index[name]
+		return t, exists
+	}
 }
 
 // addOutcome records the answer of a broker, or its error.

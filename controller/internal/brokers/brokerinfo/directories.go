@@ -129,7 +129,7 @@ func (s *Sizes) readDirectory(answer *kmsg.DescribeLogDirsResponseDir) Directory
 			if !log.IsFuture {
 				continue
 			}
-			t, known := s.image.TopicByName(topic.Topic)
+			t, known := s.topicNamed(topic.Topic)
 			if !known {
 				continue
 			}
@@ -149,7 +149,7 @@ func (s *Sizes) addReplicas(
 ) {
 	var ids []records.UUID
 	for _, topic := range topics {
-		t, known := s.image.TopicByName(topic.Topic)
+		t, known := s.topicNamed(topic.Topic)
 		for _, log := range topic.Partitions {
 			if log.IsFuture {
 				continue

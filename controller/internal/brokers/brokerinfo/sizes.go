@@ -22,6 +22,8 @@ type Sizes struct {
 	collectedAt time.Time
 	// image is the metadata of that time. It is nil in the zero value.
 	image *image.Image
+	// topicNamed finds a topic of image for the answers, which have no ids.
+	topicNamed topicLookup
 	// asked has the brokers that were asked, in the order of the image.
 	asked []int32
 	// failures has the error of each broker that was asked in vain.
