@@ -51,8 +51,8 @@ type FakeBroker struct {
 	dir records.UUID
 	// process is the present or the last process of the broker.
 	process atomic.Pointer[brokerProcess]
-	// late counts the heartbeats and registrations that have timed out.
-	late atomic.Int64
+	// lateHeartbeats and lateRegistrations count the requests that have timed out.
+	lateHeartbeats, lateRegistrations atomic.Int64
 	// slowestHeartbeat is the longest wait for the response to a heartbeat while the broker served, in nanoseconds.
 	slowestHeartbeat atomic.Int64
 }
@@ -257,8 +257,10 @@ func (b *FakeBroker) Err() error {
 	return nil
 }
 
-// LateHeartbeats returns the number of heartbeats and registrations that have timed out, in the broker or in a controller.
-func (b *FakeBroker) LateHeartbeats() int64 { return b.late.Load() }
+// Timeouts returns the numbers of requests that have timed out, in the broker or in a controller.
+func (b *FakeBroker) Timeouts() (heartbeats, registrations int64) {
+	return b.lateHeartbeats.Load(), b.lateRegistrations.Load()
+}
 
 // TakeSlowestHeartbeat returns the longest wait for a heartbeat's response while the broker served, since the last call.
 // A wait that the broker has given up counts until then.

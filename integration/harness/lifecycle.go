@@ -69,8 +69,17 @@ func (l *lifecycle) run(conn *Conn) error {
 func (l *lifecycle) afterTimeout(conn *Conn) {
 	l.process.waitWhileFrozen() // A lost machine closes nothing.
 	conn.Close()
-	l.broker.late.Add(1)
+	l.countTimeout()
 	Pause(l.process.ctx, l.broker.HeartbeatInterval)
+}
+
+// countTimeout counts the latest request. A process without a broker epoch sends only registrations.
+func (l *lifecycle) countTimeout() {
+	if l.process.epoch.Load() < 0 {
+		l.broker.lateRegistrations.Add(1)
+	} else {
+		l.broker.lateHeartbeats.Add(1)
+	}
 }
 
 // register sends a registration, and returns the pause before the next request.
@@ -144,7 +153,7 @@ func (l *lifecycle) afterFailure(code int16) (time.Duration, error) {
 	case kerr.NotController.Code:
 		return 0, errNotLeader
 	case kerr.RequestTimedOut.Code:
-		l.broker.late.Add(1)
+		l.countTimeout()
 		return l.broker.HeartbeatInterval, nil
 	case kerr.DuplicateBrokerRegistration.Code: // The session of the last process has not ended yet.
 		return l.broker.HeartbeatInterval, nil

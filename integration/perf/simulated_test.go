@@ -53,19 +53,21 @@ func (c *cluster) newBrokers(b *testing.B, first int32, count int) []*harness.Fa
 
 	b.Cleanup(func() {
 		harness.StopFakeBrokers(brokers...)
-		if late := countLate(brokers); late > 0 {
-			b.Logf("%d heartbeats have timed out", late)
+		if heartbeats, registrations := countTimeouts(brokers); heartbeats+registrations > 0 {
+			b.Logf("%d heartbeats and %d registrations have timed out", heartbeats, registrations)
 		}
 	})
 	return brokers
 }
 
-// countLate returns how many heartbeats and registrations of the brokers have timed out.
-func countLate(brokers []*harness.FakeBroker) (late int64) {
-	for _, s := range brokers {
-		late += s.LateHeartbeats()
+// countTimeouts returns how many requests of the brokers have timed out.
+func countTimeouts(brokers []*harness.FakeBroker) (heartbeats, registrations int64) {
+	for _, broker := range brokers {
+		itsHeartbeats, itsRegistrations := broker.Timeouts()
+		heartbeats += itsHeartbeats
+		registrations += itsRegistrations
 	}
-	return late
+	return heartbeats, registrations
 }
 
 // startWithLog begins a new process of a broker, which continues the log of the last one.

@@ -46,27 +46,28 @@ const (
 
 // These name the rows of the table, in their order.
 const (
-	rackFails       = "a rack fails: until each partition has a live leader, s"
-	rackReturns     = "it returns: until all ISRs are whole, s"
-	allRestart      = "all brokers restart: until each partition has a leader, s"
-	wholeStorm      = "all three together, s"
-	unfinished      = "given up at the limit: 1 if so, and the times are then lower bounds"
-	usualWait       = "wait of an unrelated CreateTopics, median, ms"
-	randomWait      = "wait of a CreateTopics that is sent at a random time, median, ms"
-	longestWait     = "wait of an unrelated CreateTopics, longest, ms"
-	heartbeatWait   = "wait for the response to a heartbeat, longest, ms"
-	lateHeartbeats  = "heartbeats and registrations that have timed out"
-	deadFenced      = "fenced brokers of the failed rack"
-	liveFenced      = "fencings of live brokers"
-	elections       = "elections of a controller"
-	peakMemory      = "peak memory of a controller, MiB"
-	controllersCPU  = "CPU time of the three controllers, s"
-	simulationShare = "share of the simulated brokers in all CPU time, %"
+	rackFails         = "a rack fails: until each partition has a live leader, s"
+	rackReturns       = "it returns: until all ISRs are whole, s"
+	allRestart        = "all brokers restart: until each partition has a leader, s"
+	wholeStorm        = "all three together, s"
+	unfinished        = "given up at the limit: 1 if so, and the times are then lower bounds"
+	usualWait         = "wait of an unrelated CreateTopics, median, ms"
+	randomWait        = "wait of a CreateTopics that is sent at a random time, median, ms"
+	longestWait       = "wait of an unrelated CreateTopics, longest, ms"
+	heartbeatWait     = "wait for the response to a heartbeat, longest, ms"
+	lateHeartbeats    = "heartbeats that have timed out"
+	lateRegistrations = "registrations that have timed out"
+	deadFenced        = "fenced brokers of the failed rack"
+	liveFenced        = "fencings of live brokers"
+	elections         = "elections of a controller"
+	peakMemory        = "peak memory of a controller, MiB"
+	controllersCPU    = "CPU time of the three controllers, s"
+	simulationShare   = "share of the simulated brokers in all CPU time, %"
 )
 
 var stormRows = []string{
 	rackFails, rackReturns, allRestart, wholeStorm, unfinished, usualWait, randomWait, longestWait,
-	heartbeatWait, lateHeartbeats, deadFenced, liveFenced, elections, peakMemory, controllersCPU, simulationShare,
+	heartbeatWait, lateHeartbeats, lateRegistrations, deadFenced, liveFenced, elections, peakMemory, controllersCPU, simulationShare,
 }
 
 // BenchmarkStorm lets a rack of simulated brokers fail and return, and then restarts all of them without their
@@ -232,7 +233,8 @@ func (s *storm) run(record func(row string, figure float64)) {
 	if *coresFlag > 0 {
 		s.Process(int(before.LeaderID)-1).Throttle(s.b, *coresFlag)
 	}
-	lateBefore, fencedBefore := countLate(s.fleet), s.witness.liveBrokersFenced()
+	heartbeatsBefore, registrationsBefore := countTimeouts(s.fleet)
+	fencedBefore := s.witness.liveBrokersFenced()
 	controllersBefore, ownBefore := s.cpuTime(s.b), ownCPUTime(s.b)
 	s.takeSlowestHeartbeat() // Those of the set-up do not count.
 	stopProbing := s.probe()
@@ -273,7 +275,9 @@ func (s *storm) run(record func(row string, figure float64)) {
 	record(randomWait, withOmitted(waits).median())
 	record(longestWait, slices.Max(waits))
 	record(heartbeatWait, s.takeSlowestHeartbeat().Seconds()*1000)
-	record(lateHeartbeats, float64(countLate(s.fleet)-lateBefore))
+	heartbeats, registrations := countTimeouts(s.fleet)
+	record(lateHeartbeats, float64(heartbeats-heartbeatsBefore))
+	record(lateRegistrations, float64(registrations-registrationsBefore))
 	record(liveFenced, float64(s.witness.liveBrokersFenced()-fencedBefore))
 	record(elections, float64(s.describe(s.b).LeaderEpoch-before.LeaderEpoch))
 	record(peakMemory, float64(s.peakResidentBytes(s.b)>>20))
