@@ -74,7 +74,13 @@ func (b *broker) fetchAndWait() {
 			resp, _ := finish() // an error only closes the connection
 			answer := resp.(*kmsg.FetchResponse)
 			refusedRightly := answer.ErrorCode == kerr.BrokerNotAvailable.Code && n.catchesUpWithNewEpoch()
-			b.after(b.latency(), func() { receive(answer, refusedRightly) })
+			history := w.oracle
+			b.after(b.latency(), func() {
+				// A restore takes no time here. No real response outlasts one, so this Fetch times out.
+				if w.oracle == history {
+					receive(answer, refusedRightly)
+				}
+			})
 		})
 	})
 }
