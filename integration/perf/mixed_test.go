@@ -90,7 +90,7 @@ func (c *mixedCluster) logsOn(broker int32) []fakelogs.TopicSizes {
 // growTo adds topics, with their share of ACLs, users and quotas. It returns when reads show them.
 func (c *mixedCluster) growTo(b *testing.B, topics int) {
 	const batch = 500 // Apache's controller refuses more than 10,000 records for one request.
-	c.findLeader(b) // The last scenario has transferred the leadership.
+	c.findLeader(b)   // The last scenario has transferred the leadership.
 	var last string
 	for c.topics < topics {
 		var (
