@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
 
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
@@ -42,6 +43,9 @@ type workload struct {
 	reads   bool // Apache answers this request on a broker, YAKt on the active controller
 	creates bool // the row ends after a number of topics instead of a time, so that each system has the same ones
 	floor   bool // the floor can answer this request
+	// rate limits the requests per second of all clients together. Without it, the clients keep the cores busy themselves, and the
+	// p99 shows how long the kernel lets a thread wait for its turn: the floor's is then as high as YAKt's.
+	rate    int
 	client  func(b *testing.B, c *cluster, i int) request
 	latency func(b *testing.B, c *cluster) time.Duration
 	// own starts a cluster for this row alone. The rows without it share one.
@@ -70,6 +74,7 @@ var workloads = []workload{
 	{name: "CreateTopics, 100 topics a request, 16 clients", clients: 16, items: 100, creates: true, floor: true, client: createTopics(100)},
 	{name: "heartbeats, 1 connection", clients: 1, floor: true, client: heartbeats},
 	{name: "heartbeats, 64 connections", clients: 64, floor: true, client: heartbeats},
+	{name: "heartbeats, 64 connections, 20,000 a second", clients: 64, rate: 20_000, floor: true, client: heartbeats},
 	{name: "controlled shutdown of a broker with 100,000 leaders, ms", latency: controlledShutdown},
 }
 
@@ -267,7 +272,9 @@ func (w workload) load(clients []func() error, d time.Duration, topics int) (tim
 	byClient := make([]times, len(clients))
 	for i, send := range clients {
 		all.Go(func() error {
+			pace := w.newPace()
 			for goesOn() {
+				time.Sleep(pace.Reserve().Delay())
 				sent := time.Now()
 				if err := send(); err != nil {
 					return err
@@ -281,6 +288,14 @@ func (w workload) load(clients []func() error, d time.Duration, topics int) (tim
 	requests := slices.Concat(byClient...)
 	slices.Sort(requests)
 	return requests, err
+}
+
+// newPace returns the limit for one of the row's clients.
+func (w workload) newPace() *rate.Limiter {
+	if w.rate == 0 {
+		return rate.NewLimiter(rate.Inf, 0)
+	}
+	return rate.NewLimiter(rate.Limit(w.rate)/rate.Limit(w.clients), 1)
 }
 
 // saveProfiles lets YAKt's active controller and one standby profile themselves for the window, if -pprof asks for it.
