@@ -2,6 +2,7 @@ package perf
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -51,6 +52,10 @@ func BenchmarkHistoryISRs(b *testing.B) {
 	b.ReportMetric(cpu[0]/float64(b.N), "cpu-ns/change-without")
 	b.ReportMetric(100*(cpu[1]/cpu[0]-1), "%-more-cpu")
 	b.ReportMetric(100*(1-rates[1]/rates[0]), "%-fewer-changes")
+
+	fmt.Println("\n| workload | without the history | with it | share of the rate |")
+	fmt.Println("| --- | --- | --- | --- |")
+	fmt.Printf("| %s | %s | %s | %.2f |\n", manyISRs.name, rounded(rates[0]/float64(b.N)), rounded(rates[1]/float64(b.N)), rates[1]/rates[0])
 }
 
 // compareCreates lets clients create one topic a request in two quorums, in turn. It reports the
