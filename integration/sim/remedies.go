@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -90,6 +91,8 @@ func (w *world) follow(c health.Check, remains func() (health.Check, bool)) {
 		named = append(named, s.IDs...)
 		waits = waits || s.Action == "wait"
 	}
+	w.do("start", namedForACrash(c.Remedy, required))
+
 	limit := lagTime + 2*w.pace.session
 	if w.missingLeader() != "" { // An election may still wait for replicas that the remedy does not need.
 		limit += w.recoveryTimeout
@@ -104,6 +107,14 @@ func (w *world) follow(c health.Check, remains func() (health.Check, bool)) {
 	if still != "" {
 		violate("remedies-end-their-checks", "the operator has followed %q, but: %s", c.Remedy, still)
 	}
+}
+
+// namedForACrash returns those of some brokers that a remedy says to start "after a crash". That advice has no step, because the
+// controller does not know yet whether it applies. The operator follows it for the brokers that another partition waits for already.
+func namedForACrash(remedy string, brokers []int32) []int32 {
+	_, advice, _ := strings.Cut(remedy, "After a crash, start ")
+	names, _, _ := strings.Cut(advice, " too")
+	return slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool { return !strings.Contains(names, fmt.Sprint(id)) })
 }
 
 // requiredBrokers returns the brokers without which some unclean recovery does not go on.
