@@ -77,7 +77,7 @@ var stormRows = []string{
 //
 // Each topic has four partitions, with one replica in each of three racks. The brokers have the timing of real ones, but do
 // not decode the log. After their restart, both systems first wait nine seconds for the old sessions. The controllers have
-// no TLS or unclean recovery, and Apache's JVMs are warmed up only by the creation of the topics.
+// no TLS, YAKt's run their default unclean recovery, and Apache's JVMs are warmed up only by the creation of the topics.
 //
 // Meanwhile a client creates one topic after another, with pauses of 250 ms. It sends nothing while it waits, so a stall of
 // 30 seconds counts as one request. The median "at a random time" corrects this coordinated omission: it adds the requests
