@@ -74,15 +74,19 @@ func (n *node) pinger() func(context.Context, *image.Broker, func(proved bool)) 
 	}
 }
 
-// brokerClient is the transport.Brokers of all controllers.
-type brokerClient struct{ *world }
+// brokerClient is the transport.Brokers of a controller.
+type brokerClient struct {
+	*world
+	sender *node
+}
 
 // brokerClient returns controller.Config.Brokers. Without unclean recovery, the controllers of Chaos query nobody.
-func (w *world) brokerClient() transport.Brokers {
+func (n *node) brokerClient() transport.Brokers {
+	w := n.w
 	if w.scenario == Chaos && w.recoveryTimeout == 0 {
 		return nil
 	}
-	return brokerClient{w}
+	return brokerClient{w, n}
 }
 
 // CanAsk implements transport.Brokers.
@@ -103,9 +107,9 @@ func (w brokerClient) AskDisks(ctx context.Context, asked *image.Broker) (*kmsg.
 	return w.describeLogDirs(ctx, asked, fromMemory)
 }
 
-func (w *world) describeLogDirs(ctx context.Context, asked *image.Broker, needs requestKind) (*kmsg.DescribeLogDirsResponse, error) {
+func (w brokerClient) describeLogDirs(ctx context.Context, asked *image.Broker, needs requestKind) (*kmsg.DescribeLogDirsResponse, error) {
 	b := w.broker(asked.ID)
-	if err := b.receive(ctx, needs, 0); err != nil {
+	if err := b.receive(ctx, w.sender.term, needs, 0); err != nil {
 		return nil, err
 	}
 	if w.drains != nil {
@@ -128,7 +132,7 @@ func (w *world) describeLogDirs(ctx context.Context, asked *image.Broker, needs 
 
 // AskConfigs implements transport.Brokers. A broker's only configs are min.insync.replicas and log.dirs.
 func (w brokerClient) AskConfigs(ctx context.Context, asked *image.Broker, _ []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
-	if err := w.broker(asked.ID).receive(ctx, fromMemory, 0); err != nil {
+	if err := w.broker(asked.ID).receive(ctx, w.sender.term, fromMemory, 0); err != nil {
 		return nil, err
 	}
 	if w.minISRInFiles != 0 && w.refusesQueries() {
@@ -157,7 +161,7 @@ func (w brokerClient) AskOffsets(ctx context.Context, asked *image.Broker, req *
 	if readsLogs(req) {
 		work += b.handicaps.coldDisk
 	}
-	if err := b.receive(ctx, waitsForLogs, work); err != nil {
+	if err := b.receive(ctx, w.sender.term, waitsForLogs, work); err != nil {
 		return nil, err
 	}
 
@@ -209,7 +213,7 @@ func (b *broker) listOffset(key partitionKey, asked kmsg.ListOffsetsRequestTopic
 // AskTopics implements transport.Brokers. A broker answers from its own copy of the metadata.
 func (w brokerClient) AskTopics(ctx context.Context, asked *image.Broker) (*kmsg.MetadataResponse, error) {
 	b := w.broker(asked.ID)
-	if err := b.receive(ctx, fromMemory, b.handicaps.overload); err != nil {
+	if err := b.receive(ctx, w.sender.term, fromMemory, b.handicaps.overload); err != nil {
 		return nil, err
 	}
 
@@ -231,7 +235,7 @@ func (w brokerClient) AskEpochs(ctx context.Context, asked *image.Broker, req *k
 		return nil, transport.ErrNotAsked
 	}
 	b := w.broker(asked.ID)
-	if err := b.receive(ctx, waitsForLogs, b.handicaps.overload); err != nil {
+	if err := b.receive(ctx, w.sender.term, waitsForLogs, b.handicaps.overload); err != nil {
 		return nil, err
 	}
 

@@ -243,7 +243,7 @@ func (b *broker) describeVolumes() *kmsg.DescribeLogDirsResponse {
 
 // MayAlterCluster implements transport.Brokers.
 func (w brokerClient) MayAlterCluster(ctx context.Context, asked *image.Broker) (bool, error) {
-	err := w.broker(asked.ID).receive(ctx, fromMemory, 0)
+	err := w.broker(asked.ID).receive(ctx, w.sender.term, fromMemory, 0)
 	return w.drains != nil && !w.drains.isDenied, err
 }
 
@@ -255,7 +255,7 @@ func (w brokerClient) AlterReplicaLogDirs(
 	if len(req.Dirs) > 0 {
 		b.checkMayGetAlter()
 	}
-	if err := b.receive(ctx, waitsForLogs, 0); err != nil {
+	if err := b.receive(ctx, w.sender.term, waitsForLogs, 0); err != nil {
 		return nil, err
 	}
 

@@ -58,7 +58,7 @@ func (n *node) boot() {
 		MaxBatch:     w.maxBatch,
 		OlderCluster: n.olderCluster,
 		ProbeBroker:  n.prober(),
-		Brokers:      w.brokerClient(),
+		Brokers:      n.brokerClient(),
 
 		Scheduler:              n.tasks,
 		PingRegistered:         n.pinger(),

@@ -44,8 +44,8 @@ type load struct {
 	logsLocked      bool
 	lockedSince     time.Duration
 	blockedHandlers int
-	// blocker is the latest term that has blocked handlers.
-	blocker blocker
+	// blocker is the term that has last begun to block handlers, or nil.
+	blocker *blocker
 }
 
 // blocker has the requests of one active controller that wait for a hung disk.
@@ -53,6 +53,7 @@ type blocker struct {
 	epoch    int32
 	since    time.Duration
 	handlers int
+	previous *blocker
 }
 
 func (l *load) responseTime() time.Duration { return l.queueTime + l.throttleTime }
@@ -103,8 +104,8 @@ func (b *broker) answerVersions(ctx context.Context) error {
 	return nil
 }
 
-// receive returns once the broker has worked on a request for some time, or with the error that its sender gets.
-func (b *broker) receive(ctx context.Context, kind requestKind, work time.Duration) error {
+// receive returns once the broker has worked on a request for some time, or with the error that its sender gets. epoch is the sender's.
+func (b *broker) receive(ctx context.Context, epoch int32, kind requestKind, work time.Duration) error {
 	if err := b.answerVersions(ctx); err != nil {
 		return err
 	}
@@ -119,7 +120,7 @@ func (b *broker) receive(ctx context.Context, kind requestKind, work time.Durati
 	}
 
 	if kind == waitsForLogs && b.load.logsLocked && b.incarnation == incarnation {
-		b.blockHandler()
+		b.blockHandler(epoch)
 		for closesAt := w.now + maxIdle; b.load.logsLocked && isConnected(); w.sleep(ctx, time.Second) {
 			if w.now >= closesAt {
 				return errUnanswered
@@ -134,25 +135,34 @@ func (b *broker) receive(ctx context.Context, kind requestKind, work time.Durati
 
 // blockHandler records that a request of a controller waits for a hung disk. Those are a request, its repeat, and one more
 // for unclean recovery. Only a controller that takes over before the suspension can be stored may begin anew.
-func (b *broker) blockHandler() {
+func (b *broker) blockHandler(epoch int32) {
 	w := b.w
 	b.load.blockedHandlers++
 	w.count("handlers blocked")
 
-	latest := &b.load.blocker
-	epoch := w.oracle.head.Epoch()
-	failedOverEarly := epoch != latest.epoch && w.now-latest.since < timeToSuspend
-	if latest.handlers == 0 || failedOverEarly {
-		*latest = blocker{epoch: epoch, since: w.now}
-	}
-	latest.handlers++
+	charged := b.load.blockerFor(epoch, w.now)
+	charged.handlers++
 
 	limit := 2
 	if w.oracle.head.NumLeaderlessOfBroker(b.id) > 0 {
 		limit++
 	}
-	if latest.handlers > limit {
+	if charged.handlers > limit {
 		violate("hung-disks-block-few-handlers", "the controllers block %d handlers of broker %d, expected at most %d",
-			latest.handlers, b.id, limit)
+			charged.handlers, b.id, limit)
 	}
+}
+
+// blockerFor returns the count for a request of some epoch. That need not be the latest epoch: a controller that wakes from a pause
+// sends requests until it learns of its successor.
+func (l *load) blockerFor(epoch int32, now time.Duration) *blocker {
+	for b := l.blocker; b != nil; b = b.previous {
+		if b.epoch == epoch {
+			return b
+		}
+	}
+	if l.blocker == nil || now-l.blocker.since < timeToSuspend {
+		l.blocker = &blocker{epoch: epoch, since: now, previous: l.blocker}
+	}
+	return l.blocker
 }
