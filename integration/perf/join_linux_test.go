@@ -82,14 +82,10 @@ func startMillion(b *testing.B, sites *harness.Sites) (q *harness.Quorum, size i
 	// Fast links shorten the set-up. A snapshot by age takes in the end of the log, which would otherwise be sent too.
 	setLinks(harness.Link{})
 	q = sites.StartQuorum(b, founders, harness.SteadyLeader, "metadata.log.max.snapshot.interval.ms=3000")
+	registerBrokers(b, q.Nodes[q.Leader(b)])
+	awaitSnapshots(b, q) // Until a node has two snapshots, it keeps its whole log, and would send that instead.
 	createMillion(b, q.Nodes[q.Leader(b)])
-	filled, err := q.Describe(b.Context())
-	if err != nil {
-		b.Fatal(err)
-	}
-	for _, y := range q.Nodes {
-		size = awaitSnapshot(b, y, filled.HighWatermark)
-	}
+	size = awaitSnapshots(b, q)
 
 	for _, y := range q.Nodes {
 		y.Kill()
@@ -104,7 +100,6 @@ func startMillion(b *testing.B, sites *harness.Sites) (q *harness.Quorum, size i
 func createMillion(b *testing.B, leader *harness.Yakt) {
 	const partitions, inRequest = 100, 50
 	topics := tier.BenchmarkSize(10_000, inRequest)
-	registerBrokers(b, leader)
 	conn, err := leader.Dial(b.Context(), "perf")
 	if err != nil {
 		b.Fatal(err)
@@ -120,6 +115,18 @@ func createMillion(b *testing.B, leader *harness.Yakt) {
 			b.Fatal(err)
 		}
 	}
+}
+
+// awaitSnapshots waits until each node has a snapshot of all that is committed, and returns its size.
+func awaitSnapshots(b *testing.B, q *harness.Quorum) (size int64) {
+	committed, err := q.Describe(b.Context())
+	if err != nil {
+		b.Fatal(err)
+	}
+	for _, y := range q.Nodes {
+		size = awaitSnapshot(b, y, committed.HighWatermark)
+	}
+	return size
 }
 
 // awaitSnapshot waits until a node has a snapshot that reaches an offset, and returns its size.
