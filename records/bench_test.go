@@ -63,6 +63,7 @@ func benchRecords() map[string]Record {
 			ControllerID: 1, IncarnationID: id, EndPoints: endpoints[:1], Features: SupportedFeatures(),
 		},
 		&ClearELR{TopicName: "orders"},
+		&UnregisterController{ControllerID: 1},
 	}
 	byName := map[string]Record{}
 	for _, r := range all {
