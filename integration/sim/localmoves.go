@@ -45,6 +45,9 @@ type futureReplica struct {
 	failed bool
 }
 
+// copied returns the number of records in a replica's copy. It has none that compaction has removed from the replica.
+func (r *replica) copied() int { return r.heldBetween(r.future.start, r.future.end) }
+
 // volumeOf returns the file system of a directory. A disk that replaces another one takes its place.
 func (b *broker) volumeOf(dir records.UUID) *volume {
 	return b.w.drains.volumes[b.id][slices.Index(b.dirs.mounted, dir)]
@@ -68,7 +71,7 @@ func (b *broker) logsIn(dir records.UUID) (logs, held int) {
 		}
 		if r.future != nil && r.future.dir == dir {
 			logs++
-			held += r.future.end - r.future.start
+			held += r.copied()
 		}
 	}
 	return logs, held
@@ -228,7 +231,7 @@ func (b *broker) describeVolumes() *kmsg.DescribeLogDirsResponse {
 		for _, r := range b.storage.replicas {
 			log := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.key.id, Size: int64(r.held()) * recordBytes}
 			if f := r.future; f != nil && f.dir == id {
-				log.IsFuture, log.Size, log.OffsetLag = true, int64(f.end-f.start)*recordBytes, int64(len(r.log)-f.end)
+				log.IsFuture, log.Size, log.OffsetLag = true, int64(r.copied())*recordBytes, int64(len(r.log)-f.end)
 			}
 			if t, exists := b.w.oracle.head.Topic(r.key.topic); exists && (r.dir == id || log.IsFuture) {
 				dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
@@ -296,7 +299,7 @@ func (b *broker) alterDir(r *replica, path string) *kerr.Error {
 
 	if f := r.future; f != nil && f.dir != dir {
 		b.checkMayCancel(f)
-		b.deleteLater(f.dir, f.end-f.start)
+		b.deleteLater(f.dir, r.copied())
 		r.future, r.acknowledged = nil, dirReport{}
 	}
 	if r.future == nil && r.dir != dir {

@@ -52,9 +52,12 @@ type replica struct {
 }
 
 // held returns the number of records that retention and compaction have left.
-func (r *replica) held() int {
-	cleaned := min(max(r.cleaned, r.start), len(r.log))
-	return cleaned/10 - r.start/10 + len(r.log) - cleaned
+func (r *replica) held() int { return r.heldBetween(r.start, len(r.log)) }
+
+// heldBetween returns the number of records that compaction has left between two offsets.
+func (r *replica) heldBetween(start, end int) int {
+	cleaned := min(max(r.cleaned, start), end)
+	return cleaned/10 - start/10 + end - cleaned
 }
 
 // retainsRecords reports whether the log has a record that retention has not deleted.
