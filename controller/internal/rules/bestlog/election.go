@@ -203,7 +203,7 @@ func (e *Election) challenge(candidate Replica) Outcome {
 	threats := appendThreats(make([]Replica, 0, usualReplicas), winner, rivals)
 
 	// A moved replica may be a partial copy. Unless unclean elections are on, no timeout may let it truncate a log that is
-	// unseen or better. The election waits for those as before, but then takes another winner.
+	// unseen or better. The election waits for those as before, and substitute says who wins then.
 	if winner.Moved && len(threats) > 0 && !e.Unclean {
 		var allowedAt WaitStage
 		winner, allowedAt = substitute(candidate, rivals)
@@ -219,7 +219,8 @@ func (e *Election) challenge(candidate Replica) Outcome {
 	return Outcome{Leader: winner.Broker}
 }
 
-// substitute returns the best replica that has not moved, and the stage from which it may win in the place of a moved one.
+// substitute returns the replica that wins if the wait ends beside a moved one, and the stage from which it may. That is the best
+// one that has not moved, unless its election would truncate a required log which is known to be better.
 func substitute(candidate Replica, rivals []Replica) (_ Replica, allowedAt WaitStage) {
 	if candidate.Moved {
 		return candidate, Never
@@ -228,10 +229,13 @@ func substitute(candidate Replica, rivals []Replica) (_ Replica, allowedAt WaitS
 	unmoved := slices.DeleteFunc(slices.Clone(rivals), func(r Replica) bool { return r.Moved })
 	winner := best(candidate, unmoved)
 	truncatesRequired := slices.ContainsFunc(rivals, func(r Replica) bool { return r.Required && r.beats(winner) })
-	if truncatesRequired {
-		return winner, LimitReached
+	if !truncatesRequired {
+		return winner, TimedOut
 	}
-	return winner, TimedOut
+
+	// The operator's limit gives up the logs that are unseen. It must not also cost the records of one that has answered.
+	trusted := slices.DeleteFunc(slices.Clone(rivals), func(r Replica) bool { return r.Moved && !r.Required })
+	return best(candidate, trusted), LimitReached
 }
 
 // hasForked reports whether the default candidate has the last leader's log, and a rival is known to have forked from it.

@@ -108,7 +108,8 @@ func TestMovedReplicaIsPassedOverUnlessItIsRequired(t *testing.T) {
 	}{
 		"only a worse replica is required": {false, TimedOut, 1},
 		"it is required":                   {true, TimedOut, records.NoLeader},
-		"the operator's limit has passed":  {true, LimitReached, 1},
+		"the operator's limit has passed":  {true, LimitReached, 2},
+		"it is not required at the limit":  {false, LimitReached, 1},
 	} {
 		moved, worse := replicaWith(2, 3, 3, 3, 3), replicaWith(4, 3)
 		moved.Moved, moved.Required = true, c.movedIsRequired
@@ -269,16 +270,17 @@ func TestOperatorLearnsWhichBrokersMustReturnAndWhoWouldWinWithoutThem(t *testin
 	for name, c := range map[string]struct {
 		replicas []Replica
 		want     []int32
+		leader   int32
 	}{
-		"only a timeout is left":    {[]Replica{first, mute}, nil},
-		"a required one is down":    {[]Replica{first, like(better, down), mute}, []int32{2}},
-		"a worse one is not needed": {[]Replica{first, like(better, down), like(replicaWith(4, 3), required, down)}, []int32{2}},
-		"a required one has moved":  {[]Replica{first, like(better, moved), mute}, []int32{3}},
+		"only a timeout is left":    {[]Replica{first, mute}, nil, 1},
+		"a required one is down":    {[]Replica{first, like(better, down), mute}, []int32{2}, 1},
+		"a worse one is not needed": {[]Replica{first, like(better, down), like(replicaWith(4, 3), required, down)}, []int32{2}, 1},
+		"a required one has moved":  {[]Replica{first, like(better, moved), mute}, []int32{3}, 2},
 	} {
 		election := Election{Replicas: c.replicas, DefaultCandidate: 1, LastLedEpoch: 5}
 		got, leader := election.Indispensable(election.Decide()), election.LeaderWithoutWait()
-		if !slices.Equal(got, c.want) || leader != 1 {
-			t.Errorf("%s: %v must return, or else %d wins; expected %v and 1", name, got, leader, c.want)
+		if !slices.Equal(got, c.want) || leader != c.leader {
+			t.Errorf("%s: %v must return, or else %d wins; expected %v and %d", name, got, leader, c.want, c.leader)
 		}
 	}
 }
