@@ -157,9 +157,11 @@ func (w *world) describeCluster(img *image.Image) *policycheck.Cluster {
 			if !b.serves() || partition.InISR(broker) {
 				continue
 			}
-			lacks := max(facts.Size-b.sizeOf(partitionKey{t.ID, id}), 0)
+			key := partitionKey{t.ID, id}
+			lacks := max(facts.Size-b.sizeOf(key), 0)
 			if disk := disks[p.disks[broker]]; partition.HasLeader() {
 				disk.Incoming += lacks
+				disk.Dormant += max(b.behindBy(key, w.broker(partition.Leader))-lacks, 0)
 			} else {
 				disk.Dormant += lacks
 			}
@@ -167,6 +169,16 @@ func (w *world) describeCluster(img *image.Image) *policycheck.Cluster {
 		return true
 	})
 	return c
+}
+
+// behindBy returns the records that a leader holds after the end of the broker's replica.
+func (b *broker) behindBy(key partitionKey, leader *broker) int {
+	own, source := b.storage.replica(key), leader.storage.replica(key)
+	if own == nil || source == nil {
+		return 0
+	}
+	end := len(source.log)
+	return source.heldBetween(min(max(len(own.log), source.start), end), end)
 }
 
 // factsOfBroker records the present state of a broker, and says how long it has been in it.
