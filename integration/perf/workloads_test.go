@@ -2,6 +2,7 @@ package perf
 
 import (
 	"cmp"
+	"context"
 	"flag"
 	"fmt"
 	"io"
@@ -274,7 +275,9 @@ func (w workload) load(clients []func() error, d time.Duration, topics int) (tim
 		all.Go(func() error {
 			pace := w.newPace()
 			for goesOn() {
-				time.Sleep(pace.Reserve().Delay())
+				if err := pace.Wait(context.Background()); err != nil {
+					return err
+				}
 				sent := time.Now()
 				if err := send(); err != nil {
 					return err
