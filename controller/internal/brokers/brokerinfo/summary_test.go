@@ -216,6 +216,11 @@ func TestPlanTakesSomewhatOlderSizesRatherThanWaitForASlowBroker(t *testing.T) {
 		"the sizes are old": {time.Second, time.Minute, true},
 	} {
 		withSizedCluster(t, func(c *sizedCluster) {
+			// Virtual time stands still until the caller waits, so no collection can end by winning a race with it.
+			c.spoil = func(context.Context, int32, *kmsg.DescribeLogDirsResponse) error {
+				time.Sleep(test.responseTime)
+				return nil
+			}
 			c.collector.Reachability = func(*image.Broker) (r Reachability) {
 				r.RecordResponse(test.responseTime, 0)
 				return r
@@ -227,6 +232,12 @@ func TestPlanTakesSomewhatOlderSizesRatherThanWaitForASlowBroker(t *testing.T) {
 			q.Now = q.Now.Add(test.age)
 			if isNew := c.collector.Sizes(q) != first; isNew != test.waits {
 				t.Errorf("%s: the plan has new sizes: %v", name, isNew)
+			}
+
+			time.Sleep(test.responseTime)
+			synctest.Wait()
+			if c.collector.latestCollection().sizes == first {
+				t.Errorf("%s: nothing has replaced the older sizes", name)
 			}
 		})
 	}
