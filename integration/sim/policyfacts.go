@@ -161,9 +161,9 @@ func (w *world) describeCluster(img *image.Image) *policycheck.Cluster {
 			lacks := max(facts.Size-b.sizeOf(key), 0)
 			if disk := disks[p.disks[broker]]; partition.HasLeader() {
 				disk.Incoming += lacks
-				disk.Dormant += max(b.behindBy(key, w.broker(partition.Leader))-lacks, 0)
+				disk.Reservable += max(b.behindBy(key, w.broker(partition.Leader))-lacks, 0)
 			} else {
-				disk.Dormant += lacks
+				disk.Reservable += lacks
 			}
 		}
 		return true

@@ -74,10 +74,10 @@ type Disk struct {
 	Used int
 	// Incoming is what the replicas on it have yet to copy from their leaders.
 	Incoming int
-	// Dormant is what its replicas of offline partitions lack. That fills no disk while the best copy is down, and only a
-	// controller that has seen that copy knows the amount. So a policy may reserve the room, but need not.
-	// The same goes for new records that will replace outdated ones, which a real broker deletes only a minute later.
-	Dormant int
+	// Reservable is room that a policy may reserve, but need not. One part is what its replicas of offline partitions lack. That
+	// fills no disk while the best copy is down, and only a controller that has seen that copy knows the amount.
+	// The other is for new records that will replace outdated ones, which a real broker deletes only a minute later.
+	Reservable int
 	// LaggedAt is when a replica on it was last behind although it was in the ISR. That happens below
 	// min.insync.replicas, and the controller cannot tell such a replica from one that is compacted.
 	LaggedAt time.Duration

@@ -247,7 +247,7 @@ func TestHarmfulMovesAreFound(t *testing.T) {
 		{func(c *Cluster) { c.Partitions[0].MinISR = 3 }, from1To3, "policies-stop-no-writes"},
 		{func(c *Cluster) { c.Partitions[0].Exempt = true }, from1To3, "exempt-topics-stay"},
 		{sharedDisk, from1To3, "policies-fill-no-disk"},
-		{func(c *Cluster) { c.broker(3).Disk.Dormant = 250 }, from1To3, ""},
+		{func(c *Cluster) { c.broker(3).Disk.Reservable = 250 }, from1To3, ""},
 		{kill(2), lists{{1, 2, 4}}, "policies-wait-for-outages"},
 		{none, thereAndBack, ""},
 		{none, slices.Repeat(thereAndBack, 2), "nothing-swings-back"},

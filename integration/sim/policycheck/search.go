@@ -50,7 +50,7 @@ func (k *Checker) safeMove(c *Cluster, source *Broker) string {
 			if moving && target.ID == move.target {
 				size = 0 // Its disk has counted this replica already.
 			}
-			size += target.Disk.Dormant + c.incomingBeside(target.Disk)
+			size += target.Disk.Reservable + c.incomingBeside(target.Disk)
 			if target.Disk.fits(size, diskLimit-slack) && c.mayTake(&p, source, target) {
 				return fmt.Sprintf("%v could move to broker %d", p, target.ID)
 			}
@@ -103,7 +103,7 @@ func (c *Cluster) incomingBeside(d *Disk) (size int) {
 	for _, b := range c.Brokers {
 		if b.serves() && !counted[b.Disk] && looksShared(d, b.Disk) {
 			counted[b.Disk] = true
-			size += b.Disk.Incoming + b.Disk.Dormant
+			size += b.Disk.Incoming + b.Disk.Reservable
 		}
 	}
 	return size
