@@ -109,7 +109,7 @@ func (w brokerClient) AskDisks(ctx context.Context, asked *image.Broker) (*kmsg.
 
 func (w brokerClient) describeLogDirs(ctx context.Context, asked *image.Broker, needs requestKind) (*kmsg.DescribeLogDirsResponse, error) {
 	b := w.broker(asked.ID)
-	if err := b.receive(ctx, w.sender.term, needs, 0); err != nil {
+	if err := w.send(ctx, b, needs, 0); err != nil {
 		return nil, err
 	}
 	if w.drains != nil {
@@ -132,7 +132,7 @@ func (w brokerClient) describeLogDirs(ctx context.Context, asked *image.Broker, 
 
 // AskConfigs implements transport.Brokers. A broker's only configs are min.insync.replicas and log.dirs.
 func (w brokerClient) AskConfigs(ctx context.Context, asked *image.Broker, _ []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
-	if err := w.broker(asked.ID).receive(ctx, w.sender.term, fromMemory, 0); err != nil {
+	if err := w.send(ctx, w.broker(asked.ID), fromMemory, 0); err != nil {
 		return nil, err
 	}
 	if w.minISRInFiles != 0 && w.refusesQueries() {
@@ -161,7 +161,7 @@ func (w brokerClient) AskOffsets(ctx context.Context, asked *image.Broker, req *
 	if readsLogs(req) {
 		work += b.handicaps.coldDisk
 	}
-	if err := b.receive(ctx, w.sender.term, waitsForLogs, work); err != nil {
+	if err := w.send(ctx, b, waitsForLogs, work); err != nil {
 		return nil, err
 	}
 
@@ -213,7 +213,7 @@ func (b *broker) listOffset(key partitionKey, asked kmsg.ListOffsetsRequestTopic
 // AskTopics implements transport.Brokers. A broker answers from its own copy of the metadata.
 func (w brokerClient) AskTopics(ctx context.Context, asked *image.Broker) (*kmsg.MetadataResponse, error) {
 	b := w.broker(asked.ID)
-	if err := b.receive(ctx, w.sender.term, fromMemory, b.handicaps.overload); err != nil {
+	if err := w.send(ctx, b, fromMemory, b.handicaps.overload); err != nil {
 		return nil, err
 	}
 
@@ -235,7 +235,7 @@ func (w brokerClient) AskEpochs(ctx context.Context, asked *image.Broker, req *k
 		return nil, transport.ErrNotAsked
 	}
 	b := w.broker(asked.ID)
-	if err := b.receive(ctx, w.sender.term, waitsForLogs, b.handicaps.overload); err != nil {
+	if err := w.send(ctx, b, waitsForLogs, b.handicaps.overload); err != nil {
 		return nil, err
 	}
 

@@ -246,7 +246,7 @@ func (b *broker) describeVolumes() *kmsg.DescribeLogDirsResponse {
 
 // MayAlterCluster implements transport.Brokers.
 func (w brokerClient) MayAlterCluster(ctx context.Context, asked *image.Broker) (bool, error) {
-	err := w.broker(asked.ID).receive(ctx, w.sender.term, fromMemory, 0)
+	err := w.send(ctx, w.broker(asked.ID), fromMemory, 0)
 	return w.drains != nil && !w.drains.isDenied, err
 }
 
@@ -258,7 +258,7 @@ func (w brokerClient) AlterReplicaLogDirs(
 	if len(req.Dirs) > 0 {
 		b.checkMayGetAlter()
 	}
-	if err := b.receive(ctx, w.sender.term, waitsForLogs, 0); err != nil {
+	if err := w.send(ctx, b, waitsForLogs, 0); err != nil {
 		return nil, err
 	}
 

@@ -44,8 +44,8 @@ type load struct {
 	logsLocked      bool
 	lockedSince     time.Duration
 	blockedHandlers int
-	// blocker is the term that has last begun to block handlers, or nil.
-	blocker *blocker
+	// blockers has the terms that have blocked handlers, the earliest first.
+	blockers []*blocker
 }
 
 // blocker has the requests of one active controller that wait for a hung disk.
@@ -53,10 +53,12 @@ type blocker struct {
 	epoch    int32
 	since    time.Duration
 	handlers int
-	previous *blocker
 }
 
 func (l *load) responseTime() time.Duration { return l.queueTime + l.throttleTime }
+
+// isQuick reports whether nothing slows the process down.
+func (l *load) isQuick() bool { return l.responseTime() == 0 && l.trail == 0 && !l.logsLocked }
 
 func (b *broker) throttleMillis() int32 { return int32(b.load.throttleTime.Milliseconds()) }
 
@@ -104,14 +106,14 @@ func (b *broker) answerVersions(ctx context.Context) error {
 	return nil
 }
 
-// receive returns once the broker has worked on a request for some time, or with the error that its sender gets. epoch is the sender's.
-func (b *broker) receive(ctx context.Context, epoch int32, kind requestKind, work time.Duration) error {
+// send returns once a broker has worked on a request for some time, or with the error that its sender gets.
+func (w brokerClient) send(ctx context.Context, b *broker, kind requestKind, work time.Duration) error {
+	epoch := w.sender.term // The sender may learn of a later one while the request waits.
 	if err := b.answerVersions(ctx); err != nil {
 		return err
 	}
 	ctx = controller.SendingToBroker(ctx)
 
-	w := b.w
 	incarnation := b.incarnation
 	isConnected := func() bool { return ctx.Err() == nil && b.incarnation == incarnation && b.listens() }
 	if wait := b.load.responseTime() + work; wait > 0 {
@@ -156,13 +158,13 @@ func (b *broker) blockHandler(epoch int32) {
 // blockerFor returns the count for a request of some epoch. That need not be the latest epoch: a controller that wakes from a pause
 // sends requests until it learns of its successor.
 func (l *load) blockerFor(epoch int32, now time.Duration) *blocker {
-	for b := l.blocker; b != nil; b = b.previous {
+	for _, b := range l.blockers {
 		if b.epoch == epoch {
 			return b
 		}
 	}
-	if l.blocker == nil || now-l.blocker.since < timeToSuspend {
-		l.blocker = &blocker{epoch: epoch, since: now, previous: l.blocker}
+	if n := len(l.blockers); n == 0 || now-l.blockers[n-1].since < timeToSuspend {
+		l.blockers = append(l.blockers, &blocker{epoch: epoch, since: now})
 	}
-	return l.blocker
+	return l.blockers[len(l.blockers)-1]
 }

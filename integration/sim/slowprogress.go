@@ -39,7 +39,7 @@ type dueElection struct {
 func (b *broker) isTooSlow() bool { return b.load.logsLocked || b.load.responseTime() > longestTimeout }
 
 func (w *world) areQuick(brokers ...int32) bool {
-	return !slices.ContainsFunc(brokers, func(id int32) bool { return w.broker(id).load != load{} })
+	return !slices.ContainsFunc(brokers, func(id int32) bool { return !w.broker(id).load.isQuick() })
 }
 
 // handoverTime returns the time within which a broker gives up or takes a leader, whether or not it is slow.
