@@ -65,8 +65,9 @@ func (l *Log) wait(future raft.Future) error {
 	result := make(chan error, 1)
 	l.pendingFutures.Add(1)
 	go func() {
-		result <- future.Error()
-		l.pendingFutures.Add(-1)
+		err := future.Error()
+		l.pendingFutures.Add(-1) // This comes first, so that a caller who then closes the log does not wait for its own future.
+		result <- err
 	}()
 
 	select {
