@@ -145,10 +145,7 @@ func (p *partitionCase) deriveELR() {
 		complete = slices.Concat(p.old.ISR, p.old.ELR)
 	}
 	for _, id := range p.want.Replicas {
-		oldDir, _ := p.old.Directory(id)
-		newDir, _ := p.want.Directory(id)
-		onNewDisk := p.old.HasLeader() && newDir != oldDir && LacksDirectory(p.Before, p.old, id)
-		if slices.Contains(complete, id) && !p.want.InISR(id) && !onNewDisk && !p.restartsUncleanly(id) {
+		if slices.Contains(complete, id) && !p.want.InISR(id) && !p.losesClaimToNewDisk(id) && !p.restartsUncleanly(id) {
 			p.want.ELR = append(p.want.ELR, id)
 		}
 	}

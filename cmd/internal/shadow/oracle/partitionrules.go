@@ -245,13 +245,16 @@ func (p *partitionCase) undoElectionOnFailedDisk() {
 
 // dropNewDiskFromELR: a replica that leaves a lost directory may be empty.
 func (p *partitionCase) dropNewDiskFromELR() {
-	for _, id := range p.want.ELR {
-		oldDir, _ := p.old.Directory(id)
-		newDir, _ := p.want.Directory(id)
-		if p.old.HasLeader() && newDir != oldDir && LacksDirectory(p.Before, p.old, id) {
-			p.want.ELR = collections.Without(p.want.ELR, id)
-		}
-	}
+	p.want.ELR = slices.DeleteFunc(slices.Clone(p.want.ELR), p.losesClaimToNewDisk)
+}
+
+// losesClaimToNewDisk reports whether a member of the old ELR leaves a lost directory. A member of the ISR has no such claim to
+// lose: it is assigned first, and becomes eligible afterwards.
+func (p *partitionCase) losesClaimToNewDisk(broker int32) bool {
+	oldDir, _ := p.old.Directory(broker)
+	newDir, _ := p.want.Directory(broker)
+	leavesLostDirectory := newDir != oldDir && LacksDirectory(p.Before, p.old, broker)
+	return p.old.HasLeader() && slices.Contains(p.old.ELR, broker) && leavesLostDirectory
 }
 
 // dropOutdatedELR: the ISR was large enough to acknowledge records that those replicas lack, so none of them has a claim.

@@ -41,7 +41,7 @@ const (
 )
 
 // pinnedSeeds have failed before.
-var pinnedSeeds = []uint64{7044, 9017, 11010, 13041, 15024, 15038, 62909326, 62909333}
+var pinnedSeeds = []uint64{7044, 9017, 11010, 13041, 15024, 15038, 62909326, 62909333, 283586823}
 
 // TestPlansAgreeWithApache sends random requests to Apache's controller, and gives each to YAKt's plan on the same
 // state. A cluster always goes on from Apache's result. The clusters have consecutive seeds, and the odd ones start with ELR.

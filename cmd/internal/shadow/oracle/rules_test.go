@@ -214,6 +214,12 @@ var examples = []example{
 			{request: changeISR}, {request: failDisk(3)}, {old: "isr=135"},
 			{request: failDisk(5), apache: "isr=123", yakt: "isr=123"}, {old: "leader=-"},
 		}},
+	{ruleActiveFollower,
+		scene{
+			request: assignReplica(records.DirectoryLost), old: "leader=2 isr=12 lost=1",
+			apache: "isr=2 elr=1 failed=1", yakt: "isr=2 elr=1 failed=1 epoch=1",
+		},
+		[]scene{{yakt: "elr="}}},
 }
 
 // failDisk returns the heartbeat that reports a broker's directory as failed.

@@ -37,7 +37,7 @@ type scene struct {
 func directoryOf(broker int32) records.UUID { return records.UUID{1, byte(broker)} }
 
 // parsePartition reads words such as "isr=12", in which each digit is a broker and "-" is NoLeader. Later words override earlier
-// ones. "lost" lists the replicas in directories that their brokers lack.
+// ones. "lost" lists the replicas in directories that their brokers lack, and "failed" those that are assigned to LOST.
 func parsePartition(text string) *records.Partition {
 	values := map[string][]int32{}
 	for word := range strings.FieldsSeq("replicas=123 isr=1 leader=1 epoch=0 recovering=0 " + text) {
@@ -61,6 +61,9 @@ func parsePartition(text string) *records.Partition {
 		dir := directoryOf(id)
 		if slices.Contains(values["lost"], id) {
 			dir = records.UUID{2}
+		}
+		if slices.Contains(values["failed"], id) {
+			dir = records.DirectoryLost
 		}
 		p.Directories = append(p.Directories, dir)
 	}
