@@ -46,7 +46,8 @@ func TestReportPredictsWhatYAKtDoes(t *testing.T) {
 	}
 	unclean, sameUnclean, newDisk, crash := incidents[0], incidents[1], incidents[2], incidents[3]
 
-	y := harness.StartYakt(t, "--override", noRebalance, "--override", stageSession)
+	// The report is about a migrated cluster, which keeps its min.insync.replicas of 1.
+	y := harness.StartYakt(t, harness.WithKafkasDefaults("--override", noRebalance, "--override", stageSession)...)
 	s := newStage(t, y, y.ClusterID, func(id int32) *Broker { return StartBroker(t, Current, id, y, ByVoters(y), patientRegistration) })
 
 	s.restartCleanly()
@@ -103,10 +104,13 @@ func stageUnderApache(t *testing.T) []reportedIncident {
 	expectLatest := func(number int, topics []string, leaders ...int32) {
 		t.Helper()
 		s.awaitLeaders(topics, leaders)
-		all := incidents()
-		if len(all) != number {
-			t.Fatalf("want %d incidents, got %+v", number, all)
-		}
+		var all []reportedIncident
+		harness.Eventually(t, stageTimeout, fmt.Sprintf("the shadow reports %d incidents", number), func() error {
+			if all = incidents(); len(all) != number {
+				return fmt.Errorf("got %+v", all)
+			}
+			return nil
+		})
 		if last := all[number-1]; !slices.Equal(slices.Sorted(slices.Values(last.Topics.First)), topics) ||
 			!slices.Equal(last.ApacheLeaders.First, leaders) {
 			t.Errorf("want the topics %v and the leaders %v, got %+v", topics, leaders, last)
@@ -119,12 +123,6 @@ func stageUnderApache(t *testing.T) []reportedIncident {
 	}
 
 	s.enableUncleanElections()
-	harness.Eventually(t, stageTimeout, "the shadow has the new config", func() error {
-		if all := incidents(); len(all) == 0 {
-			return fmt.Errorf("got %+v", all)
-		}
-		return nil
-	})
 	expectLatest(1, []string{"unclean"})
 
 	// Apache's controller holds the unclean election when the first broker registers, and elects the new disk at its unfencing.
