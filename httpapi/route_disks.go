@@ -31,6 +31,8 @@ func (s *Server) diskRoutes() []route {
 		needsDescribe: true,
 		read:          s.listDisks,
 		responses:     jsonOf[api.DiskList](),
+
+		problemStatuses: []int{http.StatusNotFound},
 	}}
 }
 
