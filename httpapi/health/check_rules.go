@@ -22,9 +22,6 @@ const (
 	kindQuota = "quota"
 )
 
-// ownStateResource is the id of a broker that does not exist. The controller stores its own state as that broker's configs.
-const ownStateResource = "2147483647"
-
 // checkIneffectiveRules reports the rules that are stored, but have no effect. ACLs come last, because they could fill the list.
 func (c *cluster) checkIneffectiveRules(checks *checkList) {
 	var found finding
@@ -41,7 +38,7 @@ func (c *cluster) checkIneffectiveRules(checks *checkList) {
 	}
 
 	for broker := range c.img.ConfigResources(image.ConfigBroker) {
-		if broker == ownStateResource {
+		if broker == image.OwnResource {
 			continue
 		}
 		for key := range c.img.Configs(image.ConfigBroker, broker) {
