@@ -295,6 +295,7 @@ func shellTree(t *testing.T, file string) map[string]string {
 func checkTree(t *testing.T, file string, served image) {
 	t.Helper()
 	want := served.tree()
+	want["image/configs/BROKER:2147483647/yakt.balance.policy.minisr.automatic"] = "2" // HTTP leaves out the controller's own state.
 	harness.Eventually(t, 3*time.Minute, "MetadataShell shows the node's image", func() error {
 		shell := shellTree(t, file)
 		delete(shell, "image/provenance") // describes the file, not the metadata
