@@ -200,6 +200,11 @@ func (m migration) moveAndUpgrade(t *testing.T) {
 	c.startUpgraded(t, c.brokers[0])
 
 	c.waitSeverity(t, "ELR_OFF", "note")
+	if m.secured {
+		// The controllers cannot read these brokers' configs, so they refuse ELR until the operator has stored a minimum.
+		store := []string{"brokers", "alter", "--all", "--set", "min.insync.replicas=1", "--yes", "--server", c.Addrs[0]}
+		runYakt(t, append(store, c.asAdmin...)...)
+	}
 	raise := append([]string{"--bootstrap-server", first.Addr}, c.asAdmin...)
 	Tool(t, Current, featuresTool, append(raise, "upgrade", "--release-version", strings.TrimSuffix(Current, ".0"))...)
 	c.waitSeverity(t, "ELR_OFF", "")
