@@ -240,10 +240,22 @@ func (m *Monitor) MayBeCutOff() bool {
 func (m *Monitor) MajorityLacksRoom() bool { return m.majorityLacksRoom.Load() }
 
 // needsVoterWithoutRoom computes MajorityLacksRoom. A majority that is missing for other reasons does not count.
+//
+// Both counts come from one reading. With two, a voter that joins or falls silent between them would pass for a full disk.
 func (m *Monitor) needsVoterWithoutRoom() bool {
-	answers := func(r memberRecord) bool { return r.state != nil }
-	hasRoom := func(r memberRecord) bool { return answers(r) && !r.state.DiskFull }
-	return m.isMember() && m.holdsForMajority(answers) && !m.holdsForMajority(hasRoom)
+	others, majority := m.otherMembers()
+	answering, withRoom := 1, 1 // This node counts too.
+	for _, member := range others {
+		state := m.record(member.ID).state
+		if !member.Voter || state == nil {
+			continue
+		}
+		answering++
+		if !state.DiskFull {
+			withRoom++
+		}
+	}
+	return m.isMember() && answering >= majority && withRoom < majority
 }
 
 // holdsForMajority reports whether the voters whose records meet a condition are a majority, together with this node.

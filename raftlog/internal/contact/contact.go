@@ -22,7 +22,7 @@
 //	compare.go    notices that the committed logs differ
 //	restores.go   lets only one of several restored nodes serve
 //
-// The tests need running logs, so they are in package raftlog.
+// Most tests need running logs, so they are in package raftlog.
 //
 // Run has one goroutine, and one for each call. Any goroutine may use a Monitor.
 package contact
