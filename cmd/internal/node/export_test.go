@@ -25,6 +25,8 @@ func (n *Node) Logger() *slog.Logger { return n.logger }
 
 func (n *Node) OwnFacts() health.Node { return n.ownFacts() }
 
+func (n *Node) PeerAddresses() []string { return n.peerAddresses() }
+
 // MustRegister reports whether a new process of this node would register.
 func (n *Node) MustRegister() (bool, error) {
 	request, err := registrationOf(&n.settings)

@@ -5,6 +5,8 @@ package node
 // off. Node.history is then nil, and the functions here do nothing.
 
 import (
+	"slices"
+
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/observe/history"
 	"yakt/controller/events"
@@ -64,12 +66,16 @@ func (n *Node) closeHistory() {
 }
 
 // peerAddresses returns the addresses of the voters without this node.
+//
+// The voters of the newest entry count too. A snapshot opens a gap in the history before its voters count as committed, and
+// a restarted node has no committed voters until then. It would ask nobody, and give the gap up.
 func (n *Node) peerAddresses() []string {
 	var addresses []string
-	for _, voter := range n.log.Voters() {
+	for _, voter := range slices.Concat(n.log.Voters(), n.log.LatestVoters()) {
 		if len(voter.Endpoints) > 0 && voter.DirectoryID != n.log.DirectoryID() {
 			addresses = append(addresses, peers.AddrOf(voter))
 		}
 	}
-	return addresses
+	slices.Sort(addresses)
+	return slices.Compact(addresses)
 }
