@@ -20,9 +20,8 @@ const (
 
 // These name the configs in which YAKt stores which values it has set; see docs/design/formats.md.
 const (
-	ownStateBroker = "2147483647"
-	automaticKey   = "yakt.balance.policy.minisr.automatic"
-	heldPrefix     = "yakt.balance.policy.minisr.held."
+	automaticKey = "yakt.balance.policy.minisr.automatic"
+	heldPrefix   = "yakt.balance.policy.minisr.held."
 )
 
 // keepsBrokersMinISR reports whether a change of features has stored for all brokers the min.insync.replicas that each had.
@@ -45,7 +44,7 @@ func (c *comparison) keepsBrokersMinISR(r *records.Config) bool {
 // maintainsAutomaticMinISR reports whether a record ends YAKt's claim to the value for all brokers, or belongs to the hold of a
 // topic for a reassignment. Only a cluster that YAKt has created, and Apache's controllers have taken over, has that claim.
 func (c *comparison) maintainsAutomaticMinISR(r *records.Config) bool {
-	if brokerConfig(c.Before, ownStateBroker, automaticKey) == "" {
+	if brokerConfig(c.Before, image.OwnResource, automaticKey) == "" {
 		return false
 	}
 	if isOwnState(c.Before, r) && r.Name == automaticKey {
@@ -65,7 +64,7 @@ func (c *comparison) maintainsAutomaticMinISR(r *records.Config) bool {
 		isMinimum := r.ResourceType == image.ConfigTopic && r.ResourceName == t.Name && r.Name == configs.MinISR
 		if isMark || isMinimum {
 			minimum, isSet := c.yakt.Config(image.ConfigTopic, t.Name, configs.MinISR)
-			return isSet && minimum == brokerConfig(c.yakt, ownStateBroker, heldPrefix+t.ID.String())
+			return isSet && minimum == brokerConfig(c.yakt, image.OwnResource, heldPrefix+t.ID.String())
 		}
 	}
 	return false

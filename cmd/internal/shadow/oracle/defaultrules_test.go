@@ -21,12 +21,12 @@ func TestValuesOfMinISRThatYAKtSetsAreExplained(t *testing.T) {
 		twoAtEachBroker = append(twoAtEachBroker, ofBroker(id, configs.MinISR, "2"))
 	}
 	storesTwo := []records.Record{ofBroker("", configs.MinISR, "2")}
-	automatic := []records.Record{ofBroker(ownStateBroker, automaticKey, "2")}
+	automatic := []records.Record{ofBroker(image.OwnResource, automaticKey, "2")}
 	holds := []records.Record{
 		&records.Config{ResourceType: image.ConfigTopic, ResourceName: "t", Name: configs.MinISR, Value: new("1")},
-		ofBroker(ownStateBroker, heldPrefix+topicID.String(), "1"),
+		ofBroker(image.OwnResource, heldPrefix+topicID.String(), "1"),
 	}
-	endsClaim := []records.Record{&records.Config{ResourceType: image.ConfigBroker, ResourceName: ownStateBroker, Name: automaticKey}}
+	endsClaim := []records.Record{&records.Config{ResourceType: image.ConfigBroker, ResourceName: image.OwnResource, Name: automaticKey}}
 
 	for name, test := range map[string]struct {
 		request      kmsg.Request

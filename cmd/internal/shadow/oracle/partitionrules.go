@@ -248,8 +248,8 @@ func (p *partitionCase) dropNewDiskFromELR() {
 	p.want.ELR = slices.DeleteFunc(slices.Clone(p.want.ELR), p.losesClaimToNewDisk)
 }
 
-// losesClaimToNewDisk reports whether a member of the old ELR leaves a lost directory. A member of the ISR has no such claim to
-// lose: it is assigned first, and becomes eligible afterwards.
+// losesClaimToNewDisk reports whether a member of the old ELR leaves a lost directory while the partition has a leader. A member
+// of the ISR has no such claim to lose: it is assigned first, and becomes eligible afterwards.
 func (p *partitionCase) losesClaimToNewDisk(broker int32) bool {
 	oldDir, _ := p.old.Directory(broker)
 	newDir, _ := p.want.Directory(broker)
