@@ -90,14 +90,24 @@ func (v *View) retains(p *image.Partition, crashed int32) bool {
 	isOther := func(id int32) bool { return id != crashed }
 	switch {
 	case !slices.ContainsFunc(p.ISR, isOther):
-		// A member of the ELR would take over alone. If none can, the partition only goes offline sooner.
-		return slices.ContainsFunc(p.ELR, func(id int32) bool { return isOther(id) && v.hasOnlineReplica(p, id) })
+		// Such a replica would take over alone. If none can, the partition only goes offline sooner.
+		mayTakeOver := v.electableAtOnce(p, crashed)
+		return slices.ContainsFunc(mayTakeOver, func(id int32) bool { return isOther(id) && v.hasOnlineReplica(p, id) })
 	case p.InISR(crashed):
 		return !v.passesToSurvivors(p, crashed)
 	}
 
 	// The ISR stays as it is. But once the broker is fenced, its next process may register, which takes it out of the ELR.
 	return v.unprovenSuccessors(p, crashed) != nil
+}
+
+// electableAtOnce returns the replicas outside the ISR that need not wait for the session of a crashed broker. Those are the ELR,
+// or all if the broker was shutting down, because no unclean election waits for it then.
+func (v *View) electableAtOnce(p *image.Partition, crashed int32) []int32 {
+	if b, registered := v.Image.Broker(crashed); registered && b.InControlledShutdown {
+		return p.Replicas
+	}
+	return p.ELR
 }
 
 // passesToSurvivors reports whether a crashed broker is in an ISR that it can leave to enough proven successors.

@@ -185,6 +185,30 @@ func TestRestartedBrokerRegistersEarlyOnlyIfNoPartitionRetainsIt(t *testing.T) {
 	}
 }
 
+// No unclean election waits for a broker that was shutting down, so its next registration could elect an empty replica.
+func TestBrokerThatCrashesInItsShutdownKeepsItsSessionIfAnotherReplicaCouldLead(t *testing.T) {
+	lastInSync := records.Partition{Replicas: idList(1, 2), ISR: idList(1), Leader: records.NoLeader}
+	for name, test := range map[string]struct {
+		partition             records.Partition
+		shuttingDown, refused bool
+	}{
+		"another replica runs":    {lastInSync, true, true},
+		"it has the only replica": {inSyncOn(1), true, false},
+		"it was not stopping":     {lastInSync, false, false},
+	} {
+		s := withOrders(t, test.partition)
+		if test.shuttingDown {
+			s.write(&records.BrokerRegistrationChange{BrokerID: 1, BrokerEpoch: s.epoch(1), InControlledShutdown: brokerFlagOn})
+		}
+		req := s.registration(1)
+		req.IncarnationID = incarnation("next")
+		r := s.doAll(s.crashOfBroker1(2, 3), func(v *View) Result { return RegisterBroker(v, req) })
+		if refused := r.Refusal != nil && r.Refusal.Err == kerr.DuplicateBrokerRegistration; refused != test.refused {
+			t.Errorf("%s: the refusal is %v", name, r.Refusal)
+		}
+	}
+}
+
 func TestProofCountsOnlyForTheRegisteredProcess(t *testing.T) {
 	s := withOrders(t, records.Partition{Replicas: idList(1, 2, 3, 9), ISR: idList(1, 2, 3, 9), Leader: 1})
 	v := s.view()

@@ -48,6 +48,7 @@ func TestPinnedSeedAtTheNormalPace(t *testing.T) {
 	tier.Gate(t)
 	for _, seed := range []uint64{
 		9975806,    // In an operator's unclean election, a better log displaces that of the last known leader.
+		404143382,  // A broker crashes in its shutdown, and registers again while an empty replica could be elected uncleanly.
 		1058367654, // A broker that knows lost records is told to shut down only after a majority has confirmed the leader.
 	} {
 		checkReport(t, Run(Options{Seed: seed, Scenario: Chaos, Time: 10 * time.Minute}))
