@@ -245,13 +245,13 @@ func (c *cluster) explainDueElection() string {
 // addStepsToRecover adds to a remedy what the brokers need for which an election waits.
 func (c *cluster) addStepsToRecover(fix *remedy, p *partition, r recovery) {
 	for _, broker := range r.Awaited {
-		// A broker that gets no metadata never finishes its start, so waiting helps only if a timeout ends the election.
-		mayWaitForever := c.brokerConditions[broker] == report.Lagging && !r.isLimited()
+		// A broker that gets no metadata never finishes its start. A timeout would end the election, but without its log.
+		getsNoMetadata := c.brokerConditions[broker] == report.Lagging
 		serves := c.brokerConditions[broker].Serves()
 		switch {
 		case serves && c.isUnaskable(broker):
 			fix.add(AllowSizes, noNode)
-		case serves || (c.isStarting(broker) && !mayWaitForever):
+		case serves || (c.isStarting(broker) && !getsNoMetadata):
 			fix.add(Wait, kindBroker, broker)
 		default:
 			c.addBrokerStep(fix, c.actionForReplica(p, broker), broker)

@@ -141,7 +141,7 @@ func TestWhySaysHowToEndTheWaitForAStartingBroker(t *testing.T) {
 			t.Errorf("expected %q in: %s", want, text)
 		}
 	}
-	if got := fmt.Sprint(why.Steps); got != "[{wait broker [101]}]" {
+	if got := fmt.Sprint(why.Steps); got != "[{reconnect broker [101]}]" {
 		t.Errorf("a restart would only begin the recovery anew, but the steps are %s", got)
 	}
 }
@@ -193,7 +193,7 @@ func TestStatusAndWhySayHowAWaitEnds(t *testing.T) {
 		"sends heartbeats": {required, report.BrokerStatus{Condition: report.Starting}, [2]string{"with no", "with no"}, wait, named},
 		"only fetches":     {required, report.BrokerStatus{Condition: report.Fenced, Fetching: true}, [2]string{"with no", "with no"}, wait, named},
 		"optional limit":   {limited, down, [2]string{"until 2026", "until a timeout"}, start, plain},
-		"older release":    {ofOlderRelease, report.BrokerStatus{Condition: report.Lagging}, [2]string{"until 2026", "until a timeout"}, wait, named},
+		"older release":    {ofOlderRelease, report.BrokerStatus{Condition: report.Starting}, [2]string{"until 2026", "until a timeout"}, wait, named},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := waitingWorld(2)
@@ -245,12 +245,14 @@ func TestBrokerThatIsRequiredOnlyByUnlistedPartitionsIsNamed(t *testing.T) {
 }
 
 func TestOperatorDoesNotWaitForARequiredBrokerThatGetsNoMetadata(t *testing.T) {
-	w := waitingWorld(1)
-	wait := report.Recovery{TopicID: topicID, Awaited: []int32{101}, Required: []int32{101}}
-	w.Members[0].Node.Recoveries = &report.Recoveries{Total: 1, Partitions: []report.Recovery{wait}}
-	w.Members[0].Node.Brokers[101] = report.BrokerStatus{Condition: report.Lagging}
-	if steps := fmt.Sprint(w.why().Steps); steps != "[{reconnect broker [101]}]" {
-		t.Errorf("expected a check of the broker's connection, but the steps are %s", steps)
+	for _, limit := range []time.Time{{}, now} {
+		w := waitingWorld(1)
+		wait := report.Recovery{TopicID: topicID, Awaited: []int32{101}, Required: []int32{101}, Until: limit}
+		w.Members[0].Node.Recoveries = &report.Recoveries{Total: 1, Partitions: []report.Recovery{wait}}
+		w.Members[0].Node.Brokers[101] = report.BrokerStatus{Condition: report.Lagging}
+		if steps := fmt.Sprint(w.why().Steps); steps != "[{reconnect broker [101]}]" {
+			t.Errorf("with the limit %v, expected a check of the broker's connection, but the steps are %s", limit, steps)
+		}
 	}
 }
 
