@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -80,44 +81,47 @@ func create(t *testing.T, c *Controller, names ...string) int16 {
 }
 
 func TestLargeOperationIsAppliedAsAWhole(t *testing.T) {
-	c, l := startSmall(t, 300)
-	from := l.EndOffset()
-	inside := 0 // batches before the last one
-	l.hook(nil, func(b records.Batch) {
-		img := c.Image()
-		_, first := img.TopicByName("a")
-		_, last := img.TopicByName("d")
-		end := l.EndOffset()
-		complete := end != from
-		if !complete {
-			inside++
+	synctest.Test(t, func(t *testing.T) {
+		c, l := startSmall(t, 300)
+		from := l.EndOffset()
+		inside := 0 // batches before the last one
+		l.hook(nil, func(b records.Batch) {
+			img := c.Image()
+			_, first := img.TopicByName("a")
+			_, last := img.TopicByName("d")
+			end := l.EndOffset()
+			complete := end != from
+			if !complete {
+				inside++
+			}
+			if first != complete || last != complete || img.EndOffset() != end {
+				t.Errorf("after the batch up to %d of the log up to %d: first topic %v, last topic %v, image up to %d",
+					b.EndOffset(), end, first, last, img.EndOffset())
+			}
+		})
+		synctest.Wait() // The operations that open the term must not count below.
+		before := c.Metrics()
+		if code := create(t, c, "a", "b", "c", "d"); code != 0 {
+			t.Fatal(kerr.ErrorForCode(code))
 		}
-		if first != complete || last != complete || img.EndOffset() != end {
-			t.Errorf("after the batch up to %d of the log up to %d: first topic %v, last topic %v, image up to %d",
-				b.EndOffset(), end, first, last, img.EndOffset())
+		after := c.Metrics()
+		if after.Queued.Count != before.Queued.Count+1 || after.Processed.Count != before.Processed.Count+1 {
+			t.Errorf("metrics count %d operations in the queue and %d after it, want one more than %d and %d",
+				after.Queued.Count, after.Processed.Count, before.Queued.Count, before.Processed.Count)
+		}
+		const want = "[BeginTransaction Topic Partition Partition Topic] [Partition Partition Topic] " +
+			"[Partition Partition Topic] [Partition Partition EndTransaction]"
+		if got := l.written(t, from); got != want || inside != 3 {
+			t.Errorf("%d batches before the last one: %s", inside, got)
+		}
+		first := slices.IndexFunc(l.batches, func(b records.Batch) bool { return b.BaseOffset() == from })
+		if begin := decoded(t, l.batches[first])[0].(*records.BeginTransaction); *begin.Name != "CreateTopics" {
+			t.Errorf("the name of the transaction is %q", *begin.Name)
+		}
+		if end := l.EndOffset(); c.Image().EndOffset() != end {
+			t.Errorf("the image ends at %d, the log at %d", c.Image().EndOffset(), end)
 		}
 	})
-	before := c.Metrics()
-	if code := create(t, c, "a", "b", "c", "d"); code != 0 {
-		t.Fatal(kerr.ErrorForCode(code))
-	}
-	after := c.Metrics()
-	if after.Queued.Count != before.Queued.Count+1 || after.Processed.Count != before.Processed.Count+1 {
-		t.Errorf("metrics count %d operations in the queue and %d after it, want one more than %d and %d",
-			after.Queued.Count, after.Processed.Count, before.Queued.Count, before.Processed.Count)
-	}
-	const want = "[BeginTransaction Topic Partition Partition Topic] [Partition Partition Topic] " +
-		"[Partition Partition Topic] [Partition Partition EndTransaction]"
-	if got := l.written(t, from); got != want || inside != 3 {
-		t.Errorf("%d batches before the last one: %s", inside, got)
-	}
-	first := slices.IndexFunc(l.batches, func(b records.Batch) bool { return b.BaseOffset() == from })
-	if begin := decoded(t, l.batches[first])[0].(*records.BeginTransaction); *begin.Name != "CreateTopics" {
-		t.Errorf("the name of the transaction is %q", *begin.Name)
-	}
-	if end := l.EndOffset(); c.Image().EndOffset() != end {
-		t.Errorf("the image ends at %d, the log at %d", c.Image().EndOffset(), end)
-	}
 }
 
 // TestTransactionsDoNotOverlap runs small operations and transactions at the same time.
