@@ -24,7 +24,7 @@ func TestOutageOfARackIsNamedFirst(t *testing.T) {
 		register(t, y, 100+i, racks[i%3])
 	}
 	y.Send(t, "POST", "/v1/topics", `{"name":"orders","numPartitions":90,"replicationFactor":3,"configs":{"min.insync.replicas":2}}`)
-	y.Send(t, "POST", "/v1/topics", `{"name":"logs","numPartitions":120,"replicationFactor":3}`)
+	y.Send(t, "POST", "/v1/topics", `{"name":"logs","numPartitions":120,"replicationFactor":3,"configs":{"min.insync.replicas":1}}`)
 	ask(t, y, "test", topics(100, "audit"))
 	for _, id := range []int{101, 104, 107, 110, 113, 116, 119, 122, 125, 128, 103} {
 		y.Send(t, "PUT", "/broker_registration_change", fmt.Sprintf(`{"brokerId":%d,"fenced":true}`, id))

@@ -126,7 +126,7 @@ func TestPageShowsAKilledBrokerAndKeepsItsUsersPlace(t *testing.T) {
 	c.waitText(t, "#topics", "orders", "payments")
 	c.press(t, "/", "o", "r", "d")
 	c.waitFor(t, "location.search + ' ' + document.querySelectorAll('#topics tbody tr').length", "?search=ord 1")
-	c.press(t, "Tab", "Tab", "Tab", "Tab") // past the three headings that sort the topics
+	c.press(t, "Tab", "Tab", "Tab", "Tab", "Tab") // past the link to the topics outside the guarantee, and three headings that sort
 	c.run(t, `getSelection().selectAllChildren(document.querySelector('#brokers [data-key="101"] bdi'))`)
 	c.run(t, "window.iconBefore = document.getElementById('icon').href")
 
