@@ -33,6 +33,11 @@ func (c *cluster) checkOnlyFetching(checks *checkList) {
 			continue
 		}
 
+		// A broker that cannot log in may still fetch on an old connection. Its failed logins show that the address works.
+		if _, lockedOut := c.logins.lockedOut[fetcher.ID]; lockedOut {
+			continue
+		}
+
 		// A broker that shuts down ends its heartbeats long before its fetches, so a new leader may have seen none.
 		cannotReach := query.IsLoopback(fetcher.AdvertisedHost) && !query.IsLoopback(fetcher.Host)
 		if b, registered := c.img.Broker(fetcher.ID); registered && b.InControlledShutdown && !cannotReach {

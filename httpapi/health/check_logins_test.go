@@ -112,6 +112,14 @@ func TestFailedLoginsWarnOnlyIfABrokerIsAffected(t *testing.T) {
 			},
 			Warning, lockedOut, "[{fix-login broker [105]}]",
 		},
+		"it still fetches on an old connection": {
+			func(w *world) {
+				w.fence(true, 105)
+				w.fails(1, ofBroker)
+				w.Members[0].Node.OnlyFetching = []Fetcher{{ID: 105, Host: hostOf(105), AdvertisedHost: "192.0.2.1"}}
+			},
+			Warning, lockedOut, "[{fix-login broker [105]}]",
+		},
 		"a broker that has never registered": {
 			func(w *world) { w.fails(2, FailedLogin{Host: "10.0.0.200", KafkaNode: true}) },
 			Warning, "BROKER_LOGIN_FAILED", "[{fix-login-at-host  []}]",

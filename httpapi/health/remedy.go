@@ -192,7 +192,8 @@ var sentences = []struct {
 		"If connected clients get no answers either, a disk probably hangs; see BROKER_UNRESPONSIVE in docs/health.md."},
 	{ResumeQueries, "Check the disks of NODES. If all work, run `yakt brokers resume-queries ID`. " +
 		"If one hangs, ask `yakt can-stop ID`, and stop the broker until the repair."},
-	{FixLogin, "Give NODES a password or certificate that all controllers accept, and restart the process; " +
+	{FixLogin, "Give NODES a password or certificate that all controllers accept, and restart the process. " +
+		"If its user was deleted by mistake, create that again with the same password instead; " +
 		`see "Change the brokers' password" in docs/operate/security.md.`},
 	{FixLoginAtHost, "Correct the password, certificate or security protocol of the process at that address, or stop it."},
 	{FixBroker, "Fix the reported cause on NODES, or stop the process."},
