@@ -46,7 +46,7 @@ func leaderError(code int16) error {
 		kerr.BrokerNotAvailable, kerr.RequestTimedOut, kerr.UnknownServerError:
 		return leaderLostError{err}
 	case kerr.ClusterAuthorizationFailed:
-		return fmt.Errorf("%w; authenticate as a broker or as a super user", err)
+		return fmt.Errorf("%w; to read the metadata log, the principal needs CLUSTER_ACTION on the cluster, as a broker does", err)
 	case kerr.InconsistentClusterID:
 		return fmt.Errorf("%w; the given controller addresses belong to different clusters", err)
 	default:
