@@ -114,8 +114,11 @@ func toLogDirectory(b *image.Broker, dir report.LogDir) api.LogDirectory {
 	if dir.ID != records.ZeroUUID {
 		disk.DirectoryID = &dir.ID
 	}
-	// The metadata has a new cordon at once, and keeps that of a directory which has failed.
-	disk.Cordoned = dir.Cordoned || slices.Contains(b.CordonedLogDirs, dir.ID)
+	// The metadata shows a change of a cordon before the next collection does, and keeps that of a directory which has failed.
+	disk.Cordoned = dir.Cordoned
+	if dir.ID != records.ZeroUUID && b.CordonedLogDirs != nil {
+		disk.Cordoned = slices.Contains(b.CordonedLogDirs, dir.ID)
+	}
 	if dir.Failed {
 		return disk
 	}

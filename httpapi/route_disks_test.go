@@ -127,3 +127,20 @@ func TestFailedDiskWithoutReplicasMarksItsBroker(t *testing.T) {
 		}
 	}
 }
+
+func TestCollectedCordonCountsOnlyWhereTheMetadataDoesNotKnow(t *testing.T) {
+	for name, test := range map[string]struct {
+		inMetadata []records.UUID
+		id         records.UUID
+		want       bool
+	}{
+		"it was removed since":          {[]records.UUID{}, diskA, false},
+		"the metadata has no cordons":   {nil, diskA, true},
+		"the directory's id is unknown": {[]records.UUID{}, records.ZeroUUID, true},
+	} {
+		disk := toLogDirectory(&image.Broker{CordonedLogDirs: test.inMetadata}, report.LogDir{ID: test.id, Cordoned: true})
+		if disk.Cordoned != test.want {
+			t.Errorf("%s: cordoned is %v", name, disk.Cordoned)
+		}
+	}
+}
