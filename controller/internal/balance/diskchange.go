@@ -93,8 +93,8 @@ func addDiskDrain(c *Cluster, s *goals.State, sizes *brokerinfo.Sizes, g report.
 	dirs := sizes.LastKnownDirectories(b.ID)
 	remains := func(dir brokerinfo.Directory) bool { return !s.DrainsDisk(b.ID, dir.Path, dir.ID) }
 	if dirs != nil && !slices.ContainsFunc(dirs, remains) {
-		return disk, refuse(kerr.PolicyViolation, "Broker %d would have no log directory left; to empty the whole broker, "+
-			"preview `yakt drain %[1]d`.", b.ID)
+		return disk, refuse(kerr.PolicyViolation, "Broker %d would have no log directory left, apart from any that are being drained; "+
+			"to empty the whole broker, preview `yakt drain %[1]d`.", b.ID)
 	}
 	return disk, nil
 }
@@ -148,10 +148,27 @@ func findDiskDrain(s goals.State, broker int32, name string) (_ goals.Disk, foun
 func undoDiskDrain(s *goals.State, broker int32, name string) *plan.Refusal {
 	disk, isStored := findDiskDrain(*s, broker, name)
 	if !isStored {
-		return refuseNotStored()
+		return refuseNoSuchDrain(s, broker)
 	}
 	delete(s.DiskDrains, disk)
 	return nil
+}
+
+// refuseNoSuchDrain refuses the undo of a drain that is not stored. It names the broker's drained directories, because a mistyped
+// undo would otherwise suggest that the broker has no drain left.
+func refuseNoSuchDrain(s *goals.State, broker int32) *plan.Refusal {
+	var paths []string
+	for disk := range s.DiskDrains {
+		if disk.Broker == broker {
+			paths = append(paths, disk.Path)
+		}
+	}
+	if len(paths) == 0 {
+		return refuseNotStored()
+	}
+	slices.Sort(paths)
+	return refuse(kerr.InvalidRequest, "No such goal is stored, but broker %d has drains of the directories %q; "+
+		"to undo one, name it with --dir.", broker, paths)
 }
 
 func undoPlacements(s *goals.State) *plan.Refusal {

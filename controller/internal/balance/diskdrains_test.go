@@ -333,6 +333,14 @@ func TestUndoOfADiskDrain(t *testing.T) {
 	}
 }
 
+func TestMistypedUndoNamesTheDrainedDisk(t *testing.T) {
+	w := threeCopies(t, kafka44)
+	w.store(add(drainDir(1, "/a")))
+	w.wantRefusal(undo(drainDir(1, "/b")), kerr.InvalidRequest, `"/a"`, "--dir")
+	w.wantRefusal(undo(report.Goal{Kind: report.GoalDrain, Broker: new(int32(1))}), kerr.InvalidRequest, `"/a"`, "--dir")
+	w.wantRefusal(undo(drainDir(2, "/a")), kerr.InvalidRequest, "nothing to undo")
+}
+
 func TestUndoCancelsTheMovesToOtherBrokers(t *testing.T) {
 	w := twoCopies(t, kafka44)
 	w.store(add(withRule(drainDir(1, "/a"), report.LocalMovesNever)))

@@ -274,7 +274,7 @@ func undoDrain(s *goals.State, broker int32) *plan.Refusal {
 			"Start the broker, stop further moves with `yakt policy hold 2h`, or run `yakt policy set %[1]s=off`.", goals.RepairAfter)
 	}
 	if !s.Drain[broker] {
-		return refuseNotStored()
+		return refuseNoSuchDrain(s, broker)
 	}
 	delete(s.Drain, broker)
 	return nil
