@@ -77,7 +77,7 @@ type commandLine struct {
 	Elect      remedy.Elect      `cmd:"" group:"repair" help:"Run a preferred leader election, or an unclean one for offline partitions."`
 	Unregister remedy.Unregister `cmd:"" group:"repair" help:"Unregister a stopped broker that will not return."`
 
-	Drain     balance.Drain     `cmd:"" group:"balance" help:"Decommission live or dead brokers: move all their replicas to other brokers."`
+	Drain     balance.Drain     `cmd:"" group:"balance" help:"Move all replicas off live or dead brokers, or with --dir off one disk."`
 	Rebalance balance.Rebalance `cmd:"" group:"balance" help:"Balance replicas, leaders and bytes across brokers, and restore rack awareness."`
 	Replicas  balance.Replicas  `cmd:"" group:"balance" help:"Change the replication factor of a topic."`
 	Demote    balance.Demote    `cmd:"" group:"balance" help:"Move partition leadership off brokers, without moving data."`
