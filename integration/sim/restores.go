@@ -181,6 +181,10 @@ func (w *world) followRestoreAdvice() {
 		if w.workingController() == nil {
 			return "none is"
 		}
+		// A new active controller leaves such a broker unfenced for up to 90 seconds, but it is not back.
+		if slices.ContainsFunc(w.brokers, func(b *broker) bool { return w.now < b.cutUntil }) {
+			return "a broker cannot reach it"
+		}
 		return w.missingBroker()
 	})
 	w.runFor(reactionTime)
