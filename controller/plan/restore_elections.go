@@ -22,7 +22,7 @@ var (
 	errAwaitsRestore = refuse(kerr.LeaderNotAvailable,
 		"The partition's state may be out of date after a restore, so its replicas cannot change yet; see `yakt status`.")
 	errMayHaveMoved = refuse(kerr.EligibleLeadersNotAvailable,
-		"Its empty logs suggest that it has moved to other brokers, which keep the records in folders named *-stray. "+
+		"An empty log suggests that it has moved to other brokers, which keep the records in folders named *-stray. "+
 			`Copy those as in "Partitions that wait after a restore" in docs/recover/disasters.md, or add --include-empty if there are none.`)
 	errNoRestoredLeader = refuse(kerr.EligibleLeadersNotAvailable,
 		"The backup's leader is not running, and no running replica's log is known; "+
@@ -100,12 +100,7 @@ func (c *partitionChange) restoredElection() *bestlog.Election {
 	if v.Inquiry != nil {
 		evidence = v.Inquiry.EvidenceFor(c.key(), p)
 	}
-	t, _ := v.Image.Topic(c.topic)
-	restored := &bestlog.Restored{
-		Leader:  records.NoLeader,
-		Surplus: max(len(p.Adding), len(p.Removing)),
-		MinISR:  v.acknowledgingReplicas(t.Name, p),
-	}
+	restored := &bestlog.Restored{Leader: records.NoLeader, Adding: p.Adding, Removing: p.Removing}
 	if len(p.ISR) > 0 {
 		restored.Leader = p.ISR[0]
 	}
@@ -136,7 +131,8 @@ func (c *partitionChange) excuseReplicas(e *bestlog.Election) {
 		}
 	}
 
-	if v.restore().SawLoss || down >= e.Restored.MinISR {
+	t, _ := v.Image.Topic(c.topic)
+	if v.restore().SawLoss || down >= v.acknowledgingReplicas(t.Name, c.old) {
 		return
 	}
 	for i := range e.Replicas {

@@ -38,7 +38,7 @@ type Recoveries struct {
 type RestoreWaits struct {
 	// Awaited counts for each broker the partitions that wait for its log.
 	Awaited map[int32]int `json:"awaited,omitempty"`
-	// MayHaveMoved counts the partitions whose logs are known, and are empty as after a reassignment.
+	// MayHaveMoved counts the partitions whose logs are known, and of which some are empty as after a reassignment.
 	MayHaveMoved int `json:"mayHaveMoved,omitzero"`
 	// Incomparable counts those whose logs are known, but not precisely enough to prove one the best.
 	Incomparable int `json:"incomparable,omitzero"`
@@ -61,7 +61,7 @@ type Recovery struct {
 	Best *int32 `json:"best,omitempty"`
 	// Skipped has the brokers whose logs are unknown, and for which it does not wait.
 	Skipped []int32 `json:"skipped,omitempty"`
-	// MayHaveMoved says that the partition waits after a restore, and that its logs are empty as after a reassignment.
+	// MayHaveMoved says that the partition waits after a restore, and that some of its logs are empty as after a reassignment.
 	MayHaveMoved bool `json:"mayHaveMoved,omitzero"`
 	// Logs describes the log of each replica, as a part of a sentence.
 	Logs string `json:"logs"`

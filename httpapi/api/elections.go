@@ -9,7 +9,7 @@ type ElectionsRequest struct {
 	Broker     *int32  `json:"broker,omitempty" doc:"The broker to elect in unclean elections. The default is the replica with the highest epoch, and then the longest log."`
 
 	Restored     *bool `json:"restored,omitempty" doc:"Elect the backup's leaders for the partitions that wait after a restore. That can lose records."`
-	IncludeEmpty *bool `json:"includeEmpty,omitempty" doc:"With restored: also elect in partitions whose logs are empty, and which may have moved."`
+	IncludeEmpty *bool `json:"includeEmpty,omitempty" doc:"With restored: also elect in partitions that have an empty log, and may have moved."`
 }
 
 // IsPreview reports whether the request is a dry run. An unclean election loses records for good, so the caller must accept

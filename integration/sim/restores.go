@@ -13,6 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/httpapi/health"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // In the scenario Restores, the controllers return to a backup after partitions have moved, brokers have failed and ISRs have
@@ -230,18 +231,15 @@ func (w *world) checkNeedsOperator(key partitionKey, p *image.Partition) {
 	}
 }
 
-// showsMove reports whether all logs of a partition are empty, or as many as can acknowledge a record. Nothing else tells the
-// controller that the records are on other brokers.
+// showsMove reports whether all logs of a partition are empty, or any that its own reassignment does not explain. Nothing else
+// tells the controller that the records are on other brokers.
 func (w *world) showsMove(key partitionKey, p *image.Partition) bool {
-	empty := 0
-	for _, id := range p.Replicas {
-		if r := w.broker(id).storage.replica(key); r == nil || len(r.log) == 0 {
-			empty++
-		}
-	}
-	t, _ := w.oracle.head.Topic(key.topic)
-	leaving := max(len(p.Adding), len(p.Removing))
-	return empty == len(p.Replicas) || empty-leaving >= w.minISROfBrokers(w.oracle.head, t.Name)
+	empty := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool {
+		r := w.broker(id).storage.replica(key)
+		return r != nil && len(r.log) > 0
+	})
+	isExplainedBy := func(leaving []int32) bool { return len(collections.Without(empty, leaving...)) == 0 }
+	return len(empty) == len(p.Replicas) || !isExplainedBy(p.Removing) && !isExplainedBy(p.Adding)
 }
 
 // checkRestoredPartition checks a record that replaces a partition, and reports whether it is of a restore or its review.

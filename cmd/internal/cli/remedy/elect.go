@@ -42,7 +42,7 @@ type Elect struct {
 	Broker    *int32  `placeholder:"ID" help:"With --unclean: elect this broker, even if another replica cannot be queried."`
 
 	Restored     bool `help:"Elect the backup's leaders for the partitions that wait after a restore. May lose records."`
-	IncludeEmpty bool `help:"With --restored: include the partitions whose logs are empty, and which may have moved."`
+	IncludeEmpty bool `help:"With --restored: include the partitions that have an empty log, and may have moved."`
 	Yes          bool `help:"Accept the data loss. Without this flag, --unclean and --restored only show what is at risk."`
 }
 

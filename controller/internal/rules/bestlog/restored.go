@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // Restored is what the election of such a partition knows besides the logs.
@@ -17,10 +18,8 @@ type Restored struct {
 	Leader int32
 	// InPlace has the brokers that are known not to have lost their replica to a reassignment.
 	InPlace []int32
-	// Surplus is the number of replicas that the backup's own reassignment would have removed.
-	Surplus int
-	// MinISR is the number of replicas that can acknowledge a record.
-	MinISR int
+	// Adding and Removing are the replicas of the backup's own reassignment.
+	Adding, Removing []int32
 }
 
 // decideRestored elects the log with the latest epoch, and then the longest, once that is proved against all expected replicas.
@@ -67,7 +66,7 @@ func (e *Election) coversAll(r Replica) bool {
 // MayHaveMoved reports whether the known logs suggest that the records of a restored partition are on other brokers. A broker
 // that has given up its replica starts an empty one, which looks like that of a partition that nobody has written to.
 func (e *Election) MayHaveMoved() bool {
-	emptied := 0
+	var emptied []int32
 	anyHasRecords := false
 	for _, r := range e.Replicas {
 		switch {
@@ -75,15 +74,17 @@ func (e *Election) MayHaveMoved() bool {
 		case r.Log.End > 0:
 			anyHasRecords = true
 		case !slices.Contains(e.Restored.InPlace, r.Broker):
-			emptied++
+			emptied = append(emptied, r.Broker)
 		}
 	}
 	if !anyHasRecords {
-		return emptied > 0
+		return len(emptied) > 0
 	}
 
-	// The successors of so many replicas can have acknowledged records among themselves.
-	return emptied-e.Restored.Surplus >= e.Restored.MinISR
+	// One emptied log is enough. A broker that was down during the move keeps its old log, which looks current.
+	isOwnMoveCompleted := len(collections.Without(emptied, e.Restored.Removing...)) == 0
+	isOwnMoveCancelled := len(collections.Without(emptied, e.Restored.Adding...)) == 0
+	return !isOwnMoveCompleted && !isOwnMoveCancelled
 }
 
 // ForcedLeader returns the winner if an operator ends the wait of a restored partition, or records.NoLeader. That is the

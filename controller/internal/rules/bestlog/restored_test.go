@@ -9,7 +9,7 @@ import (
 
 // restoredWith returns the election among running brokers 1, 2, … with some logs. Broker 1 is the backup's leader.
 func restoredWith(logs ...*Log) *Election {
-	e := &Election{DefaultCandidate: records.NoLeader, LastLedEpoch: 1_000_000, Restored: &Restored{Leader: 1, MinISR: 2}}
+	e := &Election{DefaultCandidate: records.NoLeader, LastLedEpoch: 1_000_000, Restored: &Restored{Leader: 1}}
 	for i, log := range logs {
 		e.Replicas = append(e.Replicas, Replica{Broker: int32(i + 1), Log: log, CanLead: true, Runs: true, Unfenced: true, Expected: true})
 	}
@@ -24,6 +24,9 @@ func TestRestoredPartitionElectsOnlyAProvablyBestLog(t *testing.T) {
 	empty := exact(NoEpoch, 0)
 	inPlace := func(brokers ...int32) func(*Election) {
 		return func(e *Election) { e.Restored.InPlace = brokers }
+	}
+	moving := func(from, to int32) func(*Election) {
+		return func(e *Election) { e.Restored.Removing, e.Restored.Adding = []int32{from}, []int32{to} }
 	}
 
 	for name, test := range map[string]struct {
@@ -53,20 +56,19 @@ func TestRestoredPartitionElectsOnlyAProvablyBestLog(t *testing.T) {
 			leader: none, forced: 3, awaited: []int32{1},
 		},
 		"unknown epochs":               {logs: []*Log{vague(400), vague(300)}, leader: none, forced: 1},
-		"unknown epochs in one log":    {logs: []*Log{empty, vague(300)}, leader: 2, forced: 2},
+		"unknown epochs in one log":    {logs: []*Log{empty, vague(300)}, change: inPlace(1), leader: 2, forced: 2},
 		"deleted records":              {logs: []*Log{deleted(200), exact(0, 300)}, leader: 2, forced: 2},
 		"deleted records beyond a log": {logs: []*Log{exact(0, 300), deleted(400)}, leader: none, forced: 1},
 
-		"one drained replica": {logs: []*Log{empty, exact(0, 9), exact(0, 9)}, leader: 2, forced: 2},
-		"one drained replica, a minimum of 1": {
-			logs: []*Log{empty, exact(0, 9)}, change: func(e *Election) { e.Restored.MinISR = 1 }, leader: none, forced: 2, moved: true,
+		"one drained replica":             {logs: []*Log{empty, exact(0, 9), exact(0, 9)}, leader: none, forced: 2, moved: true},
+		"one empty log that never moved":  {logs: []*Log{empty, exact(0, 9), exact(0, 9)}, change: inPlace(1), leader: 2, forced: 2},
+		"the backup's own move has ended": {logs: []*Log{empty, exact(0, 9), exact(0, 9)}, change: moving(1, 3), leader: 2, forced: 2},
+		"that move was cancelled":         {logs: []*Log{exact(0, 9), exact(0, 9), empty}, change: moving(1, 3), leader: 1, forced: 1},
+		"another move has followed it": {
+			logs: []*Log{exact(0, 9), empty, exact(0, 9)}, change: moving(1, 3), leader: none, forced: 1, moved: true,
 		},
-		"two drained replicas": {logs: []*Log{empty, empty, exact(0, 9)}, leader: none, forced: 3, moved: true},
-		"two drained replicas, a minimum of 3": {
-			logs: []*Log{empty, empty, exact(0, 9)}, change: func(e *Election) { e.Restored.MinISR = 3 }, leader: 3, forced: 3,
-		},
-		"the backup's own move has ended": {
-			logs: []*Log{empty, empty, exact(0, 9), exact(0, 9)}, change: func(e *Election) { e.Restored.Surplus = 2 }, leader: 3, forced: 3,
+		"both ends of that move are drained": {
+			logs: []*Log{empty, exact(0, 9), empty}, change: moving(1, 3), leader: none, forced: 2, moved: true,
 		},
 		"only empty logs":             {logs: []*Log{empty, empty}, change: inPlace(1), leader: none, forced: 1, moved: true},
 		"empty logs that never moved": {logs: []*Log{empty, empty}, change: inPlace(1, 2), leader: 1, forced: 1},
