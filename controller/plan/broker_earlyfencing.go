@@ -90,7 +90,7 @@ func (v *View) retains(p *image.Partition, crashed int32) bool {
 	isOther := func(id int32) bool { return id != crashed }
 	switch {
 	case !slices.ContainsFunc(p.ISR, isOther):
-		// Such a replica would take over alone. If none can, the partition only goes offline sooner.
+		// No other member is in sync, so a successor would hold the only copy. If there is none, the partition only goes offline sooner.
 		mayTakeOver := v.electableAtOnce(p, crashed)
 		return slices.ContainsFunc(mayTakeOver, func(id int32) bool { return isOther(id) && v.hasOnlineReplica(p, id) })
 	case p.InISR(crashed):

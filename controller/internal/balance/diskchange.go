@@ -158,7 +158,7 @@ func undoDiskDrain(s *goals.State, broker int32, name string) *plan.Refusal {
 // undo would otherwise suggest that the broker has no drain left.
 func refuseNoSuchDrain(s *goals.State, broker int32) *plan.Refusal {
 	var paths []string
-	for disk := range s.DiskDrains {
+	for _, disk := range s.DrainedDisks() {
 		if disk.Broker == broker {
 			paths = append(paths, disk.Path)
 		}
@@ -166,7 +166,6 @@ func refuseNoSuchDrain(s *goals.State, broker int32) *plan.Refusal {
 	if len(paths) == 0 {
 		return refuseNotStored()
 	}
-	slices.Sort(paths)
 	return refuse(kerr.InvalidRequest, "No such goal is stored, but broker %d has drains of the directories %q; "+
 		"to undo one, name it with --dir.", broker, paths)
 }
