@@ -149,7 +149,7 @@ func (c *partitionChange) neededForWrites() int {
 // replaceUnreachableLeader turns the shrinking of an ISR into an election, if the leader is at fault and not the followers.
 // That must happen at this request: once the followers have left the ISR, none of them is known to have all records.
 func (a *alteration) replaceUnreachableLeader(c *partitionChange) {
-	if len(c.isr) >= len(c.old.ISR) || goals.DemoteAfter.In(a.view.Image) == 0 {
+	if len(c.isr) >= len(c.old.ISR) || a.view.demoteAfter.get(a.view.Image, goals.DemoteAfter.In) == 0 {
 		return
 	}
 

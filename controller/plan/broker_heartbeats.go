@@ -469,7 +469,7 @@ func (v *View) delayedShutdown(req *kmsg.BrokerHeartbeatRequest) (_ Result, dela
 // asked to shut down, it stops fetching a partition whenever it finds itself outside the ISR, and it does not start again.
 // As a member it would then block writes with acks=all until its leader drops it.
 func (v *View) joinsWhileDelayed(p *image.Partition, broker int32) bool {
-	if p.InISR(broker) || goals.MaxShutdownDelay.In(v.Image) == 0 {
+	if p.InISR(broker) || v.maxShutdownDelay.get(v.Image, goals.MaxShutdownDelay.In) == 0 {
 		return false
 	}
 	b, registered := v.Image.Broker(broker)

@@ -159,6 +159,8 @@ type View struct {
 	marks imageCache[lastknown.Marks]
 	// storedRestore remembers the latest loss of metadata, once a plan has asked.
 	storedRestore imageCache[*image.Restore]
+	// demoteAfter and maxShutdownDelay remember the policies that each change of an ISR depends on.
+	demoteAfter, maxShutdownDelay imageCache[int64]
 	// pool has the brokers that can take new replicas. It is nil until the plan places a partition.
 	pool *placementPool
 	// topicDefaults remembers the configs of a new topic that sets none.
