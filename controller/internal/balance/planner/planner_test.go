@@ -57,6 +57,10 @@ func TestOnePartition(t *testing.T) {
 		"the rest of the rack is full": {
 			racks: "aabb", with: states{1: {drain}, 2: {full}}, from: []int32{1, 3}, blocked: []Reason{NoRoom},
 		},
+		"a drain keeps the rack that a higher factor gains": {
+			racks: "aabcc", with: states{1: {drain}, 2: {full}}, factor: 3, from: []int32{1, 3}, to: []int32{1, 3, 4},
+			blocked: []Reason{NoRoom},
+		},
 		"a whole rack is drained": {
 			racks: "aabb", with: states{1: {drain}, 2: {drain}}, from: []int32{3, 1}, to: []int32{3, 4},
 		},

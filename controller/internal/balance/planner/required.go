@@ -100,8 +100,11 @@ func (s *state) place(p int32) outcome {
 	minRacks := min(s.numRacks(s.originalReplicas(p)), factor)
 
 	s.dropReplicas(p, factor)
-	result := s.replaceDrained(p, minRacks)
-	result = firstBlocked(result, s.addReplicas(p, factor))
+
+	// The balancer grows a partition before it replaces a replica, so a replacement must also keep the racks that this has gained.
+	growth := s.addReplicas(p, factor)
+	minRacks = max(minRacks, s.numRacks(s.plannedReplicas(p)))
+	result := firstBlocked(s.replaceDrained(p, minRacks), growth)
 
 	// A partition has fewer slots than its factor only if the cluster has too few brokers.
 	replicas := s.plannedReplicas(p)
