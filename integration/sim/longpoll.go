@@ -43,7 +43,7 @@ func (b *broker) fetchAndWait() {
 			b.fetchAndWait()
 		}
 	})
-	incarnation := b.incarnation
+	incarnation, wasStranded := b.incarnation, f.stranded != 0
 	receive := func(resp *kmsg.FetchResponse, refusedRightly bool) {
 		if over || b.incarnation != incarnation || b.starved && hasRecords(resp) {
 			return
@@ -71,7 +71,9 @@ func (b *broker) fetchAndWait() {
 		finish, _ := n.ctl.Begin(ctx, raftClient(b.id), req)
 		b.recordFetch(n)
 		n.hold(req, func() {
+			n.answersLateFetch = wasStranded && b.incarnation != incarnation
 			resp, _ := finish() // an error only closes the connection
+			n.answersLateFetch = false
 			answer := resp.(*kmsg.FetchResponse)
 			refusedRightly := answer.ErrorCode == kerr.BrokerNotAvailable.Code && n.catchesUpWithNewEpoch()
 			history := w.oracle

@@ -99,6 +99,8 @@ type process struct {
 	retry     retry
 	guesses   guesses
 	reported  []int32 // brokers that know lost records, by the controller's log
+	// answersLateFetch is set while the node answers a process that knew lost records, and has ended since it sent the Fetch.
+	answersLateFetch bool
 
 	ctl      *controller.Controller
 	tasks    *scheduler

@@ -79,6 +79,9 @@ func (n *node) reportWaiting(id int32) {
 	}
 	b := w.brokers[i]
 	n.reported = append(n.reported, id)
+	if b.follower.stranded == 0 && n.answersLateFetch {
+		return // The report is true of the sender, and the operator has reset the broker already.
+	}
 	if b.follower.stranded == 0 { // it has heard of a later term before this leader
 		if b.follower.leader.epoch <= n.term {
 			violate("only-lost-records-make-wait", "node %d reports that broker %d knows lost records", n.id, id)
