@@ -17,13 +17,15 @@ import (
 	"yakt/records/collections"
 )
 
+// mayHaveMoved explains bestlog.Election.MayHaveMoved to an operator.
+const mayHaveMoved = "An empty log suggests that the partition has moved to other brokers, which keep its records in folders named *-stray."
+
 // These refuse a change of such a partition.
 var (
 	errAwaitsRestore = refuse(kerr.LeaderNotAvailable,
 		"The partition's state may be out of date after a restore, so its replicas cannot change yet; see `yakt status`.")
 	errMayHaveMoved = refuse(kerr.EligibleLeadersNotAvailable,
-		"An empty log suggests that it has moved to other brokers, which keep the records in folders named *-stray. "+
-			`Copy those as in "Partitions that wait after a restore" in docs/recover/disasters.md, or add --include-empty if there are none.`)
+		mayHaveMoved+` Copy those as in "A partition has moved" in docs/recover/disasters.md, or add --include-empty if there are none.`)
 	errNoRestoredLeader = refuse(kerr.EligibleLeadersNotAvailable,
 		"The backup's leader is not running, and no running replica's log is known; "+
 			"start that broker, or choose another one with `yakt elect TOPIC PARTITION --unclean --broker ID --yes`.")
@@ -179,7 +181,7 @@ func ElectRestored(v *View, req *kmsg.ElectLeadersRequest, includeEmpty bool) (R
 				continue
 			}
 
-			findings[image.Place{Topic: t.Name, Partition: id}] = report.Finding{Text: "The logs: " + e.DescribeLogs() + "."}
+			findings[image.Place{Topic: t.Name, Partition: id}] = findingOf(e, includeEmpty)
 			refusal := v.checkForcedElection(e, includeEmpty)
 			resp.Topics = appendElectionAnswer(resp.Topics, t.Name, electionAnswer(id, refusal))
 			if refusal == nil {
@@ -192,6 +194,15 @@ func ElectRestored(v *View, req *kmsg.ElectLeadersRequest, includeEmpty bool) (R
 	}
 	result.Response = resp
 	return result, findings
+}
+
+// findingOf describes the logs of a forced election. includeEmpty overrides the refusal that would have named the stray folders.
+func findingOf(e *bestlog.Election, includeEmpty bool) report.Finding {
+	text := "The logs: " + e.DescribeLogs() + "."
+	if includeEmpty && e.MayHaveMoved() {
+		text += " " + mayHaveMoved
+	}
+	return report.Finding{Text: text}
 }
 
 // partitionOf returns a partition of a topic that may be unknown.

@@ -3,6 +3,7 @@ package plan
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -206,6 +207,29 @@ func TestOnlyTheLogsOrAnOperatorEndTheWaitAfterARestore(t *testing.T) {
 		p := s.orders(0)
 		if waits := s.image.Restore().AwaitsLogs(p); p.Leader != test.leader || waits == p.HasLeader() {
 			t.Errorf("%s: the partition is %s, expected the leader %d", name, partitionText(p), test.leader)
+		}
+	}
+}
+
+func TestForcedElectionNamesTheStrayFoldersOnlyAfterAMove(t *testing.T) {
+	for name, test := range map[string]struct {
+		ends  map[int32]int64
+		named bool
+	}{
+		"one log is empty": {map[int32]int64{0: 0, 1: 100, 2: 100}, true},
+		"none is":          {map[int32]int64{0: 300, 1: 100, 2: 100}, false},
+	} {
+		s := awaitingLogs(t, inSyncOnThree())
+		var text string
+		s.doAll(s.logsOf(test.ends), func(v *View) Result {
+			const includeEmpty = true
+			req := &kmsg.ElectLeadersRequest{Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
+			result, findings := ElectRestored(v, req, includeEmpty)
+			text = findings[image.Place{Topic: "orders"}].Text
+			return result
+		})
+		if strings.Contains(text, "-stray") != test.named {
+			t.Errorf("%s: the finding is %q", name, text)
 		}
 	}
 }

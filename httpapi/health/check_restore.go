@@ -70,7 +70,7 @@ func (c *cluster) explainRestore(p *partition) string {
 	case len(awaited) > 0:
 		return cause + "The election is waiting for " + nameAll(kindBroker, awaited) + " with no time limit." + c.describeLogs(p)
 	case r.MayHaveMoved:
-		return cause + "An empty log suggests that it has moved to other brokers." + c.describeLogs(p)
+		return cause + "An empty log suggests that the partition has moved to other brokers." + c.describeLogs(p)
 	case listed:
 		return cause + "No log is provably the best, because their leader epochs are unknown." + c.describeLogs(p)
 	}

@@ -277,7 +277,8 @@ To bring the cluster back:
 	if r.nested {
 		fmt.Fprintf(w, "   %s\n", joinUnderScripts)
 	}
-	fmt.Fprintf(w, "4. Run `yakt status`. If it lists brokers whose metadata log is ahead of the backup,\n   follow %s.\n", resetBrokersGuide)
+	fmt.Fprintln(w, "4. Run `yakt status`. If it lists brokers whose metadata log is ahead of the backup, or brokers that have")
+	fmt.Fprintf(w, "   run since the backup are down, follow %s.\n", resetBrokersGuide)
 	fmt.Fprintln(w, `5. Finish with "Verify the recovery" on that page.`)
 }
 
