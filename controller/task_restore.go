@@ -110,7 +110,9 @@ func (c *Controller) continuity(img *image.Image, now time.Time) func(*image.Bro
 	}
 
 	judge := func(b *image.Broker) plan.Continuity {
-		followsLog := c.observers.FetchedEnd(b.ID) >= 0
+		// A new process fetches before it registers, while the heartbeats of the old one still count. If its empty metadata log
+		// passed for the old one's, the empty log of a replica that has moved away could win an election.
+		followsLog := c.observers.FetchedEnd(b.ID) >= 0 && !c.observers.HasStartedAfresh(b.ID)
 		switch {
 		case c.observers.IsWaiting(b.ID, now):
 			return plan.MetadataAhead

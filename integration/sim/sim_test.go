@@ -163,7 +163,7 @@ var pinnedSeeds = map[Scenario][]uint64{
 		1058368552, 777001014},
 	Slowness: {256619887, 1058367868},
 	Sickness: {777001075},
-	Restores: {404143945, 777001003, 777001004},
+	Restores: {404143945, 423945688, 423946221, 777001003, 777001004},
 }
 
 func runSeeds(t *testing.T, scenario Scenario) {

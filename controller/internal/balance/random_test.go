@@ -35,7 +35,8 @@ type story struct {
 func TestRandomGoalsUnderRandomFaults(t *testing.T) {
 	tier.Gate(t)
 	// These seeds have failed before. A partition is newer than the sizes when its move is due, or has no leader after a failover.
-	all := []uint64{256619767, 1058367719, 1058367861}
+	// Or it grows into a further rack while one of its brokers is drained.
+	all := []uint64{256619767, 423945651, 1058367719, 1058367861}
 	for i := range *seeds {
 		all = append(all, *firstSeed+i)
 	}
