@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -16,22 +17,32 @@ import (
 // TestErrorOfTheWALFailsOnlyTheStore fails each operation on the write-ahead logs once, while Pebble changes between them.
 // An entry of the smaller size fits into a memtable. Pebble writes one of the larger size before it changes the log.
 func TestErrorOfTheWALFailsOnlyTheStore(t *testing.T) {
+	// Pebble's scheduling changes the number of writes between runs, so one sweep can step over a rare operation.
+	const maxSweeps = 5
+
 	for _, size := range []int{9_000, 70_000} {
-		failed := map[errorfs.OpKind]bool{}
-		for n := int32(1); ; n++ {
-			fault := &walFault{nth: n}
-			synctest.Test(t, func(t *testing.T) { fault.check(t, size) })
-			if fault.failed.Load() == nil {
-				break
-			}
-			failed[fault.failed.Load().Kind] = true
+		missing := []errorfs.OpKind{errorfs.OpCreate, errorfs.OpReuseForWrite, errorfs.OpFileWrite, errorfs.OpFileSyncData,
+			errorfs.OpFileStat, errorfs.OpFileSync}
+		for sweep := 0; sweep < maxSweeps && len(missing) > 0; sweep++ {
+			failed := failEachWALOperation(t, size)
+			missing = slices.DeleteFunc(missing, func(kind errorfs.OpKind) bool { return failed[kind] })
 		}
-		for _, kind := range []errorfs.OpKind{errorfs.OpCreate, errorfs.OpReuseForWrite, errorfs.OpFileWrite, errorfs.OpFileSyncData,
-			errorfs.OpFileStat, errorfs.OpFileSync} {
-			if !failed[kind] {
-				t.Errorf("entries of %d bytes: no operation of kind %d has failed", size, kind)
-			}
+		if len(missing) > 0 {
+			t.Errorf("entries of %d bytes: no operation of the kinds %d has failed", size, missing)
 		}
+	}
+}
+
+// failEachWALOperation fails the first operation, then the second in a new store, and so on. It returns their kinds.
+func failEachWALOperation(t *testing.T, entrySize int) map[errorfs.OpKind]bool {
+	failed := map[errorfs.OpKind]bool{}
+	for n := int32(1); ; n++ {
+		fault := &walFault{nth: n}
+		synctest.Test(t, func(t *testing.T) { fault.check(t, entrySize) })
+		if fault.failed.Load() == nil {
+			return failed
+		}
+		failed[fault.failed.Load().Kind] = true
 	}
 }
 
