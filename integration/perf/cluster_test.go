@@ -108,15 +108,8 @@ func (c *cluster) findLeader(b *testing.B) { c.leader = c.Addrs[c.describe(b).Le
 // cpuTime returns the processor time that all nodes have used so far.
 func (c *cluster) cpuTime(b *testing.B) time.Duration {
 	b.Helper()
-	var processes []*harness.Process
-	for i := range c.Addrs {
-		processes = append(processes, c.Process(i))
-	}
-	if c.reader != nil {
-		processes = append(processes, c.reader.Process())
-	}
 	var sum time.Duration
-	for _, p := range processes {
+	for _, p := range c.processes() {
 		used, err := p.CPUTime()
 		if err != nil {
 			b.Fatal(err)
@@ -124,6 +117,17 @@ func (c *cluster) cpuTime(b *testing.B) time.Duration {
 		sum += used
 	}
 	return sum
+}
+
+// processes returns those of the controllers, and that of the broker which answers reads.
+func (c *cluster) processes() (all []*harness.Process) {
+	for i := range c.Addrs {
+		all = append(all, c.Process(i))
+	}
+	if c.reader != nil {
+		all = append(all, c.reader.Process())
+	}
+	return all
 }
 
 // peakResidentBytes returns the most memory that one of the controllers has had.

@@ -44,6 +44,7 @@ type workload struct {
 	reads   bool // Apache answers this request on a broker, YAKt on the active controller
 	creates bool // the row ends after a number of topics instead of a time, so that each system has the same ones
 	floor   bool // the floor can answer this request
+	apart   bool // the clients and the nodes have different cores
 	// rate limits the requests per second of all clients together. Without it, the clients keep the cores busy themselves, and the
 	// p99 shows how long the kernel lets a thread wait for its turn: the floor's is then as high as YAKt's.
 	rate    int
@@ -67,6 +68,7 @@ var workloads = []workload{
 	{name: "DescribeTopicPartitions, first page of the same, 1 client", clients: 1, reads: true, client: describeAll},
 	{name: "DescribeTopicPartitions, one topic, 16 clients", clients: 16, reads: true, client: describeOne},
 	{name: "acknowledged → seen by 1,000 observers, p99, ms", latency: observers},
+	{name: "acknowledged → seen by 1,000 observers on other cores, p99, ms", apart: true, latency: observers},
 	{name: "AlterPartition, one partition a request, 16 clients", clients: 16, floor: true, client: alterPartitions(1)},
 	manyISRs,
 	{name: "CreateTopics, 64 clients, one topic each", clients: 64, creates: true, floor: true, client: createTopics(1)},
@@ -75,6 +77,7 @@ var workloads = []workload{
 	{name: "CreateTopics, 100 topics a request, 16 clients", clients: 16, items: 100, creates: true, floor: true, client: createTopics(100)},
 	{name: "heartbeats, 1 connection", clients: 1, floor: true, client: heartbeats},
 	{name: "heartbeats, 64 connections", clients: 64, floor: true, client: heartbeats},
+	{name: "heartbeats, 64 connections on other cores", clients: 64, apart: true, floor: true, client: heartbeats},
 	{name: "heartbeats, 64 connections, 20,000 a second", clients: 64, rate: 20_000, floor: true, client: heartbeats},
 	{name: "controlled shutdown of a broker with 100,000 leaders, ms", latency: controlledShutdown},
 }
@@ -212,6 +215,9 @@ func (results runResults) add(b *testing.B, s system, w workload, c *cluster) {
 // measure runs the row's clients for the warm-up and then for the window.
 func (w workload) measure(b *testing.B, c *cluster) (result, error) {
 	c.readOn(b, w.reads)
+	if w.apart {
+		defer harness.SeparateCores(b, c.processes())()
+	}
 	if w.latency != nil {
 		return result{value: float64(w.latency(b, c).Microseconds()) / 1000}, nil
 	}
