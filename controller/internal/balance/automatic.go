@@ -73,6 +73,19 @@ func (r *round) recordStuck(p partition, m goals.Move, progress *moveProgress, p
 	}
 }
 
+// recordHeldUpPolicies records a blocked move for each broker whose policy waits for it. A repair also waits for an operator's
+// move of the same partition, and would otherwise leave a dead replica in place without a warning.
+func (r *round) recordHeldUpPolicies(p partition, m goals.Move, reason string) {
+	if m.Automatic {
+		collections.Put(&r.stuck, m.Remove, reason)
+	}
+	for _, id := range p.Replicas {
+		if r.state.Repair[id] {
+			collections.Put(&r.stuck, id, reason)
+		}
+	}
+}
+
 // crawls reports whether a move comes closer to its end, but would need more than crawlTime at its pace.
 func (r *round) crawls(p partition, m goals.Move, last *pace) bool {
 	reachable := max(last.gained-last.written, 0) * int64(crawlTime/time.Second)

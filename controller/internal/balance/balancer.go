@@ -62,7 +62,7 @@ type Balancer struct {
 	plan workplan.Plan
 	// automatic is the same for the goals of policies. It is made again with each scan.
 	automatic policies.Work
-	// stuck says for some brokers why an automatic move that takes a replica off them was blocked or crawled in the latest round.
+	// stuck says for some brokers why a move that their policy waits for was blocked or crawled in the latest round.
 	stuck map[int32]string
 	// limitsAreInUse says that the stored rate and limits have applied to the work of an operator's goal.
 	limitsAreInUse bool

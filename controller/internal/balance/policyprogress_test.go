@@ -382,6 +382,21 @@ func TestRepairMovesWhatCanMoveAndHoldsUpNoRelief(t *testing.T) {
 	w.within(3*time.Minute, "the relief", func() bool { return w.moves() > 6 && w.fill(2) < 85 })
 }
 
+func TestRepairWarnsWhileAnOperatorsStuckMoveHoldsItUp(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("orders", 100*mib, []int32{1, 2})
+	w.slow[3] = -1
+	w.store(add(factor("orders", 3)))
+	w.untilState(report.GoalsBlocked)
+
+	w.set("repair.after=1m")
+	w.kill(2)
+	w.within(3*time.Minute, "a warning", func() bool { return w.warns("is not catching up") })
+
+	w.revive(2)
+	w.within(3*time.Minute, "the end of the warning", func() bool { return !w.warns("") })
+}
+
 func TestCountdownPromisesNoRepairThatCanDoNothing(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", mib, striped(3, 3, 3)...)

@@ -16,7 +16,6 @@ import (
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
-	"yakt/records/collections"
 )
 
 const (
@@ -193,8 +192,8 @@ func (r *round) count(counts *statusCounts, p partition, o outcome) {
 	}
 
 	workplan.AddNamed(&r.progress.Blocked, p.topic, p.at.ID, policies.NameTopic(o.reason, p.topic.Name))
-	if m, moving := r.step.After.Moves[p.at]; moving && m.Automatic {
-		collections.Put(&r.stuck, m.Remove, o.reason)
+	if m, moving := r.step.After.Moves[p.at]; moving {
+		r.recordHeldUpPolicies(p, m, o.reason)
 	}
 }
 

@@ -112,7 +112,7 @@ type Facts struct {
 	Sizes func() *brokerinfo.Sizes
 	// Work is the balancer's latest result of Plan.
 	Work Work
-	// Stuck says for some brokers why a move that takes a replica off them does not get on.
+	// Stuck says for some brokers why a move that their policy waits for does not get on.
 	Stuck map[int32]string
 }
 
