@@ -272,7 +272,7 @@ func TestOpenReturnsLateDiskErrors(t *testing.T) {
 					})
 				}()
 				err := <-opened
-				if !mentions(err, "the database failed") && !mentions(err, "an earlier write failed") {
+				if !mentions(err, "the database failed") {
 					t.Error(err)
 				}
 				stop()

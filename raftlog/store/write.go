@@ -25,8 +25,8 @@ func writeSynced(s *Store, batch *pebble.Batch, operation string) error {
 	defer s.writeMu.Unlock()
 
 	// After a failed sync the kernel may have dropped the data, and this sync would succeed without it.
-	if s.Err() != nil {
-		return errors.New("raftlog: an earlier write failed")
+	if failure := s.Err(); failure != nil {
+		return fmt.Errorf("an earlier write failed: %w", failure)
 	}
 
 	var wal fileNumber
