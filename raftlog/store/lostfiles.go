@@ -7,6 +7,7 @@ package store
 import (
 	"errors"
 	"os"
+	"runtime"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -60,7 +61,7 @@ func (s *Store) checkFilesOnce() error {
 type openWAL struct {
 	number fileNumber
 	path   string
-	// onDisk identifies the file, whatever its name. It is nil on a file system in memory.
+	// onDisk identifies the file, whatever its name. It is nil on Windows, and on a file system in memory.
 	onDisk os.FileInfo
 }
 
@@ -76,7 +77,9 @@ func (s *Store) recordWALCreated(info pebble.WALCreateInfo) {
 	}
 
 	current := &openWAL{number: fileNumber(info.FileNum), path: info.Path}
-	if s.fs == vfs.Default {
+	// Windows lets nobody replace an open file. There os.SameFile opens both paths again, and takes any error for a difference,
+	// which would stop a healthy node.
+	if s.fs == vfs.Default && runtime.GOOS != "windows" {
 		current.onDisk, _ = os.Stat(info.Path) // checkCurrentWAL reports a missing file.
 	}
 	s.currentWAL.Store(current)
