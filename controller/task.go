@@ -72,11 +72,13 @@ type periodicTask struct {
 	ready func(now time.Time) bool
 	// needed is optional. If it returns false, the run is skipped, and the next interval begins.
 	needed func(now time.Time) bool
+	// running says that the latest run has not ended. Its steps may outlast the interval, and a second run would repeat them.
+	running bool
 }
 
 // scheduleIfDue queues the operation of a task if its interval has passed and it has something to do.
 func (task *periodicTask) scheduleIfDue(w *writer.Writer, now time.Time) {
-	if !due(task.last, task.interval, now) {
+	if task.running || !due(task.last, task.interval, now) {
 		return
 	}
 	if task.ready != nil && !task.ready(now) {
@@ -85,7 +87,8 @@ func (task *periodicTask) scheduleIfDue(w *writer.Writer, now time.Time) {
 
 	task.last = now
 	if task.needed == nil || task.needed(now) {
-		w.Schedule(&writer.Operation{Name: task.name, Plan: task.plan})
+		task.running = true
+		w.Schedule(&writer.Operation{Name: task.name, Plan: task.plan, Done: func(writer.Outcome) { task.running = false }})
 	}
 }
 
@@ -203,6 +206,9 @@ func hasExpiredToken(img *image.Image, now time.Time) bool {
 // minISRInterval is the time between two runs of each task. It is short, because the value is lower than it should be until then.
 const minISRInterval = 500 * time.Millisecond
 
+// pausePerHold stretches that time while over 5,000 topics are held, so that checking them takes a few percent of the writer's time.
+const pausePerHold = 100 * time.Microsecond
+
 func (c *Controller) minISRTasks() []*periodicTask {
 	adopt := &periodicTask{
 		name:     "AdoptMinISR",
@@ -219,7 +225,11 @@ func (c *Controller) minISRTasks() []*periodicTask {
 		name:     "ReleaseMinISRHolds",
 		interval: minISRInterval,
 		plan:     plan.ReleaseMinISRHolds,
-		needed:   func(time.Time) bool { return len(minisr.MarkedAsHeld(c.writer.Head())) > 0 },
+	}
+	release.needed = func(time.Time) bool {
+		holds := len(minisr.MarkedAsHeld(c.writer.Head()))
+		release.interval = max(minISRInterval, time.Duration(holds)*pausePerHold)
+		return holds > 0
 	}
 	return []*periodicTask{adopt, release}
 }

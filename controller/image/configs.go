@@ -86,6 +86,19 @@ func (i *Image) Configs(resourceType int8, resourceName string) iter.Seq2[string
 	}
 }
 
+// ConfigsFrom is Configs without the keys that sort before first. Skipping them takes a binary search.
+func (i *Image) ConfigsFrom(resourceType int8, resourceName, first string) iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
+		entries := i.configsOf(resourceType, resourceName)
+		at, _ := entries.find(first)
+		for _, e := range entries[at:] {
+			if !yield(e.name, e.value) {
+				return
+			}
+		}
+	}
+}
+
 // NumConfigs returns the number of keys that a resource has.
 func (i *Image) NumConfigs(resourceType int8, resourceName string) int {
 	return len(i.configsOf(resourceType, resourceName))

@@ -7,7 +7,8 @@ package plan
 // the topic at the minimum that was in effect: it sets the topic's own config, and removes it afterwards like a throttle.
 //
 // A broker applies the partitions of a metadata delta before its configs. So a hold is written by an earlier operation than the new
-// replica, and that replica begins a delta of its own (ReliesOnHold).
+// replica, and that replica begins a delta of its own (ReliesOnHold). Between the two, nothing in the metadata shows that the hold is needed,
+// so the request reserves it (Result.ReservedHolds).
 
 import (
 	"cmp"
@@ -22,20 +23,35 @@ import (
 	"yakt/records"
 )
 
-// ReleaseMinISRHolds removes the holds of the topics whose moves have ended. Only the controller calls it.
+// recordsPerHold is what it takes to begin or end a hold: the config, its marker and a ClearELR.
+const recordsPerHold = 3
+
+// ReleaseMinISRHolds removes the holds of the topics whose moves have ended, in steps. Only the controller calls it.
 func ReleaseMinISRHolds(v *View) Result {
+	return releaseHolds(v, minisr.MarkedAsHeld(v.Image))
+}
+
+// releaseHolds plans one step of ReleaseMinISRHolds. It takes the last of the pending topics, because the markers stand in a
+// sorted array, in which a deletion moves all later entries.
+func releaseHolds(v *View, pending []records.UUID) Result {
+	left := max(len(pending)-max(v.stepRecords()/recordsPerHold, 1), 0)
+
 	var topics []*image.Topic
 	var obsolete []records.Record
-	for _, id := range minisr.MarkedAsHeld(v.Image) {
+	for _, id := range pending[left:] {
 		if t, exists := v.Image.Topic(id); exists && minisr.Held(v.Image, t) > 0 {
 			topics = append(topics, t)
-		} else {
+		} else if minisr.IsMarkedAsHeld(v.Image, id) {
 			obsolete = append(obsolete, minisr.MarkHeld(id, 0))
 		}
 	}
 
 	recs, refused := v.updateHolds(v.Image, topics)
-	return Result{Records: append(obsolete, recs...), Refusal: refused}
+	result := Result{Records: append(obsolete, recs...), Refusal: refused}
+	if left > 0 {
+		result.Rest = func(v *View) Result { return releaseHolds(v, pending[:left]) }
+	}
+	return result
 }
 
 // updateHolds returns the records that give some topics the holds which they need in another image, such as the one after a
@@ -49,7 +65,13 @@ func (v *View) updateHolds(moving *image.Image, topics []*image.Topic) ([]record
 	var recs []records.Record
 	for _, t := range topics {
 		needed := neededHold(moving, t, moves)
-		if needed == minisr.Held(v.Image, t) {
+		held := minisr.Held(v.Image, t)
+		if needed == held {
+			continue
+		}
+		// The request that has reserved the hold would write it again, and might never get to its reassignments.
+		loosens := held > 0 && (needed == 0 || needed > held)
+		if loosens && v.ReservedHolds[t.ID] > 0 {
 			continue
 		}
 

@@ -302,5 +302,5 @@ func Reassign(v *View, r Reassignments) (ManualResponse, Result) {
 	if result.Rest != nil { // The records only prepare the reassignments, and the next step checks all of them again.
 		response.Rest = func(v *View) (ManualResponse, Result) { return Reassign(v, r) }
 	}
-	return response, Result{Records: result.Records}
+	return response, Result{Records: result.Records, ReservedHolds: result.ReservedHolds}
 }

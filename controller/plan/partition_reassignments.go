@@ -51,13 +51,14 @@ func AlterPartitionAssignments(v *View, req *kmsg.AlterPartitionAssignmentsReque
 	}
 
 	moving := changes.edit.View()
-	holds, refused := v.updateHolds(moving, holdableTopics(moving, topicsGainingReplicas(changes.records)))
+	gaining := topicsGainingReplicas(changes.records)
+	holds, refused := v.updateHolds(moving, holdableTopics(moving, gaining))
 	if refused != nil {
 		return Result{Response: AlterPartitionAssignmentsRefusal(req, refused), Refusal: refused}
 	}
 	if len(holds) > 0 {
 		planAgain := func(v *View) Result { return AlterPartitionAssignments(v, req) }
-		return Result{Response: resp, Records: holds, Rest: planAgain}
+		return Result{Response: resp, Records: holds, Rest: planAgain, ReservedHolds: gaining}
 	}
 	return Result{Response: resp, Records: changes.records}
 }

@@ -145,6 +145,8 @@ type View struct {
 	OnLeave func(broker int32)
 	// Departing reports whether another such operation is between its steps for a broker. It may be nil.
 	Departing func(broker int32) bool
+	// ReservedHolds counts, by topic, the operations that are between two steps and have Result.ReservedHolds for it.
+	ReservedHolds map[records.UUID]int
 
 	// Denied is the first right that the caller lacked. A plan sets it, for the log.
 	Denied access.Denial
@@ -320,6 +322,9 @@ type Result struct {
 	// records of this step and perhaps of other operations. So Rest may remember where to continue,
 	// but must read the state from its view.
 	Rest func(*View) Result
+	// ReservedHolds has the topics whose hold of min.insync.replicas Rest relies on (config_minisrholds.go). Until Rest
+	// has run, no other operation ends or raises it.
+	ReservedHolds []records.UUID
 }
 
 // imageCache keeps a value that is derived from an image, because one plan may hold thousands of elections that need it.

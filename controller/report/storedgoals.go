@@ -14,7 +14,7 @@ import (
 // Goals returns the goals that an image stores. The list is never nil.
 func Goals(img *image.Image) []Goal {
 	all := []Goal{}
-	for key, value := range img.Configs(image.ConfigBroker, ownstate.Resource) {
+	for key, value := range ownstate.OfBalancer(img) {
 		if g, ok := decodeGoal(img, key, value); ok {
 			all = append(all, g)
 		}

@@ -16,7 +16,7 @@ var obsoleteKey = regexp.MustCompile(`^` + regexp.QuoteMeta(ownstate.RecoveryPre
 
 // deleteObsolete returns the records that delete those keys from an image.
 func deleteObsolete(img *image.Image) (recs []records.Record) {
-	for key := range img.Configs(image.ConfigBroker, ownstate.Resource) {
+	for key := range ownstate.WithPrefix(img, ownstate.RecoveryPrefix) {
 		if obsoleteKey.MatchString(key) {
 			recs = append(recs, ownstate.Record(key, nil))
 		}

@@ -67,6 +67,8 @@ type Operation struct {
 	lastPlanTime time.Duration
 	// lastStepRecords is the number of records in the latest step that another one follows.
 	lastStepRecords int
+	// reservedHolds has the topics that count in Writer.reservedHolds until the next step is planned.
+	reservedHolds []records.UUID
 	// isDeparture says that a plan of the operation has taken a broker out of an ISR (departures.go).
 	isDeparture bool
 	// leavingBroker is that broker, and leavingReplicas is the number of replicas that it had then.

@@ -300,10 +300,12 @@ func (w *Writer) applySoftState(result plan.Result, end int64) {
 // of this step. If this one is lost, the next one finds its work undone and does it.
 func (w *Writer) queueNextStep(op *Operation, step plan.Result) {
 	w.recordDepartureStep(op, step)
+	w.cancelReservations(op)
 	if !op.continuesAfter(step) {
 		return
 	}
 
+	w.reserveHolds(op, step.ReservedHolds)
 	op.Plan = step.Rest
 	op.begun = true
 	op.lastStepRecords = len(step.Records)

@@ -131,6 +131,8 @@ type Writer struct {
 	departures []*Operation
 	// requestedDepartures has the requests that wait for those, in the order of their arrival. They stay in the queue.
 	requestedDepartures []*Operation
+	// reservedHolds is plan.View.ReservedHolds (holds.go).
+	reservedHolds map[records.UUID]int
 	// commits knows how fast the log is.
 	commits commitTimes
 }
@@ -138,9 +140,10 @@ type Writer struct {
 // New returns a writer on a standby. Call Attach next.
 func New(cfg Config) *Writer {
 	w := &Writer{
-		cfg:       cfg,
-		mutations: newMutationBuckets(),
-		search:    leaderSearch{vacating: map[*Operation]bool{}},
+		cfg:           cfg,
+		mutations:     newMutationBuckets(),
+		reservedHolds: map[records.UUID]int{},
+		search:        leaderSearch{vacating: map[*Operation]bool{}},
 		mailbox: mailbox{
 			queue: fair.NewQueue[Operation](numShares),
 			wake:  make(chan struct{}, 1),
@@ -180,6 +183,7 @@ func (w *Writer) View(now time.Time) plan.View {
 	view.Rand = w.cfg.Rand
 	view.Settings = w.cfg.Settings
 	view.StepRecords = w.stepRecords()
+	view.ReservedHolds = w.reservedHolds
 	return view
 }
 
@@ -222,6 +226,7 @@ func (w *Writer) startNextBatch() bool {
 // controller.
 func (w *Writer) refuseWaiting() {
 	clear(w.search.vacating) // The next steps of these operations are among those that end here.
+	clear(w.reservedHolds)
 	w.refuseDepartures()
 
 	if w.postponed != nil {

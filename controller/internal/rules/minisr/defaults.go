@@ -11,7 +11,6 @@ package minisr
 
 import (
 	"strconv"
-	"strings"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/ownstate"
@@ -45,16 +44,18 @@ func MarkHeld(topic records.UUID, value int) *records.Config {
 
 // MarkedAsHeld returns the topics for which MarkHeld has stored a value. They may have been deleted or changed since.
 func MarkedAsHeld(img *image.Image) (topics []records.UUID) {
-	for key := range img.Configs(image.ConfigBroker, ownstate.Resource) {
-		suffix, isHold := strings.CutPrefix(key, holdPrefix)
-		if !isHold {
-			continue
-		}
-		if id, err := records.ParseUUID(suffix); err == nil {
+	for key := range ownstate.WithPrefix(img, holdPrefix) {
+		if id, err := records.ParseUUID(key[len(holdPrefix):]); err == nil {
 			topics = append(topics, id)
 		}
 	}
 	return topics
+}
+
+// IsMarkedAsHeld reports whether MarkedAsHeld includes a topic.
+func IsMarkedAsHeld(img *image.Image, topic records.UUID) bool {
+	_, marked := img.Config(image.ConfigBroker, ownstate.Resource, holdPrefix+topic.String())
+	return marked
 }
 
 // HoldsBelow returns the number of replicas below which the controller holds a topic's value while a partition moves. It

@@ -68,8 +68,8 @@ func parseKey(key string) (id pageID, ok bool) {
 // storedPages iterates over the pages whose keys have a prefix, with their values, by key. It skips the keys before from.
 func storedPages(img *image.Image, prefix, from string) iter.Seq2[pageID, string] {
 	return func(yield func(pageID, string) bool) {
-		for key, value := range img.Configs(image.ConfigBroker, ownstate.Resource) {
-			if key < from || !strings.HasPrefix(key, prefix) {
+		for key, value := range ownstate.WithPrefix(img, prefix) {
+			if key < from {
 				continue
 			}
 			if id, ok := parseKey(key); ok && !yield(id, value) {

@@ -6,7 +6,6 @@ package goals
 import (
 	"fmt"
 	"strconv"
-	"strings"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/ownstate"
@@ -77,11 +76,10 @@ func NoDemotion() records.Record { return record(demotionKey, "", false) }
 
 // DemotionCounts returns, by broker, how many demotions have ended that the policy still remembers.
 func DemotionCounts(img *image.Image) (counts map[int32]int) {
-	for key, value := range img.Configs(image.ConfigBroker, ownstate.Resource) {
-		suffix, isCount := strings.CutPrefix(key, demotionCountPrefix)
+	for key, value := range ownstate.WithPrefix(img, demotionCountPrefix) {
 		var broker int32
 		var count int
-		if isCount && scan(suffix, "%d", &broker) && scan(value, "%d", &count) {
+		if scan(key[len(demotionCountPrefix):], "%d", &broker) && scan(value, "%d", &count) {
 			collections.Put(&counts, broker, count)
 		}
 	}

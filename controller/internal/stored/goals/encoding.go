@@ -26,7 +26,7 @@ const (
 // Read returns the state in an image. The caller may change it.
 func Read(img *image.Image) State {
 	var s State
-	for key, value := range img.Configs(image.ConfigBroker, ownstate.Resource) {
+	for key, value := range ownstate.OfBalancer(img) {
 		s.Decode(key, value)
 	}
 	s.readOrigins(img)
@@ -41,7 +41,7 @@ func OfBrokers(img *image.Image) State {
 	}
 
 	var s State
-	for key, value := range img.Configs(image.ConfigBroker, ownstate.Resource) {
+	for key, value := range ownstate.OfBalancer(img) {
 		// The keys come in alphabetical order, so "demote" and "drain" are over when "even" begins.
 		if key >= prefix+"even" {
 			break
@@ -53,21 +53,19 @@ func OfBrokers(img *image.Image) State {
 
 // Stored reports whether an image has any state of the balancer.
 func Stored(img *image.Image) bool {
-	for key := range img.Configs(image.ConfigBroker, ownstate.Resource) {
-		if ownstate.IsBalancerKey(key) {
-			return true
-		}
+	for range ownstate.OfBalancer(img) {
+		return true
 	}
 	return false
 }
 
 // HasWork reports whether an image has a goal, a move or a throttle. Policies and reliefs that have ended are no work.
 func HasWork(img *image.Image) bool {
-	for key := range img.Configs(image.ConfigBroker, ownstate.Resource) {
+	for key := range ownstate.OfBalancer(img) {
 		// An origin that an older release has left is work too, since only a round of the balancer deletes it.
 		isPolicy := strings.HasPrefix(key, prefix+policyPrefix) && !strings.HasPrefix(key, prefix+originPrefix)
 		isEndedRelief := strings.HasPrefix(key, prefix+"relieved.")
-		if ownstate.IsKey(key) && !isPolicy && !isEndedRelief {
+		if !isPolicy && !isEndedRelief {
 			return true
 		}
 	}
@@ -92,10 +90,8 @@ func storedDrain(img *image.Image, broker int32) (value string, ok bool) {
 
 // HasMoves reports whether an image has a move of the balancer. That is quicker than MoveOf for each of many partitions.
 func HasMoves(img *image.Image) bool {
-	for key := range img.Configs(image.ConfigBroker, ownstate.Resource) {
-		if strings.HasPrefix(key, prefix+"move.") {
-			return true
-		}
+	for range ownstate.WithPrefix(img, prefix+"move.") {
+		return true
 	}
 	return false
 }
@@ -237,7 +233,7 @@ func (s State) Records(img *image.Image) (recs []records.Record) {
 		return name == PolicyConfirmed || name == PolicyConfirmedExempting || strings.HasPrefix(name, originPrefix)
 	}
 	maps.DeleteFunc(before, mayDiffer)
-	for key, value := range img.Configs(image.ConfigBroker, ownstate.Resource) {
+	for key, value := range ownstate.OfBalancer(img) {
 		if name, ours := strings.CutPrefix(key, prefix); ours && mayDiffer(name, value) {
 			before[name] = value
 		}

@@ -208,10 +208,8 @@ func (p Policies) HoldLeft(now time.Time) time.Duration {
 
 // Protections returns the names and patterns of the topics that cannot be deleted, in order.
 func Protections(img *image.Image) (patterns []string) {
-	for key := range img.Configs(image.ConfigBroker, ownstate.Resource) {
-		if pattern, ok := ProtectionOf(key); ok {
-			patterns = append(patterns, pattern)
-		}
+	for key := range ownstate.WithPrefix(img, protectPrefix) {
+		patterns = append(patterns, key[len(protectPrefix):])
 	}
 	return patterns
 }

@@ -64,12 +64,8 @@ type Marks map[mark]string
 // In returns the marks in an image.
 func In(img *image.Image) Marks {
 	var all map[mark]string
-	for key, value := range img.Configs(image.ConfigBroker, ownstate.Resource) {
-		rest, isOfRecovery := strings.CutPrefix(key, ownstate.RecoveryPrefix)
-		if !isOfRecovery {
-			continue
-		}
-		name, number, _ := strings.Cut(rest, ".")
+	for key, value := range ownstate.WithPrefix(img, ownstate.RecoveryPrefix) {
+		name, number, _ := strings.Cut(key[len(ownstate.RecoveryPrefix):], ".")
 		kind := slices.Index(names, name)
 		if id, err := strconv.ParseInt(number, 10, 32); err == nil && kind >= 0 {
 			collections.Put(&all, mark{Kind(kind), int32(id)}, value)

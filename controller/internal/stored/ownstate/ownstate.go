@@ -11,6 +11,7 @@
 package ownstate
 
 import (
+	"iter"
 	"math"
 	"strings"
 
@@ -43,13 +44,50 @@ const (
 func IsKey(key string) bool { return strings.HasPrefix(key, Prefix) }
 
 // IsBalancerKey reports whether a key belongs to package goals.
-func IsBalancerKey(key string) bool {
-	for _, other := range []string{DeferredPrefix, RecoveryPrefix, SuspensionPrefix, MinISRPrefix} {
-		if strings.HasPrefix(key, other) {
-			return false
+func IsBalancerKey(key string) bool { return IsKey(key) && otherPrefix(key) == "" }
+
+// otherPrefix returns the prefix that gives a key to another package than goals, or "".
+func otherPrefix(key string) string {
+	for _, prefix := range []string{DeferredPrefix, RecoveryPrefix, SuspensionPrefix, MinISRPrefix} {
+		if strings.HasPrefix(key, prefix) {
+			return prefix
 		}
 	}
-	return IsKey(key)
+	return ""
+}
+
+// WithPrefix iterates over the keys that begin with a prefix, with their values, by key. It visits no other key,
+// because another package may have stored one for each topic.
+func WithPrefix(img *image.Image, prefix string) iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
+		for key, value := range img.ConfigsFrom(image.ConfigBroker, Resource, prefix) {
+			if !strings.HasPrefix(key, prefix) || !yield(key, value) {
+				return
+			}
+		}
+	}
+}
+
+// OfBalancer is WithPrefix for the keys of package goals, between which those of the other packages stand.
+func OfBalancer(img *image.Image) iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
+		for from := Prefix; ; {
+			skipped := ""
+			for key, value := range img.ConfigsFrom(image.ConfigBroker, Resource, from) {
+				if !IsBalancerKey(key) {
+					skipped = otherPrefix(key)
+					break
+				}
+				if !yield(key, value) {
+					return
+				}
+			}
+			if skipped == "" {
+				return
+			}
+			from = skipped + "\xff" // This sorts after each key with that prefix.
+		}
+	}
 }
 
 // Record returns the record that stores a value under a key. With nil, it deletes the key.

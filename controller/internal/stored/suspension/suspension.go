@@ -11,7 +11,6 @@ package suspension
 
 import (
 	"strconv"
-	"strings"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/ownstate"
@@ -25,12 +24,8 @@ type Epochs map[int32]int64
 // Read returns the suspensions in an image, including those of processes that are no longer registered.
 func Read(img *image.Image) Epochs {
 	var marks map[int32]int64
-	for key, value := range img.Configs(image.ConfigBroker, ownstate.Resource) {
-		suffix, isMark := strings.CutPrefix(key, ownstate.SuspensionPrefix)
-		if !isMark {
-			continue
-		}
-		id, idErr := strconv.ParseInt(suffix, 10, 32)
+	for key, value := range ownstate.WithPrefix(img, ownstate.SuspensionPrefix) {
+		id, idErr := strconv.ParseInt(key[len(ownstate.SuspensionPrefix):], 10, 32)
 		epoch, epochErr := strconv.ParseInt(value, 10, 64)
 		if idErr == nil && epochErr == nil {
 			collections.Put(&marks, int32(id), epoch)
