@@ -119,11 +119,22 @@ func admitBroker(c *Controller, op writer.Operation) {
 	op.Done = c.brokers.TrackRequest(op.Ctx, id, epoch, isHeartbeat, op.Done)
 
 	// The operator may still continue from a newer log, which would not know of a change for a waiting broker.
-	if c.observers.FromWaitingBroker(op.Request, op.Arrived) {
+	if c.observers.FromWaitingBroker(op.Caller, op.Request, op.Arrived) {
 		op.Done(writer.Outcome{Err: errNotController})
 		return
 	}
 	c.submit(op, c.shareOf(op.Request))
+}
+
+// admitBrokerRegistration is admitRegistration for a broker. It refuses a new one whose metadata log is ahead. That broker
+// cannot start anyway, and once it is registered it would pass for the witness of a loss.
+func admitBrokerRegistration(c *Controller, op writer.Operation) {
+	id := op.Request.(*kmsg.BrokerRegistrationRequest).BrokerID
+	if _, registered := c.Image().Broker(id); !registered && c.Active() && c.observers.IsWaiting(id, op.Arrived) {
+		op.Done(writer.Outcome{Err: errNotAvailable})
+		return
+	}
+	admitRegistration(c, op)
 }
 
 // shareOf returns the share of the writer's time for a request that names the epoch of its broker.

@@ -129,7 +129,7 @@ func init() {
 		twoPhaseAPI(0, 0, envelope).needs(access.ClusterAction),
 		handlerAPI(0, 1, fetchSnapshot).needs(access.ClusterAction),
 		handlerAPI(0, 2, describeCluster),
-		changeAPI(0, 4, plan.RegisterBroker, refuseRequest).needs(access.ClusterAction).admittedBy(admitRegistration),
+		changeAPI(0, 4, plan.RegisterBroker, refuseRequest).needs(access.ClusterAction).admittedBy(admitBrokerRegistration),
 		changeAPI(0, 2, plan.Heartbeat, refuseRequest).needs(access.ClusterAction).admittedBy(admitHeartbeat),
 		changeAPI(0, 0, plan.UnregisterBroker, refuseRequest).forwarded().needs(access.Alter),
 		queryAPI(0, 2, query.ListTransactions),

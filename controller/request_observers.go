@@ -90,3 +90,12 @@ func (c *Controller) WaitingBrokers() (ids []int32) { return c.observers.Waiting
 // BrokersAhead returns the brokers, registered or not, that keep fetching from a position which this node's log does not
 // have. On a standby, that may only mean that the node lags.
 func (c *Controller) BrokersAhead() []report.BrokerAhead { return c.observers.BrokersAhead() }
+
+// ShownLogs returns the positions of the running brokers that get no records from this active controller.
+func (c *Controller) ShownLogs() []report.ShownLog { return c.observers.ShownLogs() }
+
+// ServedBrokers returns the brokers that have followed this quorum since its voters started. They cannot reveal a loss of metadata.
+func (c *Controller) ServedBrokers() []int32 { return c.observers.ServedBrokers() }
+
+// RecordServed takes the ServedBrokers of the active controller, so that they outlast a failover.
+func (c *Controller) RecordServed(ids []int32) { c.observers.RecordServed(ids...) }

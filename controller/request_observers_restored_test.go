@@ -186,8 +186,8 @@ func makeUsed(t *testing.T, c *Controller) *kmsg.BrokerRegistrationResponse {
 	return b
 }
 
-// TestBrokerWaitsOnAnOlderDirectory has a log that nothing marks as replaced. It even grows beyond
-// the broker's, in the same epoch.
+// TestBrokerWaitsOnAnOlderDirectory has a log that nothing marks as replaced, and a broker that is no witness of a loss
+// because the quorum has served it. The log even grows beyond the broker's, in the same epoch.
 func TestBrokerWaitsOnAnOlderDirectory(t *testing.T) {
 	var out bytes.Buffer
 	var stored map[int32]records.SnapshotID
@@ -197,6 +197,7 @@ func TestBrokerWaitsOnAnOlderDirectory(t *testing.T) {
 		cfg.Settings.SessionTimeout = time.Hour
 	})
 	b := makeUsed(t, c)
+	c.RecordServed([]int32{101})
 	ahead := l.EndOffset() + 1
 	for id := range int32(3) {
 		if got := effect(fetchAs(t, c, 101, ahead, 1, before18)); got != "waits" {

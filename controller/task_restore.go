@@ -1,11 +1,11 @@
 package controller
 
-// This file connects the review of the partitions after a loss of metadata to the rest of the controller
-// (docs/design/elections.md#a-restore-trusts-no-isr).
+// This file connects the steps after a loss of metadata to the rest of the controller: it begins a loss that a broker has
+// revealed, reviews the partitions (docs/design/elections.md#a-restore-trusts-no-isr), and admits the brokers
+// (docs/design/migration.md#no-broker-gets-older-metadata).
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,50 +17,42 @@ import (
 )
 
 const (
-	// restoreInterval is the least time between two runs of the tasks after a restore.
+	// restoreInterval is the least time between two runs of the tasks that look at all partitions.
 	restoreInterval = time.Second
-	// fetchesPerSession limits how long the review waits for the Fetch of a broker whose heartbeats have arrived.
-	fetchesPerSession = 3
+	// admissionInterval is short, because brokers wait for each run.
+	admissionInterval = 100 * time.Millisecond
 )
 
-// restoreTasks returns the periodic tasks that review the partitions after a restore, and forget the restore in the end.
+// restoreTasks returns the periodic tasks after a loss of metadata, in the order in which they act.
 func (c *Controller) restoreTasks() []*periodicTask {
-	// allHeardAt is since when each unfenced broker has sent a heartbeat in this term. A silent one is fenced in time.
-	var allHeardAt time.Time
-	var loss plan.LostMetadata
-	var isAsking bool
-	isReviewDue := func(now time.Time) bool {
-		head := c.writer.Head()
-		if restore := head.Restore(); restore == nil || restore.Reviewed {
-			return true
-		}
-		if !loss.AnyAhead && c.observers.AnyWaits(now) {
-			loss.AnyAhead, isAsking = true, true
-			c.askForLostMoves(head, now, func(moves map[image.PartitionKey][]int32) { loss.Moves, isAsking = moves, false })
-		}
-		if loss.AnyAhead {
-			return !isAsking
-		}
-		if !c.brokers.AllHeard(head) {
-			return false
-		}
-		if allHeardAt.IsZero() {
-			allHeardAt = now
-		}
-		return c.allRanThroughout(head, now) || due(allHeardAt, c.settings.SessionTimeout/fetchesPerSession, now)
+	begin := &periodicTask{
+		name:     "BeginLoss",
+		interval: admissionInterval,
+		plan: func(v *plan.View) plan.Result {
+			revealed, found := c.observers.RevealedLoss(v.Image, v.Now)
+			if !found {
+				return plan.Result{}
+			}
+			return plan.BeginLoss(v, revealed)
+		},
+		needed: func(now time.Time) bool {
+			_, found := c.observers.RevealedLoss(c.writer.Head(), now)
+			return found
+		},
 	}
-
 	review := &periodicTask{
 		name:     "ReviewRestore",
 		interval: restoreInterval,
-		plan: func(v *plan.View) plan.Result {
-			loss.AnyAhead = loss.AnyAhead || c.observers.AnyWaits(v.Now)
-			return plan.ReviewRestore(v, loss)
-		},
-		ready: isReviewDue,
-		needed: func(time.Time) bool {
-			restore := c.writer.Head().Restore()
-			return restore != nil && !restore.Reviewed
+		plan:     func(v *plan.View) plan.Result { return plan.ReviewRestore(v, c.observers.ShownLogs()) },
+		ready:    func(time.Time) bool { return c.isReviewDue(c.writer.Head()) },
+	}
+	admit := &periodicTask{
+		name:     "AdmitBrokers",
+		interval: admissionInterval,
+		plan:     func(v *plan.View) plan.Result { return plan.AdmitBrokers(v, c.observers.ShownLogs()) },
+		needed: func(now time.Time) bool {
+			planned := plan.AdmitBrokers(&plan.View{Image: c.writer.Head(), Now: now}, c.observers.ShownLogs())
+			return len(planned.Records) > 0
 		},
 	}
 	forget := &periodicTask{
@@ -69,37 +61,29 @@ func (c *Controller) restoreTasks() []*periodicTask {
 		plan:     plan.ForgetRestore,
 		needed:   func(time.Time) bool { return c.writer.Head().Restore() != nil },
 	}
-	return []*periodicTask{review, forget}
+	return []*periodicTask{begin, review, admit, forget}
 }
 
-// askForLostMoves asks the brokers in the background, and passes the result to done in the run loop.
-func (c *Controller) askForLostMoves(img *image.Image, now time.Time, done func(map[image.PartitionKey][]int32)) {
-	// The other brokers may be ahead too, and have yet to show it.
-	var ahead, others []*image.Broker
-	for b := range img.Brokers() {
-		if c.observers.IsWaiting(b.ID, now) {
-			ahead = append(ahead, b)
-		} else if !b.Manual() && !b.Fenced {
-			others = append(others, b)
-		}
+// isReviewDue reports whether partitions await their review, and the brokers have shown all that it can learn from them.
+// A silent broker is fenced in time. For one that sends heartbeats but never fetches, the operator's consent ends the wait.
+func (c *Controller) isReviewDue(head *image.Image) bool {
+	if !head.Restore().AwaitsReview() {
+		return false
 	}
-	brokers := slices.Concat(ahead, others)
 
-	c.balancing.rounds.Go(func() {
-		moves := c.balancing.collector.LostMoves(img, brokers, c.querying.gate.DescribeTopics)
-		c.writer.Post(func() { done(moves) })
-	})
-}
+	loss := head.Loss()
+	noLeaderStays := plan.IsAnyAhead(loss, c.observers.ShownLogs()) && (loss == nil || !loss.Followed)
+	if noLeaderStays {
+		return true
+	}
 
-// allRanThroughout reports whether each unfenced broker has shown that it has run since before the restore.
-func (c *Controller) allRanThroughout(img *image.Image, now time.Time) bool {
-	continuity := c.continuity(img, now)
-	for b := range img.Brokers() {
-		if !b.Fenced && !b.Manual() && continuity(b) != plan.RanThroughout {
+	isAccepted := loss != nil && loss.Accepted
+	for b := range head.Brokers() {
+		if !b.Fenced && !b.Manual() && !c.observers.HasShownLog(b.ID) && !isAccepted {
 			return false
 		}
 	}
-	return true
+	return c.brokers.AllHeard(head)
 }
 
 // continuity returns plan.View.Continuity, which judges each broker only once. It is nil unless the image has a restore.
@@ -112,13 +96,14 @@ func (c *Controller) continuity(img *image.Image, now time.Time) func(*image.Bro
 	judge := func(b *image.Broker) plan.Continuity {
 		// A new process fetches before it registers, while the heartbeats of the old one still count. If its empty metadata log
 		// passed for the old one's, the empty log of a replica that has moved away could win an election.
-		followsLog := c.observers.FetchedEnd(b.ID) >= 0 && !c.observers.HasStartedAfresh(b.ID)
+		keptLog := c.observers.HasKeptOwnLog(b.ID)
+		followsLog := (keptLog || c.observers.FetchedEnd(b.ID) >= 0) && !c.observers.HasStartedAfresh(b.ID)
 		switch {
 		case c.observers.IsWaiting(b.ID, now):
 			return plan.MetadataAhead
 		case b.Epoch < restore.Offset && followsLog && c.brokers.Describe(b, now).SendsHeartbeats():
 			return plan.RanThroughout
-		case c.observers.HasKeptOwnLog(b.ID):
+		case keptLog:
 			return plan.MetadataKept
 		}
 		return plan.ContinuityUnknown
@@ -131,6 +116,18 @@ func (c *Controller) continuity(img *image.Image, now time.Time) func(*image.Bro
 		}
 		return cache[b]
 	}
+}
+
+// AcceptLoss agrees to lose the metadata that only brokers have, so that brokers without a metadata log may start. It does
+// nothing unless a loss is open, and checks no permission.
+func (c *Controller) AcceptLoss(ctx context.Context, from access.Caller) error {
+	outcome, err := c.runManual(ctx, from, "AcceptLoss", func(v *plan.View) (plan.ManualResponse, plan.Result) {
+		return plan.ManualResponse{}, plan.AcceptLoss(v)
+	})
+	if err == nil && outcome.Refusal != nil {
+		return outcome.Refusal
+	}
+	return err
 }
 
 // ElectRestored ends the wait for the logs after a restore, for the partitions that a request names. includeEmpty adds those

@@ -114,7 +114,7 @@ func (r Restoration) Batches(offset int64, epoch, node int32) ([]Batch, error) {
 	series.closeBatch() // Metadata records cannot share a batch with a control record.
 
 	if r.NextProducerID != nil {
-		skip := skipProducerIDs(*r.NextProducerID, epoch)
+		skip := SkipProducerIDs(*r.NextProducerID, epoch)
 		if err := series.current.Add(skip, VersionOf(skip, r.Level)); err != nil {
 			return nil, err
 		}
@@ -135,9 +135,9 @@ func (r Restoration) Batches(offset int64, epoch, node int32) ([]Batch, error) {
 	return series.closed, nil
 }
 
-// skipProducerIDs returns the record after which producer ids come from the new epoch's own range, and are far above
+// SkipProducerIDs returns the record after which producer ids come from the new epoch's own range, and are far above
 // oldNextID in any case.
-func skipProducerIDs(oldNextID int64, epoch int32) *ProducerIDs {
+func SkipProducerIDs(oldNextID int64, epoch int32) *ProducerIDs {
 	startOfEpochRange := int64(epoch) * producerIDsPerEpoch
 	beyondLostIDs := oldNextID + minSkippedProducerIDs
 	return &ProducerIDs{

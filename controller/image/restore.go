@@ -1,7 +1,7 @@
 package image
 
-// This file has the records with which a log continues after its end was lost: after a restore from a backup, a recovery of
-// the quorum, or a rebuild from a broker. The lost records may have changed any partition, so its leader, ISR and ELR are in
+// This file has the records with which a log continues after its end was lost: after a restore, a recovery of the quorum,
+// or a start on older volumes. The lost records may have changed any partition, so its leader, ISR and ELR are in
 // doubt until the running controller has evidence (docs/design/elections.md#a-restore-trusts-no-isr). The epochs of a
 // partition say how far that has come:
 //
@@ -10,10 +10,10 @@ package image
 //	Restore.Epoch          none     it awaits the logs of its replicas; its ISR only names the backup's leader
 //	Restore.Epoch or more  any      settled
 //
-// A partition whose partition epoch is below Restore.Epoch is newer than the restore, or has only dummies.
+// A partition whose partition epoch is below Restore.Epoch is newer than the restore, or has only dummies. That does not hold
+// before the review of an observed loss, for which no command has raised the partition epochs.
 
 import (
-	"encoding/json"
 	"time"
 
 	"yakt/records"
@@ -27,6 +27,8 @@ const (
 
 	// skippedEpochs is more epochs than a partition uses up between a backup and the loss of the log.
 	skippedEpochs = 1_000_000
+	// maxBelievedEpoch is above any epoch that a cluster reaches in 50 years. A higher one would leave no room for elections.
+	maxBelievedEpoch = 2_000_000_000
 )
 
 // Restore describes the latest loss of records, for as long as a partition is in doubt. A nil Restore doubts nothing.
@@ -41,34 +43,25 @@ type Restore struct {
 	Reviewed bool `json:"reviewed,omitempty"`
 	// SawLoss says that the review has found a broker with records that the log lacks.
 	SawLoss bool `json:"sawLoss,omitempty"`
+	// Observed says that a broker has revealed the loss to the running controller.
+	Observed bool `json:"observed,omitempty"`
 }
 
 // Restore returns the stored restore, or nil.
-func (i *Image) Restore() *Restore {
-	value, stored := i.Config(ConfigBroker, OwnResource, RestoreKey)
-	if !stored {
-		return nil
-	}
-	r := new(Restore)
-	if err := json.Unmarshal([]byte(value), r); err != nil {
-		return nil
-	}
-	return r
-}
+func (i *Image) Restore() *Restore { return ownValue[Restore](i, RestoreKey) }
 
 // Record returns the record that stores r, or that deletes the stored one if r is nil.
-func (r *Restore) Record() *records.Config {
-	record := &records.Config{ResourceType: ConfigBroker, ResourceName: OwnResource, Name: RestoreKey}
-	if r != nil {
-		value, _ := json.Marshal(r) // Numbers always encode.
-		record.Value = new(string(value))
-	}
-	return record
-}
+func (r *Restore) Record() *records.Config { return ownRecord(RestoreKey, r) }
+
+// AwaitsReview reports whether some partition may be unreviewed.
+func (r *Restore) AwaitsReview() bool { return r != nil && !r.Reviewed }
 
 // IsUnreviewed reports whether the controller has yet to decide if a partition keeps its leader.
 func (r *Restore) IsUnreviewed(p *Partition) bool {
-	return r != nil && p.PartitionEpoch >= r.Epoch && p.LeaderEpoch < r.Epoch
+	if r == nil || p.LeaderEpoch >= r.Epoch {
+		return false
+	}
+	return p.PartitionEpoch >= r.Epoch || (r.Observed && !r.Reviewed)
 }
 
 // AwaitsLogs reports whether a partition has no leader because its state may be out of date.
@@ -84,9 +77,12 @@ func (r *Restore) Doubts(p *Partition) bool { return r.IsUnreviewed(p) || r.Awai
 // The lost records may have given out epochs of partitions. Brokers would take their second use for the first one, so a replica
 // could keep wrong messages. The new records skip these epochs, except for the leader epoch of a partition with real brokers.
 // That rises with the review: a deposed leader that got it now could write in it, and its log would then look like the latest.
-func (i *Image) AfterLoss(now time.Time) records.Restoration {
+func (i *Image) AfterLoss(now time.Time) records.Restoration { return i.AfterLossAbove(now, 0) }
+
+// AfterLossAbove is AfterLoss if partitions are known to have reached an epoch in another copy of the log.
+func (i *Image) AfterLossAbove(now time.Time, highestEpoch int32) records.Restoration {
 	r := i.AfterMigration(now)
-	restore := i.newRestore(r)
+	restore := i.NewRestore(now, highestEpoch)
 	r.Records = func(yield func(records.Record) bool) {
 		anyInDoubt := false
 		more := true
@@ -95,7 +91,7 @@ func (i *Image) AfterLoss(now time.Time) records.Restoration {
 			if !isPartition {
 				return true
 			}
-			if i.hasOnlyDummies(p.Replicas) {
+			if i.HasOnlyDummies(p.Replicas) {
 				p.LeaderEpoch += skippedEpochs
 				p.PartitionEpoch += skippedEpochs
 			} else {
@@ -106,23 +102,49 @@ func (i *Image) AfterLoss(now time.Time) records.Restoration {
 			return more
 		})
 		if more && anyInDoubt {
-			yield(restore.Record())
+			more = yield(restore.Record())
+		}
+
+		if more && i.mayHaveRealBrokers() {
+			lineage := i.Lineage()
+			lineage.MinLeaderEpoch = restore.Epoch + 1
+			_ = yield(lineage.Record()) && yield(i.NewLoss().Record())
 		}
 	}
 	return r
 }
 
-// newRestore describes a loss of the records after the image.
-func (i *Image) newRestore(r records.Restoration) *Restore {
-	var highest int32
+// mayHaveRealBrokers is false for a cluster that has not started, and for one whose brokers are all dummies.
+func (i *Image) mayHaveRealBrokers() bool {
+	for b := range i.Brokers() {
+		if !b.Manual() {
+			return true
+		}
+	}
+	return i.MetadataVersion() != 0 && i.NumBrokers() == 0
+}
+
+// HighestPartitionEpoch returns the highest leader epoch or partition epoch that a partition has, or a new one would get.
+func (i *Image) HighestPartitionEpoch() int32 {
+	highest := i.Lineage().MinLeaderEpoch
 	i.EachPartition(func(_ *Topic, _ int32, p *Partition) bool {
 		highest = max(highest, p.LeaderEpoch, p.PartitionEpoch)
 		return true
 	})
+	return highest
+}
 
-	// Like the quorum's epoch, this one rises with the time, so a second restore skips the epochs of the first. It also stays
-	// clear of the partitions of dummies.
-	restore := &Restore{Epoch: max(r.Epoch(highest), highest+2*skippedEpochs), Offset: i.EndOffset()}
+// EpochAbove returns an epoch for partitions that is above all those of a lost history in which one has reached highest.
+// Like the quorum's epoch, it rises with the time, so a second restore skips the epochs of the first. It also stays
+// clear of the partitions of dummies.
+func EpochAbove(highest int32, now time.Time) int32 {
+	highest = min(highest, maxBelievedEpoch)
+	return max(records.Restoration{Time: now}.Epoch(highest), highest+2*skippedEpochs)
+}
+
+// NewRestore describes a loss of the records after the image. highestEpoch is that of AfterLossAbove.
+func (i *Image) NewRestore(now time.Time, highestEpoch int32) *Restore {
+	restore := &Restore{Epoch: EpochAbove(max(i.HighestPartitionEpoch(), highestEpoch), now), Offset: i.EndOffset()}
 	for b := range i.Brokers() {
 		if !b.Fenced {
 			restore.Unfenced = append(restore.Unfenced, b.ID)
@@ -131,8 +153,8 @@ func (i *Image) newRestore(r records.Restoration) *Restore {
 	return restore
 }
 
-// hasOnlyDummies reports whether some replicas are registered, and none of those has a process. They store no records.
-func (i *Image) hasOnlyDummies(replicas []int32) bool {
+// HasOnlyDummies reports whether some replicas are registered, and none of those has a process. They store no records.
+func (i *Image) HasOnlyDummies(replicas []int32) bool {
 	hasDummy := false
 	for _, id := range replicas {
 		b, registered := i.Broker(id)

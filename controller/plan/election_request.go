@@ -281,6 +281,7 @@ func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 	if e.tooMany() {
 		return nil
 	}
+	e.recs = c.appendHigherEpochs(e.recs)
 	if c.logElection != nil {
 		e.compared.Add(len(e.recs), c.logElection, r.Leader)
 	} else if e.unclean {

@@ -12,7 +12,7 @@
 //	placement  which brokers get new replicas
 //	election   who leads a partition
 //	elr        who may still lead after leaving the ISR
-//	restore    partitions that are in doubt after a restore
+//	restore    after a loss of metadata: the partitions that are in doubt, and the admission of brokers
 //	broker     registrations, heartbeats, fencing and demotion
 //	directory  the brokers' log directories
 //	config     dynamic configs
@@ -161,6 +161,7 @@ type View struct {
 	marks imageCache[lastknown.Marks]
 	// storedRestore remembers the latest loss of metadata, once a plan has asked.
 	storedRestore imageCache[*image.Restore]
+	storedLineage imageCache[image.Lineage]
 	// demoteAfter and maxShutdownDelay remember the policies that each change of an ISR depends on.
 	demoteAfter, maxShutdownDelay imageCache[int64]
 	// pool has the brokers that can take new replicas. It is nil until the plan places a partition.

@@ -83,6 +83,31 @@ func (c *partitionChange) restoredRecord(leader int32, unclean bool) *records.Pa
 	return r
 }
 
+// appendHigherEpochs appends a record that must precede the election of a partition which awaits the logs, if the lost history
+// has had higher epochs than its restore has skipped. A leader whose epoch is below one in a replica's log cannot write.
+func (c *partitionChange) appendHigherEpochs(recs []records.Record) []records.Record {
+	if !c.view.restore().AwaitsLogs(c.old) {
+		return recs
+	}
+
+	epoch := c.view.minLeaderEpoch() - 1 // The election adds one.
+	if e := c.restoredElection(); e != nil {
+		for _, r := range e.Replicas {
+			if r.Log != nil && r.Log.MinEpoch > max(epoch, c.old.LeaderEpoch) {
+				epoch = image.EpochAbove(r.Log.MinEpoch, c.view.Now)
+			}
+		}
+	}
+	if epoch <= c.old.LeaderEpoch {
+		return recs
+	}
+
+	_, stored := c.key().Lookup(c.view.Image)
+	raised := *stored
+	raised.LeaderEpoch, raised.PartitionEpoch = epoch, max(epoch, stored.PartitionEpoch+1)
+	return append(recs, c.view.Image.PartitionRecord(c.key(), &raised))
+}
+
 // endMoveToLeaderAlone ends a reassignment whose only target has won the election. With the old replica in the list, the
 // partition would be below min.insync.replicas until that had copied the whole log again.
 func (c *partitionChange) endMoveToLeaderAlone() {
@@ -187,6 +212,7 @@ func ElectRestored(v *View, req *kmsg.ElectLeadersRequest, includeEmpty bool) (R
 			if refusal == nil {
 				const unclean = true
 				leader := e.ForcedLeader()
+				result.Records = c.appendHigherEpochs(result.Records)
 				result.Compared.Add(len(result.Records), e, leader)
 				result.Records = append(result.Records, c.restoredRecord(leader, unclean))
 			}

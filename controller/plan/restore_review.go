@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/minisr"
+	"yakt/controller/report"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -33,6 +34,11 @@ const (
 // restore returns the stored restore, or nil.
 func (v *View) restore() *image.Restore { return v.storedRestore.get(v.Image, (*image.Image).Restore) }
 
+// minLeaderEpoch returns the lowest leader epoch that a new leader may get. It is 0 unless metadata has been lost.
+func (v *View) minLeaderEpoch() int32 {
+	return v.storedLineage.get(v.Image, (*image.Image).Lineage).MinLeaderEpoch
+}
+
 // continuityOf returns the continuity of a broker. A dummy has none of its own, and never makes a partition wait.
 func (v *View) continuityOf(id int32) Continuity {
 	b, registered := v.Image.Broker(id)
@@ -45,23 +51,29 @@ func (v *View) continuityOf(id int32) Continuity {
 	return v.Continuity(b)
 }
 
-// LostMetadata is what the brokers have shown of the records that the log lacks.
-type LostMetadata struct {
-	// AnyAhead says that a running broker, registered or not, has such records.
-	AnyAhead bool
-	// Moves has the latest replicas of the partitions that have gained one.
-	Moves map[image.PartitionKey][]int32
+// ReviewRestore decides for each unreviewed partition whether it keeps its leader, in steps. Only the controller calls it.
+func ReviewRestore(v *View, shown []report.ShownLog) Result {
+	loss := v.Image.Loss()
+	anyAhead := IsAnyAhead(loss, shown)
+
+	// The lost records may have moved a partition to other brokers, so no leader stays. But if brokers have followed this log
+	// already, one that is ahead only counts as away: it must not take their partitions offline.
+	isFollowed := loss != nil && loss.Followed
+	return reviewRestoreFrom(v, review{sawLoss: anyAhead, keepsLeaders: isFollowed || !anyAhead}, image.Place{})
 }
 
-// ReviewRestore decides for each unreviewed partition whether it keeps its leader, in steps. Only the controller calls it.
-func ReviewRestore(v *View, loss LostMetadata) Result {
-	return reviewRestoreFrom(v, loss, image.Place{})
+// review is what all steps of ReviewRestore share.
+type review struct {
+	// sawLoss says that a broker, registered or not, has records that the log lacks.
+	sawLoss bool
+	// keepsLeaders says that a partition may keep its leader.
+	keepsLeaders bool
 }
 
 // reviewRestoreFrom plans the step of ReviewRestore that begins at a place.
-func reviewRestoreFrom(v *View, loss LostMetadata, from image.Place) Result {
+func reviewRestoreFrom(v *View, r review, from image.Place) Result {
 	restore := v.restore()
-	if restore == nil || restore.Reviewed {
+	if !restore.AwaitsReview() {
 		return Result{}
 	}
 
@@ -71,7 +83,7 @@ func reviewRestoreFrom(v *View, loss LostMetadata, from image.Place) Result {
 	v.Image.EachPartitionFrom(from, func(t *image.Topic, id int32, p *image.Partition) bool {
 		here := image.Place{Topic: t.Name, Partition: id}
 		if room == 0 {
-			result.Rest = func(v *View) Result { return reviewRestoreFrom(v, loss, here) }
+			result.Rest = func(v *View) Result { return reviewRestoreFrom(v, r, here) }
 			return false
 		}
 		room--
@@ -81,16 +93,19 @@ func reviewRestoreFrom(v *View, loss LostMetadata, from image.Place) Result {
 
 		reviewed := *p
 		reviewed.LeaderEpoch = restore.Epoch
-		reviewed.PartitionEpoch++
+		reviewed.PartitionEpoch = max(p.PartitionEpoch, restore.Epoch) + 1
+		if v.Image.HasOnlyDummies(p.Replicas) {
+			reviewed.LeaderEpoch++ // They store no records, so the partition is settled as it is.
+			result.Records = append(result.Records, v.Image.PartitionRecord(image.PartitionKey{Topic: t.ID, ID: id}, &reviewed))
+			return true
+		}
+
 		c := v.newPartitionChange(t, id, &reviewed, v.topicRules(t))
-		if !loss.AnyAhead && c.noOtherCanHaveLed(t) {
+		if r.keepsLeaders && c.noOtherCanHaveLed(t) {
 			result.Records = c.appendKeptLeader(result.Records)
 			return true
 		}
 
-		if target, hasMoved := loss.Moves[c.key()]; hasMoved {
-			c.repeatMove(target)
-		}
 		result.Records = append(result.Records, c.withdrawClaims())
 		for _, replica := range c.old.Replicas {
 			collections.Put(&lost, replica, true) // The winner may lose its log before another replica has joined its ISR.
@@ -102,7 +117,7 @@ func reviewRestoreFrom(v *View, loss LostMetadata, from image.Place) Result {
 	result.Records = v.appendMarks(result.Records, lost)
 	if result.Rest == nil {
 		done := *restore
-		done.Reviewed, done.SawLoss = true, loss.AnyAhead
+		done.Reviewed, done.SawLoss = true, r.sawLoss
 		result.Records = append(result.Records, done.Record())
 	}
 	return result
@@ -157,19 +172,6 @@ func (c *partitionChange) appendKeptLeader(recs []records.Record) []records.Reco
 	return recs
 }
 
-// repeatMove gives the partition a reassignment to the replicas that it had in the lost metadata. Their logs then take part in
-// the election. Otherwise a stale replica of the backup would lead, and those brokers would set their folders aside.
-func (c *partitionChange) repeatMove(target []int32) {
-	c.moveTo(target)
-	moving := *c.old
-	moving.Replicas, moving.Adding, moving.Removing = c.replicas, c.adding, c.removing
-	moving.Directories = nil
-	for _, id := range c.replicas {
-		moving.Directories = append(moving.Directories, c.directory(id))
-	}
-	c.old = &moving
-}
-
 // withdrawClaims returns the record after which a partition awaits the logs. Its ISR remembers the backup's leader.
 func (c *partitionChange) withdrawClaims() *records.Partition {
 	p := *c.old
@@ -191,12 +193,11 @@ func (c *partitionChange) key() image.PartitionKey {
 // checkReviewed refuses the new process of a broker with replicas until the review is over. It would follow the unreviewed
 // leaders, and truncate its logs to theirs. A broker repeats its registration.
 func (v *View) checkReviewed(broker int32) *Refusal {
-	restore := v.restore()
-	if replicas, _ := v.Image.NumReplicas(broker); restore == nil || restore.Reviewed || replicas == 0 {
+	if replicas, _ := v.Image.NumReplicas(broker); !v.restore().AwaitsReview() || replicas == 0 {
 		return nil
 	}
 	return refuse(kerr.BrokerNotAvailable,
-		"After a restore, broker %d can register once all unfenced brokers have sent a heartbeat or are fenced; try again.", broker)
+		"After a restore, broker %d can register once all unfenced brokers have shown their metadata logs or are fenced; try again.", broker)
 }
 
 // ForgetRestore deletes the stored restore once all partitions are settled. Only the controller calls it.
@@ -214,6 +215,10 @@ func ForgetRestore(v *View) Result {
 	if anyWaits {
 		return Result{}
 	}
+
+	// The elections may have found logs with higher epochs than the restore has expected. Other folders can have those too.
+	lineage := v.Image.Lineage()
+	lineage.MinLeaderEpoch = v.Image.HighestPartitionEpoch()
 	var none *image.Restore
-	return Result{Records: []records.Record{none.Record()}}
+	return Result{Records: []records.Record{lineage.Record(), none.Record()}}
 }

@@ -13,6 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/internal/stored/ownstate"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -43,7 +44,8 @@ func continuities(of map[int32]Continuity) func(*View) {
 }
 
 func reviewWith(anyAhead bool) func(*View) Result {
-	return func(v *View) Result { return ReviewRestore(v, LostMetadata{AnyAhead: anyAhead}) }
+	shown := []report.ShownLog{{Broker: 9, End: records.SnapshotID{EndOffset: 1000, Epoch: 1}, Ahead: anyAhead}}
+	return func(v *View) Result { return ReviewRestore(v, shown) }
 }
 
 // awaitingLogs returns a cluster whose partitions wait after a restore.
@@ -109,23 +111,6 @@ func TestRestoreKeepsOnlyALeaderThatNoOtherCanHaveReplaced(t *testing.T) {
 		if s.do(ForgetRestore); (s.image.Restore() == nil) != test.keeps {
 			t.Errorf("%s: the stored restore is %+v", name, s.image.Restore())
 		}
-	}
-}
-
-func TestReviewRepeatsALostMove(t *testing.T) {
-	single := records.Partition{Replicas: idList(0), ISR: idList(0), Leader: 0}
-	s := withOrders(t, single, single)
-	s.loseRecords(restoreTime)
-	loss := LostMetadata{AnyAhead: true, Moves: map[image.PartitionKey][]int32{{Topic: ordersID, ID: 0}: idList(2, 9)}}
-	s.doAll(noEvidence, func(v *View) Result { return ReviewRestore(v, loss) })
-
-	moved := s.orders(0)
-	isMoving := slices.Equal(moved.Replicas, idList(2, 9, 0)) && slices.Equal(moved.Adding, idList(2, 9)) && slices.Equal(moved.Removing, idList(0))
-	if !isMoving || !s.image.Restore().AwaitsLogs(moved) {
-		t.Errorf("the partition that has moved is %s, expected it to await the logs of both lists", partitionText(moved))
-	}
-	if other := s.orders(1); !slices.Equal(other.Replicas, idList(0)) {
-		t.Errorf("the other partition is %s", partitionText(other))
 	}
 }
 
@@ -299,7 +284,9 @@ func TestSecondRestoreOfABackupSkipsTheEpochsOfTheFirst(t *testing.T) {
 
 // Otherwise an older release would show the key as a config, or wake its balancer.
 func TestRestoreIsStoredWithTheStateOfUncleanRecovery(t *testing.T) {
-	if !ownstate.IsKey(image.RestoreKey) || ownstate.IsBalancerKey(image.RestoreKey) {
-		t.Errorf("%s does not begin with %s", image.RestoreKey, ownstate.RecoveryPrefix)
+	for _, key := range []string{image.RestoreKey, image.LossKey, image.LineageKey} {
+		if !ownstate.IsKey(key) || ownstate.IsBalancerKey(key) {
+			t.Errorf("%s does not begin with %s", key, ownstate.RecoveryPrefix)
+		}
 	}
 }

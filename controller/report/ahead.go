@@ -13,3 +13,22 @@ type BrokerAhead struct {
 	// OtherCluster says that the broker has another cluster id.
 	OtherCluster bool `json:"otherCluster"`
 }
+
+// ShownLog is the position of a metadata log, as a broker has shown it to the active controller without getting records.
+type ShownLog struct {
+	Broker int32
+	// End is zero if the broker has no log.
+	End records.SnapshotID
+	// Ahead says that the log has committed records that the controller's lacks.
+	Ahead bool
+}
+
+// RevealedLoss is the evidence that the quorum has started on older data than it had.
+type RevealedLoss struct {
+	// Witness is the log of a broker that is ahead.
+	Witness ShownLog
+	// Limit is the last position that the quorum's log can share with it.
+	Limit records.SnapshotID
+	// Served has the brokers that have followed the quorum's log since its voters started.
+	Served []int32
+}

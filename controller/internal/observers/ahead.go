@@ -4,7 +4,7 @@ package observers
 // their data, such a broker is the only evidence. It need not be registered any more, and it may never reach the
 // active controller: it ignores a leader of an earlier epoch than its own, and keeps asking a standby.
 //
-// A standby cannot tell whether it merely lags. So no response depends on this file. The health checks compare what
+// A standby cannot tell whether it merely lags. So it only sends such a broker on. The health checks compare what
 // each node has seen with the leader's log.
 
 import (
@@ -64,6 +64,14 @@ func (all *sightings) forget(id int32) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	delete(all.byBroker, id)
+}
+
+// hasLasted reports whether a broker has been ahead for long enough.
+func (all *sightings) hasLasted(id int32) bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	seen := all.byBroker[id]
+	return seen.last.Sub(seen.first) >= minTimeAhead
 }
 
 // lasting returns the brokers that are still seen, and have been for long enough. It forgets those that are gone.

@@ -36,7 +36,7 @@ func (l *leaderless) recordRefusal(epoch int32, now time.Time) time.Duration {
 
 // mustDisconnect reports whether a refusal would keep a broker at this node, so that the connection must end. named is the
 // leader in the response.
-func (s *Server) mustDisconnect(from access.Caller, code int16, named int32) bool {
+func (s *Server) mustDisconnect(replica int32, from access.Caller, code int16, named int32) bool {
 	isNotLeader := code == kerr.NotLeaderForPartition.Code
 	if isNotLeader && named == s.nodeID {
 		return true
@@ -47,7 +47,12 @@ func (s *Server) mustDisconnect(from access.Caller, code int16, named int32) boo
 		return false
 	}
 
-	// A former leader that has restarted, and that the others cannot reach, never learns of its successor.
+	// A broker of a lost history ignores a leader of an earlier epoch than its own, but only the leader can count it as a witness.
 	leader, epoch := s.log.Leader()
+	if code == kerr.UnknownLeaderEpoch.Code && leader != s.nodeID && s.ahead.hasLasted(replica) {
+		return true
+	}
+
+	// A former leader that has restarted, and that the others cannot reach, never learns of its successor.
 	return leader < 0 && s.leaderless.recordRefusal(epoch, s.clock()) > maxElectionTime
 }

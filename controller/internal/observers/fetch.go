@@ -7,7 +7,7 @@ package observers
 //   - The id of a checkpoint to load first (KIP-630), if the log cannot serve its position.
 //   - The place to which it must truncate, if its log differs from this one.
 //   - The committed records after its position. If there are none, the request waits for some.
-//   - An empty response without a high watermark, if it must not follow this log (restored.go).
+//   - An empty response without a high watermark, if it must not follow this log (restored.go), or not yet (withheld.go).
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -76,13 +77,17 @@ func (s *Server) Fetch(
 		s.recordPosition(replica, asked.ReplicaDirectoryID, asked.FetchOffset)
 		s.waiting.recordServed(replica, s.clock())
 		s.ahead.forget(replica)
+		s.shown.forget(replica)
+		if s.isBroker(replica, from) {
+			s.RecordServed(replica)
+		}
 	} else {
 		s.recordIfAhead(from, req)
 	}
 
 	endpoint, known := s.node.VoterEndpoint(out.CurrentLeader.LeaderID, from)
 	completeFetch(resp, partitions, endpoint, known)
-	return resp, s.mustDisconnect(from, out.ErrorCode, out.CurrentLeader.LeaderID)
+	return resp, s.mustDisconnect(replica, from, out.ErrorCode, out.CurrentLeader.LeaderID)
 }
 
 // isServed reports whether a response lets its observer follow the log. Only then does it have a high watermark.
@@ -190,6 +195,9 @@ func (s *Server) prepareResponse(
 		case asked.CurrentLeaderEpoch > epoch && s.recordLaterEpoch(replica, from, epoch):
 			// This node still has its majority, so the broker knows the later epoch from another history.
 			s.keepWaiting(replica, from, asked, position{})
+			if s.treatmentOf(replica, from, asked) == letWait {
+				s.recordShown(report.ShownLog{Broker: replica, End: positionOf(asked), Ahead: true}, from, epoch)
+			}
 		}
 		return partitions, true
 	}
@@ -200,6 +208,14 @@ func (s *Server) prepareResponse(
 	at := positionOf(asked)
 	if chosen == letWait || s.waiting.stillAt(replica, at) {
 		s.keepWaiting(replica, from, asked, at)
+		s.recordShown(report.ShownLog{Broker: replica, End: at, Ahead: true}, from, epoch)
+		return partitions, false
+	}
+
+	// Its next Fetch shows whether a broker that rolls back is ahead, and it gets no record before that.
+	if chosen != rollBack && s.withholds(replica, from, at.EndOffset > 0) {
+		s.waiting.forget(replica)
+		s.recordShown(report.ShownLog{Broker: replica, End: at}, from, epoch)
 		return partitions, false
 	}
 	if s.wouldLearnOldVoters(from, asked) {

@@ -13,6 +13,8 @@
 //	restored.go        recognizes a broker whose log has committed records that this log lacks
 //	waiting.go         remembers such brokers, which get empty responses so that they do not halt
 //	ahead.go           remembers the brokers that any node sees ahead of its log, for the health checks
+//	withheld.go        after a loss of metadata, lets the other brokers wait until they are admitted
+//	witnesses.go       notices a loss that no command has marked
 //	ownlog.go          remembers the brokers that have followed a restored log from their own
 //	oldcontrollers.go  Vote, which keeps forgotten Apache controllers in their epoch; nodes of an older cluster
 //
@@ -115,6 +117,12 @@ type Server struct {
 	ahead sightings
 	// ownLogs knows the brokers that have kept their metadata logs through a restore.
 	ownLogs ownLogs
+	// lossState is that of the image which a request has used last.
+	lossState atomic.Pointer[lossState]
+	// shown knows the logs of the brokers that get no records.
+	shown shownLogs
+	// run knows which brokers can reveal a loss.
+	run quorumRun
 	// catchUp knows how far the unfenced brokers have fetched.
 	catchUp *catchUp
 	// sizes limits the responses to observers with slow links.
@@ -143,6 +151,8 @@ func New(cfg Config) *Server {
 		waiting:         newWaiting(cfg),
 		ahead:           sightings{byBroker: map[int32]sighting{}},
 		ownLogs:         ownLogs{kept: map[int32]bool{}},
+		shown:           shownLogs{byBroker: map[int32]shownLog{}},
+		run:             quorumRun{served: map[int32]bool{}, counted: map[int32]bool{}, witnesses: map[int32]witness{}},
 		catchUp:         newCatchUp(),
 		sizes:           responseSizes{latest: map[int32]largeResponse{}},
 		observers:       map[records.ReplicaKey]*observer{},

@@ -5,7 +5,6 @@ package observers
 
 import (
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -26,7 +25,9 @@ type ownLogs struct {
 func (s *Server) recordOwnLog(replica int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition) {
 	img := s.node.Image()
 	startsAfresh := asked.FetchOffset == 0
-	if !startsAfresh && img.ContinuationAfter(asked.LastFetchedEpoch) == nil {
+	state := s.lossStateOf(img)
+	isFromBeforeLoss := state.continuationAfter(asked.LastFetchedEpoch) != nil || state.loss.Lists(replica)
+	if !startsAfresh && !isFromBeforeLoss {
 		return
 	}
 	if _, registered := img.Broker(replica); !registered || !IsKafkaNode(from) {
@@ -56,16 +57,4 @@ func (s *Server) HasKeptOwnLog(id int32) bool {
 	s.ownLogs.mu.Lock()
 	defer s.ownLogs.mu.Unlock()
 	return s.ownLogs.kept[id]
-}
-
-// AnyWaits reports whether some broker, registered or not, has records that the log lacks.
-func (s *Server) AnyWaits(now time.Time) bool {
-	s.waiting.mu.Lock()
-	defer s.waiting.mu.Unlock()
-	for _, b := range s.waiting.brokers {
-		if s.waiting.isRecent(b.lastFetch, now) {
-			return true
-		}
-	}
-	return false
 }

@@ -51,7 +51,13 @@ func (s *Server) treatmentOf(replica int32, from access.Caller, asked *kmsg.Fetc
 		return serveNormally
 	}
 
-	continuation := s.node.Image().ContinuationAfter(at.Epoch)
+	img := s.node.Image()
+	state := s.lossStateOf(img)
+	if state.loss.Excludes(img, replica, at) && s.isBroker(replica, from) {
+		return letWait
+	}
+
+	continuation := state.continuationAfter(at.Epoch)
 	limit, unmarkedRestore := s.sharedLimit(at.Epoch, continuation)
 	if unmarkedRestore {
 		return letWait
@@ -138,7 +144,7 @@ func (s *Server) MayHaveLostPermission(from access.Caller, req kmsg.Request) boo
 		return false
 	}
 
-	logReplaced := s.holdsNothing() || s.node.Image().ContinuationAfter(asked.LastFetchedEpoch) != nil
+	logReplaced := s.holdsNothing() || s.node.Image().ReplacedAfter(asked.LastFetchedEpoch)
 	return logReplaced && s.treatmentOf(ReplicaID(fetch), from, asked) == letWait
 }
 

@@ -47,6 +47,9 @@ func (s *Server) FetchSnapshot(
 	out.CurrentLeader.LeaderEpoch = epoch
 
 	out.ErrorCode = s.checkSnapshotRequest(req.Topics[0].Topic, asked, epoch, leader)
+	if out.ErrorCode == 0 && s.mustFetchFirst(req.ReplicaID, from) {
+		out.ErrorCode = kerr.SnapshotNotFound.Code // A broker then returns to Fetch, which shows its position.
+	}
 	if out.ErrorCode == 0 {
 		at := place{offset: asked.SnapshotID.EndOffset, inSnapshot: true, position: asked.Position}
 		limit := s.sizes.recordRequest(req.ReplicaID, at, s.clock())
@@ -70,7 +73,13 @@ func (s *Server) FetchSnapshot(
 	topic := kmsg.FetchSnapshotResponseTopic{Topic: req.Topics[0].Topic}
 	topic.Partitions = []kmsg.FetchSnapshotResponseTopicPartition{out}
 	resp.Topics = []kmsg.FetchSnapshotResponseTopic{topic}
-	return resp, s.mustDisconnect(from, out.ErrorCode, leader)
+	return resp, s.mustDisconnect(req.ReplicaID, from, out.ErrorCode, leader)
+}
+
+// mustFetchFirst reports whether a broker may have newer metadata than a checkpoint. It can have begun to load one with the
+// same id before the loss, and FetchSnapshot has no position.
+func (s *Server) mustFetchFirst(replica int32, from access.Caller) bool {
+	return s.isBroker(replica, from) && (s.withholds(replica, from, s.run.hasServed(replica)) || s.GetsNoRecords(replica, s.clock()))
 }
 
 // TakeSkippedTo returns the end offset of the latest checkpoint to which a broker with older metadata was sent since the last

@@ -89,17 +89,29 @@ func (w *waiting) save() {
 	w.store(positions)
 }
 
-// recordServed records a Fetch that was served, which ends the wait of its broker.
-func (w *waiting) recordServed(id int32, now time.Time) {
+// forget ends the wait of a broker whose log is no longer ahead.
+func (w *waiting) forget(id int32) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.remove(id)
+}
 
+// remove is forget for a caller that holds mu.
+func (w *waiting) remove(id int32) {
 	if b, waited := w.brokers[id]; waited {
 		delete(w.brokers, id)
 		if b.registered {
 			w.save()
 		}
 	}
+}
+
+// recordServed records a Fetch that was served, which ends the wait of its broker.
+func (w *waiting) recordServed(id int32, now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	w.remove(id)
 
 	// A client can send any id, so the map has a limit.
 	if len(w.lastServed) >= maxObservers {
@@ -190,12 +202,7 @@ func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequ
 
 	s.logger.Error("broker's metadata log is ahead of the quorum's; it keeps serving clients, but gets no metadata updates",
 		"broker", id, "host", from.Host, "offset", asked.FetchOffset, "epoch", asked.LastFetchedEpoch,
-		"step", "to keep the newer metadata, leave the broker running, and restore the controllers from a newer log: the directory of "+
-			"another old controller, or a copy of this broker's __cluster_metadata-0 (docs/recover/disasters.md, "+
-			"\"A broker's metadata log is ahead\")",
-		"otherwise", "discard the broker's newer metadata: stop all affected brokers together, "+
-			"move each broker's __cluster_metadata-0 out of its log directory to a backup location, and start the brokers again; "+
-			"after a restore from a backup, follow \"Reset the brokers\" in docs/recover/disasters.md instead")
+		"step", "leave the broker running, keep its __cluster_metadata-0, and follow `yakt status`")
 }
 
 // IsWaiting reports whether a broker waits: it fetches, but cannot follow the log because it has
@@ -207,28 +214,30 @@ func (s *Server) IsWaiting(id int32, now time.Time) bool {
 
 // FromWaitingBroker reports whether a request would make a change for a broker that waits. It must be refused,
 // because the operator may still continue from a newer log, which would not know of the change.
-func (s *Server) FromWaitingBroker(req kmsg.Request, now time.Time) bool {
+func (s *Server) FromWaitingBroker(from access.Caller, req kmsg.Request, now time.Time) bool {
 	switch req := req.(type) {
 	case *kmsg.AlterPartitionRequest:
 		return s.IsWaiting(req.BrokerID, now)
 	case *kmsg.AllocateProducerIDsRequest:
-		// Producer ids are safe after a continuation, which has a range of its own.
+		// Producer ids are safe once the log has a continuation or a loss, each with a range of its own.
 		at, waits := s.waiting.lookup(req.BrokerID, now)
-		return waits && !s.continuesAfter(at)
+		isUnexplained := waits && !s.isExplained(req.BrokerID, at)
+		return isUnexplained || s.suspectsLoss(s.node.Image()) || s.mayRevealLoss(req.BrokerID, from)
 	case *kmsg.AssignReplicasToDirsRequest:
-		return s.IsWaiting(req.BrokerID, now)
+		return s.GetsNoRecords(req.BrokerID, now)
 	}
 	return false
 }
 
-// continuesAfter reports whether a migration, recovery or restore explains why a broker waits at a position.
-func (s *Server) continuesAfter(at position) bool {
-	return at.EndOffset > 0 && s.node.Image().ContinuationAfter(at.Epoch) != nil
+// isExplained reports whether the log has a migration or a loss that explains why a broker waits at a position.
+func (s *Server) isExplained(id int32, at position) bool {
+	img := s.node.Image()
+	return s.lossStateOf(img).loss.Lists(id) || (at.EndOffset > 0 && img.ReplacedAfter(at.Epoch))
 }
 
 // isAheadOfContinuedLog reports whether a broker waits because it knows a later epoch than a log that has a
 // continuation. That happens if a backup is restored after the broker has followed a later continuation. Only a broker
-// with a later epoch waits without a position, so continuesAfter cannot tell.
+// with a later epoch waits without a position, so isExplained cannot tell.
 func (s *Server) isAheadOfContinuedLog(at position) bool {
 	return at.EndOffset == 0 && s.node.Image().ContinuationAfter(0) != nil
 }
@@ -250,7 +259,7 @@ func (s *Server) WaitingBrokers() (ids []int32) {
 
 		// Any client can send the id of a broker. On a log that nothing has replaced, only heartbeats show that the
 		// Fetch came from the broker, and a fenced broker may not have sent any.
-		if !b.Fenced || s.continuesAfter(at) || s.isAheadOfContinuedLog(at) {
+		if !b.Fenced || s.isExplained(b.ID, at) || s.isAheadOfContinuedLog(at) {
 			ids = append(ids, b.ID)
 		}
 	}

@@ -27,12 +27,6 @@ func (g *Gate) DescribeConfigs(ctx context.Context, b *image.Broker, names []str
 	})
 }
 
-// DescribeTopics asks a broker for the metadata of all topics.
-func (g *Gate) DescribeTopics(ctx context.Context, b *image.Broker) (*kmsg.MetadataResponse, error) {
-	c := client{g, []laneID{configsLane}} // Like DescribeConfigs, it touches no disk.
-	return sendAs(ctx, c, b, func(ctx context.Context) (*kmsg.MetadataResponse, error) { return g.cfg.Brokers.AskTopics(ctx, b) })
-}
-
 // client is the brokerinfo.Client that sends each request in the first of some lanes that is free.
 type client struct {
 	gate  *Gate

@@ -47,8 +47,8 @@ func (t *Tracker) overdueSilence(s *session, now time.Time) time.Duration {
 // committed records wait for it. It is 0 for any other broker. The time ends at the latest heartbeat, and leaves out any
 // time in which the broker was silent or this node was stalled. It begins again in each term.
 func (t *Tracker) pausedFor(b *image.Broker, now time.Time) time.Duration {
-	// A broker that knows records which this log has lost is not sick, but has nothing that it could apply.
-	if b.Fenced || t.cfg.Observers.IsWaiting(b.ID, now) {
+	// A broker that gets no records after a loss of metadata is not sick, but has nothing that it could apply.
+	if b.Fenced || t.cfg.Observers.GetsNoRecords(b.ID, now) {
 		return 0
 	}
 

@@ -103,11 +103,12 @@ func (t *Tracker) Heartbeat(
 		applied:      req.CurrentMetadataOffset,
 	}
 
-	// A broker with committed records that this log lacks, as after a restore, cannot follow the log. So it will never
-	// see that another broker stops. It counts as having published everything, or that shutdown would wait for it.
+	// A broker that gets no records after a loss of metadata does not lag. It will not see that another broker stops, so it
+	// counts as having published everything, or that shutdown would wait for it.
 	published := req.CurrentMetadataOffset
-	if t.cfg.Observers.IsWaiting(b.ID, now) {
+	if t.cfg.Observers.GetsNoRecords(b.ID, now) {
 		published = math.MaxInt64
+		progress.committedEnd = min(progress.committedEnd, progress.applied+1)
 	}
 
 	t.mu.Lock()

@@ -1,0 +1,145 @@
+package observers
+
+// This file notices a loss of metadata that no command has marked, as when the voters start on volume snapshots. Its only sign
+// is a broker whose log is ahead: a witness.
+//
+// A loss puts all partitions in doubt, so a clone of a broker, or any client with its id, must not pass for a witness. A log
+// goes back only while the voters are stopped. So a broker that this quorum has served since its voters started proves nothing,
+// whatever is sent in its name. A standby learns of those brokers from the active controller.
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/report"
+	"yakt/records"
+)
+
+// gracesPerSession sets how long a witness is only suspected. If it is a clone, the real broker fetches within that time.
+const gracesPerSession = 4
+
+// quorumRun is what this node knows of the brokers since the voters last started.
+type quorumRun struct {
+	mu sync.Mutex
+	// served has the registered brokers that have got records.
+	served map[int32]bool
+	// counted has the brokers that have fetched while a stored loss listed them. Each reveals a loss only once.
+	counted map[int32]bool
+	// witnesses has the first log of each other broker that was ahead. It stays if the broker stops, or discards that log.
+	witnesses map[int32]witness
+}
+
+type witness struct {
+	log report.ShownLog
+	// epoch is the one that this node led at the Fetch.
+	epoch int32
+	since time.Time
+}
+
+func (r *quorumRun) hasServed(id int32) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.served[id]
+}
+
+// RecordServed records that this quorum has served some brokers. It ignores those that are not registered.
+func (s *Server) RecordServed(ids ...int32) {
+	img := s.node.Image()
+	s.run.mu.Lock()
+	defer s.run.mu.Unlock()
+	for _, id := range ids {
+		if _, registered := img.Broker(id); registered {
+			s.run.served[id] = true
+			delete(s.run.witnesses, id)
+		}
+	}
+}
+
+// ServedBrokers returns the brokers that this quorum is known to have served since its voters started, in ascending order.
+func (s *Server) ServedBrokers() []int32 {
+	s.run.mu.Lock()
+	defer s.run.mu.Unlock()
+	return slices.Sorted(maps.Keys(s.run.served))
+}
+
+// recordWitness takes the position of a broker that gets no records from this node, which leads an epoch.
+func (s *Server) recordWitness(log report.ShownLog, from access.Caller, epoch int32) {
+	img := s.node.Image()
+	if _, registered := img.Broker(log.Broker); !registered {
+		return
+	}
+	loss := s.lossStateOf(img).loss
+
+	s.run.mu.Lock()
+	defer s.run.mu.Unlock()
+	if loss.Lists(log.Broker) {
+		s.run.counted[log.Broker] = true
+		delete(s.run.witnesses, log.Broker)
+		return
+	}
+
+	isKnown := s.run.served[log.Broker] || s.run.counted[log.Broker] || s.run.witnesses[log.Broker].epoch == epoch
+	if log.Ahead && IsKafkaNode(from) && !isKnown && !isLeftOver(img, log.End) {
+		s.run.witnesses[log.Broker] = witness{log: log, epoch: epoch, since: s.clock()}
+	}
+}
+
+// isLeftOver reports whether a log that is ahead ends before a migration or an earlier loss, which explains that.
+func isLeftOver(img *image.Image, end position) bool {
+	epochHasJumped := img.Epoch()-end.Epoch >= records.RestoredGap
+	return epochHasJumped || img.ReplacedAfter(end.Epoch)
+}
+
+// firstWitness returns the earliest witness of a loss that an image does not have.
+func (s *Server) firstWitness(img *image.Image) (first witness, found bool) {
+	s.run.mu.Lock()
+	defer s.run.mu.Unlock()
+	if len(s.run.witnesses) == 0 {
+		return witness{}, false
+	}
+
+	_, epoch := s.log.Leader()
+	loss := img.Loss()
+	for _, id := range slices.Sorted(maps.Keys(s.run.witnesses)) {
+		w := s.run.witnesses[id]
+		b, registered := img.Broker(id)
+		counts := w.epoch == epoch && registered && !b.Manual() && !loss.Lists(id)
+		if counts && (!found || w.since.Before(first.since)) {
+			first, found = w, true
+		}
+	}
+	return first, found
+}
+
+// suspectsLoss reports whether a witness has shown a loss that an image does not have yet.
+func (s *Server) suspectsLoss(img *image.Image) bool {
+	_, found := s.firstWitness(img)
+	return found
+}
+
+// RevealedLoss returns the evidence of a loss that an image does not have yet.
+func (s *Server) RevealedLoss(img *image.Image, now time.Time) (_ report.RevealedLoss, found bool) {
+	w, found := s.firstWitness(img)
+	if !found || now.Sub(w.since).Abs() < s.waiting.timeout/gracesPerSession {
+		return report.RevealedLoss{}, false
+	}
+	limit, _ := s.sharedLimit(w.log.End.Epoch, nil)
+	return report.RevealedLoss{Witness: w.log, Limit: limit, Served: s.ServedBrokers()}, true
+}
+
+// mayRevealLoss reports whether a request is from an Apache broker that has run since before this term, and has yet to show its
+// log. Its request for producer ids can overtake its Fetch, and would get those of the lost records again.
+func (s *Server) mayRevealLoss(id int32, from access.Caller) bool {
+	b, registered := s.node.Image().Broker(id)
+	if !registered || from.ClientID != strconv.Itoa(int(id)) || s.HasShownLog(id) {
+		return false
+	}
+	_, epoch := s.log.Leader()
+	_, termStart, inLog := s.log.EpochEnd(epoch - 1)
+	return inLog && b.Epoch < termStart
+}
