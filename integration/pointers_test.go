@@ -22,21 +22,23 @@ var pointer = regexp.MustCompile(
 // releasedPointers has what the previous release prints: its messages, its alerts and the files of its packages and
 // chart. They cannot change, so each must keep leading somewhere. Where a page has moved, a stub takes its old place.
 const releasedPointers = `
-	"A broker's metadata log is ahead" in docs/recovery.md
-	"A controller has lost files" in docs/recovery.md
-	"A node does not join after a rollback" in docs/recovery.md
-	"After a migration from the wrong directory" in docs/recovery.md
-	"Change the brokers' password" in docs/security.md
-	"Connect the controllers to the brokers" in docs/security.md
-	"Continue from the copy of a broker" in docs/migration-combined.md
-	"Rebuild the quorum from a broker" in docs/recovery.md
-	"Recover from quorum loss" in docs/recovery.md
-	"Replace a disk or a machine" in docs/quorum.md
-	"Reset the brokers" in docs/recovery.md
-	"Resolve a split brain" in docs/recovery.md
-	"When a take-over cannot finish" in docs/recovery.md
-	"When directories are lost" in docs/migration-combined.md
-	"When the election cannot finish" in docs/migration-combined.md
+	"A broker's metadata log is ahead" in docs/recover/disasters.md
+	"A controller has lost files" in docs/recover/disasters.md
+	"A node does not join after a rollback" in docs/recover/disasters.md
+	"A partition has moved" in docs/recover/disasters.md
+	"After a migration from the wrong directory" in docs/recover/disasters.md
+	"Change the brokers' password" in docs/operate/security.md
+	"Connect the controllers to the brokers" in docs/operate/security.md
+	"Continue from the copy of a broker" in docs/migrate/combined-nodes.md
+	"Partitions that wait after a restore" in docs/recover/disasters.md
+	"Rebuild the quorum from a broker" in docs/recover/disasters.md
+	"Recover from quorum loss" in docs/recover/disasters.md
+	"Replace a disk or a machine" in docs/operate/quorum.md
+	"Reset the brokers" in docs/recover/disasters.md
+	"Resolve a split brain" in docs/recover/disasters.md
+	"When a take-over cannot finish" in docs/recover/disasters.md
+	"When directories are lost" in docs/migrate/combined-nodes.md
+	"When the election cannot finish" in docs/migrate/combined-nodes.md
 	BROKER_STALLED in docs/health.md
 	BROKER_UNRESPONSIVE in docs/health.md
 	CONTROLLER_FILES_LOST in docs/health.md
@@ -50,7 +52,6 @@ const releasedPointers = `
 	SETTING_OVERRIDDEN in docs/health.md
 	TASK_FAILING in docs/health.md
 	TOPICS_OUTSIDE_GUARANTEE in docs/health.md
-	docs/backup.md
 	docs/health.md
 	docs/health.md#broker_disk_filling
 	docs/health.md#broker_fenced
@@ -65,23 +66,25 @@ const releasedPointers = `
 	docs/health.md#policy_held_back
 	docs/health.md#records_may_be_lost
 	docs/health.md#request_panicked
-	docs/install.md
-	docs/kafka-3.9.md
-	docs/kubernetes.md
-	docs/migration-combined.md
-	docs/migration.md
-	docs/monitoring.md
-	docs/monitoring.md#during-a-migration-or-a-rollback
-	docs/monitoring.md#when-a-cluster-disappears
-	docs/policies.md
-	docs/recovery.md
-	docs/recovery.md, "A broker's metadata log is ahead"
+	docs/install/kubernetes.md
+	docs/install/package.md
+	docs/install/strimzi.md
+	docs/migrate/combined-nodes.md
+	docs/migrate/kafka-3.9.md
+	docs/migrate/online.md
+	docs/migrate/shadow.md
+	docs/operate/backup.md
+	docs/operate/monitoring.md
+	docs/operate/monitoring.md#during-a-migration-or-a-rollback
+	docs/operate/monitoring.md#when-a-cluster-disappears
+	docs/operate/policies.md
+	docs/operate/security.md
+	docs/recover/disasters.md
+	docs/recover/disasters.md, "A broker's metadata log is ahead"
 	docs/reference/http.md
 	docs/reference/metrics.md
 	docs/reference/metrics.md#alerts
-	docs/reference/metrics.md#health
-	docs/shadow.md
-	docs/strimzi.md`
+	docs/reference/metrics.md#health`
 
 // stubBeginning is how a stub begins. Its links lead to the page and to the sections that releasedPointers names.
 const stubBeginning = "This page has moved to "
@@ -125,8 +128,8 @@ func TestDeadPointersAreFound(t *testing.T) {
 		`docs/missing.md`,
 		`docs/health.md#missing`,
 		`NO_SUCH_CHECK in docs/health.md`,
-		`"No such section" in docs/recovery.md`,
-		`docs/recovery.md, "No such section"`,
+		`"No such section" in docs/health.md`,
+		`docs/health.md, "No such section"`,
 		`/usr/share/doc/yakt/docs/missing.md`,
 	} {
 		if dead := deadPointers("see " + text + "."); !slices.Equal(dead, []string{text}) {

@@ -15,6 +15,7 @@ var releases = []string{
 	"67d8eef6",
 	"9e3d0b9a",
 	"449b95c0",
+	"b27433c3",
 }
 
 // PreviousRelease returns the latest released commit. It is the only one that tests build; the others have left archives.

@@ -21,6 +21,8 @@ type format struct {
 	name string
 	// since is the first release that stores it.
 	since string
+	// before is the first release that no longer does, if there is one.
+	before string
 	// write lets s.release store the data in s, and saves what today's program must find there.
 	write func(t *testing.T, s sample)
 	// check opens the data with today's program. It must pass at any date.
@@ -31,6 +33,7 @@ type format struct {
 var formats = []format{
 	dataDirectory, goals, policies, exemptions, verdict, takeOver, rollback, combinedCopy, scriptedFormat, scriptedDirectory,
 	recoveryWait, uncleanRestart, deferredAssignment, fileRecord, demotion, shutdownDelay, suspension,
+	departure, unreviewedRestore, restoreWait, automaticMinimum, heldMinimum, diskDrain, suspendedCordon, devFolder,
 }
 
 // TestArchiveOfEachReleaseOpensWhole needs neither git nor a build of a release, unless -rewrite is set.
@@ -62,7 +65,9 @@ func TestEachReleaseHasAnArchive(t *testing.T) {
 func archiveOf(commit string) string { return filepath.Join("testdata", "archives", commit+".tar.gz") }
 
 func formatsOf(commit string) []format {
-	return slices.DeleteFunc(slices.Clone(formats), func(f format) bool { return !isSince(commit, f.since) })
+	return slices.DeleteFunc(slices.Clone(formats), func(f format) bool {
+		return !isSince(commit, f.since) || (f.before != "" && isSince(commit, f.before))
+	})
 }
 
 // writeArchive lets a release write all its formats. A -run that selects only some formats cannot shorten the archive.

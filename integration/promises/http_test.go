@@ -50,7 +50,7 @@ func TestReleasedRoutesFieldsAndMetricsAreServed(t *testing.T) {
 	old.keptIn(t, observe(t, todaysProgram(t), requests), "today's program lacks")
 
 	// /openapi.json has all routes and fields, but some metrics appear only in rare situations.
-	matches(t, `"((?:yakt|kafka)_\w+)"`, sourceFiles(t, harness.KeptSourceOf(t, previous), "cmd/internal/metrics/*.go")).
+	matches(t, `"((?:yakt|kafka)_\w+)"`, sourceFiles(t, harness.KeptSourceOf(t, previous), "cmd/internal/observe/metrics/*.go")).
 		keptIn(t, matches(t, `"(\w+)"`, sourceTree(t, today, "cmd")), "today's source lacks the metric")
 }
 

@@ -17,8 +17,13 @@
 //	outage_test.go      the waits and marks of unclean recovery, and deferred assignments to log directories
 //	brokers_test.go     automatic demotions and delayed shutdowns
 //	suspension_test.go  suspended queries
+//	restore_test.go     partitions that are in doubt after a restore
+//	minimum_test.go     the values of min.insync.replicas that the controller has set
+//	disks_test.go       drains of disks, and suspended cordons
+//	dev_test.go         the folder of `yakt dev`
 //	files_test.go       the record of a node's files
 //	program_test.go     runs a build of yakt; finds names in the source of a release
+//	listener_test.go    answers the controller's queries in place of a broker
 //	cluster_test.go     fills a cluster with records of each kind
 //
 // The test of a shadow's directory is in cmd/internal/shadow, which has a fake quorum of Apache's controllers.
@@ -53,6 +58,9 @@ const (
 	withDemotions = "67d8eef6"
 	// withSuspensions adds suspended queries.
 	withSuspensions = "9e3d0b9a"
+	// withRestoreWaits adds the stored restore, the marks of departures from ISRs, automatic minimums and their holds, drains of
+	// disks, suspended cordons, and `yakt dev`.
+	withRestoreWaits = "b27433c3"
 )
 
 // isSince reports whether a commit is a certain release, or a later one.

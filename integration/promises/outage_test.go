@@ -21,14 +21,11 @@ import (
 // forOutages keeps the controller from ending an outage, or from fencing a broker, on its own.
 var forOutages = []string{"yakt.unclean.recovery.timeout.ms=3600000", "yakt.early.fencing.enable=false"}
 
-// TestRecoveryWaitOfTheReleaseContinues upgrades a controller while an election waits for the replicas' logs. Some releases
-// have stored that wait. Today's program begins it again, with the timeout, because the release has marked no replica as required.
-func TestRecoveryWaitOfTheReleaseContinues(t *testing.T) {
-	tier.Soak(t, "releases")
-	recoveryWait.checkLive(t)
+// recoveryWait has an election that waits for the replicas' logs. Some releases have stored that wait. Today's program begins it
+// again, with the timeout, because the release has marked no replica as required. Later releases store a departure.
+var recoveryWait = format{
+	name: "recovery-wait", since: withRecovery, before: withRestoreWaits, write: writeRecoveryWait, check: checkRecoveryWait,
 }
-
-var recoveryWait = format{name: "recovery-wait", since: withRecovery, write: writeRecoveryWait, check: checkRecoveryWait}
 
 func writeRecoveryWait(t *testing.T, s sample) {
 	y, _, lastLeader := serveOfflineTopic(t, s, 1)
@@ -45,6 +42,23 @@ func checkRecoveryWait(t *testing.T, s sample) {
 	awaitExplanation(t, todaysProgram(t).serve(t, s.node(), forOutages...), waitWithDeadline)
 }
 
+// TestDepartureOfTheReleaseIsAwaited upgrades a controller while an election waits, in a topic with a minimum of 1. Only the
+// stored mark says that the follower has left the ISR just before the outage.
+func TestDepartureOfTheReleaseIsAwaited(t *testing.T) {
+	tier.Soak(t, "releases")
+	departure.checkLive(t)
+}
+
+var departure = format{name: "departure", since: withRestoreWaits, write: writeDeparture, check: checkFollowerIsAwaited}
+
+func writeDeparture(t *testing.T, s sample) {
+	y, _, lastLeader := serveOfflineTopic(t, s, 1)
+	lastLeader.register(t, y) // Its shutdown was not clean, so it may have lost records.
+	lastLeader.unfence(t, y)
+	awaitStored(t, s.release, y, "yakt.balance.policy.recovery.left.101")
+	s.kill(t, y, forOutages...)
+}
+
 // TestUncleanRestartOfTheReleaseIsAwaited upgrades a controller after both replicas have restarted uncleanly. The follower is
 // neither in the ELR nor the last leader, so only its stored mark says that it may have the only copy of some records.
 func TestUncleanRestartOfTheReleaseIsAwaited(t *testing.T) {
@@ -52,7 +66,7 @@ func TestUncleanRestartOfTheReleaseIsAwaited(t *testing.T) {
 	uncleanRestart.checkLive(t)
 }
 
-var uncleanRestart = format{name: "unclean-restart", since: withDemotions, write: writeUncleanRestart, check: checkUncleanRestart}
+var uncleanRestart = format{name: "unclean-restart", since: withDemotions, write: writeUncleanRestart, check: checkFollowerIsAwaited}
 
 func writeUncleanRestart(t *testing.T, s sample) {
 	y, follower, lastLeader := serveOfflineTopic(t, s, 2)
@@ -63,7 +77,7 @@ func writeUncleanRestart(t *testing.T, s sample) {
 	s.kill(t, y, forOutages...)
 }
 
-func checkUncleanRestart(t *testing.T, s sample) {
+func checkFollowerIsAwaited(t *testing.T, s sample) {
 	awaitExplanation(t, todaysProgram(t).serve(t, s.node(), forOutages...), `101 was last in sync.* may have the only copy`)
 }
 
@@ -164,7 +178,9 @@ func awaitExplanation(t *testing.T, y *harness.Yakt, expression string) {
 type steppedBroker struct {
 	id                int32
 	disk, incarnation records.UUID
-	epoch             int64
+	// furtherDisks has the log directories beside disk.
+	furtherDisks []records.UUID
+	epoch        int64
 }
 
 // registeredBroker returns the process of a broker that a release has registered.
@@ -181,7 +197,7 @@ func registeredBroker(t *testing.T, y *harness.Yakt, id int32) *steppedBroker {
 	must(t, json.Unmarshal([]byte(body), &metadata))
 	for _, b := range metadata.Brokers {
 		if b.BrokerID == id {
-			return &steppedBroker{id: id, disk: b.LogDirs[0], incarnation: b.IncarnationID, epoch: b.BrokerEpoch}
+			return &steppedBroker{id: id, disk: b.LogDirs[0], furtherDisks: b.LogDirs[1:], incarnation: b.IncarnationID, epoch: b.BrokerEpoch}
 		}
 	}
 	t.Fatalf("broker %d is not registered: %s", id, body)
@@ -196,7 +212,11 @@ func (b *steppedBroker) register(t *testing.T, y *harness.Yakt) {
 
 // moveTo registers the present process with an address. One that is registered already keeps its epoch.
 func (b *steppedBroker) moveTo(t *testing.T, y *harness.Yakt, addr string) {
-	resp := ask(t, y, harness.Registration(y.ClusterID, b.id, addr, b.incarnation, b.disk))
+	req := harness.Registration(y.ClusterID, b.id, addr, b.incarnation, b.disk)
+	for _, disk := range b.furtherDisks {
+		req.LogDirs = append(req.LogDirs, disk)
+	}
+	resp := ask(t, y, req)
 	b.epoch = resp.(*kmsg.BrokerRegistrationResponse).BrokerEpoch
 }
 
@@ -220,20 +240,24 @@ func (b *steppedBroker) shutDown(t *testing.T, y *harness.Yakt) {
 	})
 }
 
-// reportDeferredReplica assigns the broker's only replica to its disk. The controller must defer that.
-func (b *steppedBroker) reportDeferredReplica(t *testing.T, y *harness.Yakt) {
+// assignmentRequest assigns the broker's only replica to its first disk.
+func (b *steppedBroker) assignmentRequest(t *testing.T, y *harness.Yakt) *kmsg.AssignReplicasToDirsRequest {
 	topicID, err := records.ParseUUID(y.MustMetadata(t).Topics[0].TopicID)
 	must(t, err)
 	topics := []kmsg.AssignReplicasToDirsRequestDirectoryTopic{
 		{TopicID: topicID, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{Partition: 0}}},
 	}
+	return &kmsg.AssignReplicasToDirsRequest{
+		BrokerID: b.id, BrokerEpoch: b.epoch, Directories: []kmsg.AssignReplicasToDirsRequestDirectory{{ID: b.disk, Topics: topics}},
+	}
+}
 
+// reportDeferredReplica sends that request. The controller must defer it.
+func (b *steppedBroker) reportDeferredReplica(t *testing.T, y *harness.Yakt) {
 	conn, err := y.Dial(t.Context(), "promises")
 	must(t, err)
 	defer conn.Close()
-	resp, err := conn.Request(&kmsg.AssignReplicasToDirsRequest{
-		BrokerID: b.id, BrokerEpoch: b.epoch, Directories: []kmsg.AssignReplicasToDirsRequestDirectory{{ID: b.disk, Topics: topics}},
-	})
+	resp, err := conn.Request(b.assignmentRequest(t, y))
 	must(t, err)
 	if code := resp.(*kmsg.AssignReplicasToDirsResponse).ErrorCode; code != kerr.LeaderNotAvailable.Code {
 		t.Fatalf("the assignment has the error code %d, want %v", code, kerr.LeaderNotAvailable)

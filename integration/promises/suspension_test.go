@@ -1,9 +1,7 @@
 package promises
 
 import (
-	"context"
 	"errors"
-	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,7 +10,6 @@ import (
 
 	"yakt/integration/harness"
 	"yakt/integration/harness/tier"
-	"yakt/wire"
 )
 
 // TestSuspensionOfTheReleaseContinues upgrades a controller that no longer queries a broker with a hung disk. Today's program has
@@ -81,42 +78,16 @@ func checkSuspension(t *testing.T, s sample) {
 type disks struct {
 	addr    string
 	queries atomic.Int64
-	// hangsUntil is closed when the broker may answer. It is nil if the disks are healthy.
-	hangsUntil <-chan struct{}
 }
 
 func startDisks(t *testing.T, hang bool) *disks {
-	d := &disks{addr: harness.FreeAddr(t)}
-	if hang {
-		d.hangsUntil = t.Context().Done()
-	}
-	listener, err := net.Listen("tcp", d.addr)
-	must(t, err)
-	server := wire.NewServer(wire.Config{Handler: d})
-	go server.Serve(listener)
-	t.Cleanup(func() { server.Shutdown(t.Context()) })
-	return d
-}
-
-func (*disks) Versions() []wire.APIVersions {
-	return []wire.APIVersions{{Key: kmsg.ApiVersions.Int16(), Max: 4}, {Key: kmsg.DescribeLogDirs.Int16(), Min: 1, Max: 4}}
-}
-
-func (d *disks) Begin(_ context.Context, _ wire.Caller, req kmsg.Request) (func() (kmsg.Response, error), bool) {
-	return func() (kmsg.Response, error) {
-		resp := req.ResponseKind()
-		switch resp := resp.(type) {
-		case *kmsg.ApiVersionsResponse:
-			for _, v := range d.Versions() {
-				resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: v.Key, MinVersion: v.Min, MaxVersion: v.Max})
-			}
-		case *kmsg.DescribeLogDirsResponse:
-			d.queries.Add(1)
-			if d.hangsUntil != nil {
-				<-d.hangsUntil
-			}
-			resp.Dirs = []kmsg.DescribeLogDirsResponseDir{{Dir: "/data", TotalBytes: 1 << 40, UsableBytes: 1 << 39}}
+	d := new(disks)
+	d.addr = listenAsBroker(t, responders{kmsg.DescribeLogDirs: func(_ kmsg.Request, resp kmsg.Response) {
+		d.queries.Add(1)
+		if hang {
+			<-t.Context().Done()
 		}
-		return resp, nil
-	}, false
+		resp.(*kmsg.DescribeLogDirsResponse).Dirs = []kmsg.DescribeLogDirsResponseDir{emptyDisk("/data")}
+	}})
+	return d
 }

@@ -33,10 +33,10 @@ func TestReleasedCodesAndFieldsAreInTheSource(t *testing.T) {
 	const code, field = `"([A-Z]+(?:_[A-Z]+)+)"`, `json:"(\w+)`
 	source := harness.KeptSourceOf(t, previous)
 
-	codes := matches(t, code, sourceTree(t, source, "httpapi/internal/health"))
+	codes := matches(t, code, sourceTree(t, source, "httpapi/health"))
 	codes.keptIn(t, matches(t, code, current), "no check has the code")
 
-	results := sourceTree(t, source, "cmd/internal/cli", "cmd/internal/client", "cmd/internal/migration", "cmd/internal/shadow")
+	results := sourceTree(t, source, "cmd/internal/cli", "cmd/internal/connect/client", "cmd/internal/migration", "cmd/internal/shadow")
 	matches(t, field, results).keptIn(t, matches(t, field, current), "no result has the field")
 	matches(t, field, sourceTree(t, source, "raftlog/migrate")).
 		keptIn(t, matches(t, field, sourceTree(t, today, "raftlog/migrate")), "no note of a migration has the field")

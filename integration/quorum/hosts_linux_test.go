@@ -225,7 +225,7 @@ func TestNodeFollowsALeaderThatHasJoinedWhileItWasDown(t *testing.T) {
 func TestQuorumWithHostACLsUpgrades(t *testing.T) {
 	tier.Soak(t, "releases")
 	t.Parallel()
-	q := startHostQuorum(t, harness.BinaryOf(t, lastReleaseWithoutEntitlement), "127.0.0.2", "127.0.0.3", "127.0.0.4")
+	q := startHostQuorum(t, harness.BinaryOf(t, harness.PreviousRelease()), "127.0.0.2", "127.0.0.3", "127.0.0.4")
 	if out, status := yakt(t, "acls", "create", "--allow-principal", "User:ANONYMOUS", "--operation", "all", "--topic", "*", "--yes",
 		"--server", q.Nodes[0].Addr); status != 0 {
 		t.Fatal(out)

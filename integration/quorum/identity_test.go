@@ -19,9 +19,6 @@ const (
 	byCommonName = "ssl.principal.mapping.rules=RULE:^CN=([^,]+),.*$/$1/"
 	usersOfPlain = "listener.name.controller.plain.sasl.jaas.config=" + plainLogin
 	ownPlainUser = `username="controller" password="among-us" user_controller="among-us" `
-
-	// lastReleaseWithoutEntitlement still took a certificate for a login, and its own principal for a super user.
-	lastReleaseWithoutEntitlement = "449b95c0"
 )
 
 var (
@@ -41,10 +38,8 @@ type securedSetUp struct {
 	properties []string
 	// ownCertificates gives the nodes the certificates c1 to c3, instead of one named controller.
 	ownCertificates bool
-	// step has the properties that an upgrade has to add.
-	step []string
-	// lacksBackups is set if the previous release refuses a backup with the node's own file.
-	lacksBackups bool
+	// entitlement has the further properties by which the nodes count as controllers. A node refuses to start without them.
+	entitlement []string
 }
 
 // securedSetUps has the set-ups of docs/install/production.md, docs/operate/security.md, its reference, the chart and Strimzi.
@@ -52,23 +47,23 @@ var securedSetUps = map[string]securedSetUp{
 	"chart":                  {properties: mutualTLS},
 	"production and Strimzi": {properties: slices.Concat(mutualTLS, withAuthorizer)},
 	"chart with an authorizer": {
-		properties: slices.Concat(mutualTLS, onlyAdmin), step: []string{listKey + "=User:controller"},
+		properties: slices.Concat(mutualTLS, onlyAdmin), entitlement: []string{listKey + "=User:controller"},
 	},
 	"a certificate each": {
 		properties:      slices.Concat(mutualTLS, onlyAdmin, []string{"super.users=User:admin;User:c1;User:c2;User:c3"}),
 		ownCertificates: true,
 	},
-	"SCRAM": {properties: slices.Concat(scramTLS, onlyAdmin), step: []string{listKey + "=User:controller"}},
+	"SCRAM": {properties: slices.Concat(scramTLS, onlyAdmin), entitlement: []string{listKey + "=User:controller"}},
 	"SCRAM and a certificate each": {
-		properties: slices.Concat(scramTLS, onlyAdmin), ownCertificates: true, step: []string{listKey + "=User:c1;User:c2;User:c3"},
+		properties: slices.Concat(scramTLS, onlyAdmin), ownCertificates: true, entitlement: []string{listKey + "=User:c1;User:c2;User:c3"},
 	},
 	"SCRAM and the brokers' certificate": {
-		properties: slices.Concat(scramTLS, withAuthorizer),
-		step:       append([]string{listKey + "=User:controller"}, plainBetweenControllers...),
+		properties:  slices.Concat(scramTLS, withAuthorizer),
+		entitlement: append([]string{listKey + "=User:controller"}, plainBetweenControllers...),
 	},
 	"PLAIN": {properties: slices.Concat(scramTLS, plainBetweenControllers, withAuthorizer)},
 	"PLAIN, but no super user": {
-		properties: slices.Concat(scramTLS, plainBetweenControllers, onlyAdmin), step: withAuthorizer, lacksBackups: true,
+		properties: slices.Concat(scramTLS, plainBetweenControllers, onlyAdmin), entitlement: withAuthorizer,
 	},
 }
 
@@ -92,7 +87,7 @@ func startSecured(t *testing.T, setUp securedSetUp, program string) *securedQuor
 			stores = s.ca.Stores(t, fmt.Sprint("c", i+1))
 		}
 		s.base = append(s.base, slices.Concat(stores, setUp.properties))
-		y.Configure(t, s.base[i]...)
+		y.Configure(t, slices.Concat(s.base[i], setUp.entitlement)...)
 		y.Args = append(y.Args, addAdmin)
 		y.Program, y.Login = program, login
 	}
@@ -165,39 +160,38 @@ func checkRefusesToStart(t *testing.T, y *harness.Yakt) {
 	}
 }
 
-// TestSecuredQuorumUpgradesUnderWrites first forgets the step of the upgrade notes, and then takes it.
+// TestSecuredQuorumUpgradesUnderWrites also shows that a node which has lost its entitlement names the remedy, while the others go on.
 func TestSecuredQuorumUpgradesUnderWrites(t *testing.T) {
 	tier.Soak(t, "releases")
 	for name, setUp := range securedSetUps {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := startSecured(t, setUp, harness.BinaryOf(t, lastReleaseWithoutEntitlement))
+			s := startSecured(t, setUp, harness.BinaryOf(t, harness.PreviousRelease()))
 			first := s.Nodes[0]
-
-			needsStep := setUp.step != nil
-			out, status := yakt(t, "config", first.Args[1])
-			if (status != 0) != needsStep || (needsStep && !strings.Contains(out, listKey+"=User:")) {
+			if out, status := yakt(t, "config", first.Args[1]); status != 0 {
 				t.Fatalf("yakt config ends with %d:\n%s", status, out)
 			}
-			if !setUp.lacksBackups {
-				backUpWithOwnFile(t, first) // A package replaces the command before the node restarts.
-			}
+			backUpWithOwnFile(t, first) // A package replaces the command before the node restarts.
 
-			if needsStep {
-				s.step("the first node is upgraded without the step", func() {
-					old := first.Program
+			if setUp.entitlement != nil {
+				s.step("the first node is upgraded without its entitlement", func() {
 					first.Stop(t)
 					first.Program = harness.Binary(t)
+					first.Configure(t, s.base[0]...)
+					if out, status := yakt(t, "config", first.Args[1]); status == 0 || !strings.Contains(out, listKey+"=User:") {
+						t.Errorf("yakt config ends with %d:\n%s", status, out)
+					}
 					checkRefusesToStart(t, first)
 					if err := s.load.create("by-the-others"); err != nil {
 						t.Error(err)
 					}
-					first.Program = old
+					first.Program = harness.BinaryOf(t, harness.PreviousRelease())
+					first.Configure(t, slices.Concat(s.base[0], setUp.entitlement)...)
 					first.Start(t)
 				})
 			}
 
-			s.roll(setUp.step...)
+			s.roll(setUp.entitlement...)
 			backUpWithOwnFile(t, first)
 		})
 	}

@@ -56,36 +56,3 @@ func TestEachNodeTakesTheChangeOfASCRAMUserWithThatUsersRights(t *testing.T) {
 		t.Errorf("admin without a leader: %v: %s", err, out)
 	}
 }
-
-func TestSCRAMCommandsWorkThroughTheFirstUpgradedNode(t *testing.T) {
-	tier.Soak(t, "releases")
-	t.Parallel()
-	q := scramQuorum(t, []string{"admin"}, nil)
-	for _, y := range q.Nodes {
-		y.Program = harness.BinaryOf(t, "449b95c0")
-	}
-	q.StartAll(t)
-	leader := q.Leader(t)
-	older, upgraded := q.Nodes[leader], q.Nodes[(leader+1)%len(q.Nodes)]
-	if out, err := runAs(t, "admin", older.Addr, "status"); err == nil || !strings.Contains(out, "set --server to an upgraded controller") {
-		t.Errorf("at an older node: %v: %s", err, out)
-	}
-
-	upgraded.Stop(t)
-	upgraded.Program = ""
-	upgraded.Start(t)
-	both := older.Addr + "," + upgraded.Addr
-	for _, args := range [][]string{
-		grantRead("orders"),
-		{"acls", "delete", "--allow-principal", "User:bob", "--operation", "Read", "--group", "orders", "--yes"},
-		{"users", "list"},
-		{"can-stop", fmt.Sprint(leader + 1)},
-	} {
-		harness.Eventually(t, stepTimeout, strings.Join(args, " "), func() error {
-			if out, err := runAs(t, "admin", both, args...); err != nil {
-				return fmt.Errorf("%w: %s", err, out)
-			}
-			return nil
-		})
-	}
-}

@@ -21,6 +21,8 @@ import (
 const (
 	firstWithShadow    = "826f6e6c"
 	firstWithIncidents = "80a4d7ec"
+	// firstWithTwoSuccessors reports a failed leader only if two replicas remain, because only then would YAKt have been faster.
+	firstWithTwoSuccessors = "b27433c3"
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
@@ -33,6 +35,8 @@ type story struct {
 	name string
 	// since is the first release that stores all that the check needs.
 	since string
+	// before is the first release that no longer does, if there is one.
+	before string
 	// commit writes the log, which has a number of changes of configs.
 	commit  func(q *fakeQuorum)
 	changes int
@@ -42,8 +46,19 @@ type story struct {
 
 var (
 	counts   = story{name: "counts", since: firstWithShadow, commit: commitFinding, changes: 2, check: checkCounts}
-	incident = story{name: "incident", since: firstWithIncidents, commit: commitFailure, changes: 1, check: checkIncident}
+	incident = story{name: "incident", since: firstWithTwoSuccessors, commit: commitFailure(101, 102, 103), changes: 1, check: checkIncident}
+
+	incidentOfTwoReplicas = story{
+		name: "incident", since: firstWithIncidents, before: firstWithTwoSuccessors,
+		commit: commitFailure(101, 102), changes: 1, check: checkIncident,
+	}
 )
+
+// isIn reports whether the archive of a release has the story.
+func (s story) isIn(commit string) bool {
+	isFrom := func(first string) bool { return slices.Contains(harness.ReleasesFrom(first), commit) }
+	return isFrom(s.since) && (s.before == "" || !isFrom(s.before))
+}
 
 // TestDirectoryOfTheReleaseOpensWhole upgrades a shadow. A checkpoint has replaced the log by then, so only the directory
 // can supply the earlier counts and events.
@@ -65,9 +80,7 @@ func TestArchiveOfEachReleaseOpensWhole(t *testing.T) {
 	for _, commit := range harness.ReleasesFrom(firstWithShadow) {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
-			stories := slices.DeleteFunc([]story{counts, incident}, func(s story) bool {
-				return !slices.Contains(harness.ReleasesFrom(s.since), commit)
-			})
+			stories := slices.DeleteFunc([]story{counts, incident, incidentOfTwoReplicas}, func(s story) bool { return !s.isIn(commit) })
 			archive := filepath.Join("testdata", "archives", commit+".tar.gz")
 			if *rewrite {
 				dir := t.TempDir()
@@ -147,18 +160,24 @@ func checkCounts(t *testing.T, q *fakeQuorum, upgraded *harness.Yakt, want store
 	}
 }
 
-func commitFailure(q *fakeQuorum) {
-	topic, replicas := records.UUID{7}, []int32{101, 102}
-	for _, id := range replicas {
-		q.commit(&records.RegisterBroker{BrokerID: id, IncarnationID: records.UUID{byte(id)}, LogDirs: []records.UUID{{byte(id)}}})
-	}
-	q.commit(&records.Topic{Name: "orders", TopicID: topic},
-		&records.Partition{TopicID: topic, Replicas: replicas, ISR: replicas, Leader: 101, Directories: []records.UUID{{101}, {102}}})
+// commitFailure returns the log in which the first of some replicas fails as their leader.
+func commitFailure(replicas ...int32) func(*fakeQuorum) {
+	return func(q *fakeQuorum) {
+		topic := records.UUID{7}
+		var dirs []records.UUID
+		for _, id := range replicas {
+			dir := records.UUID{byte(id)}
+			dirs = append(dirs, dir)
+			q.commit(&records.RegisterBroker{BrokerID: id, IncarnationID: records.UUID{byte(id)}, LogDirs: []records.UUID{dir}})
+		}
+		q.commit(&records.Topic{Name: "orders", TopicID: topic},
+			&records.Partition{TopicID: topic, Replicas: replicas, ISR: replicas, Leader: replicas[0], Directories: dirs})
 
-	election := records.NewPartitionChange(topic, 0)
-	election.Leader, election.ISR = 102, []int32{102}
-	q.commit(election, &records.BrokerRegistrationChange{BrokerID: 101, Fenced: 1})
-	q.commit(configRecord("log.retention.ms", "1000"))
+		election := records.NewPartitionChange(topic, 0)
+		election.Leader, election.ISR = replicas[1], replicas[1:]
+		q.commit(election, &records.BrokerRegistrationChange{BrokerID: replicas[0], Fenced: 1})
+		q.commit(configRecord("log.retention.ms", "1000"))
+	}
 }
 
 func checkIncident(t *testing.T, _ *fakeQuorum, upgraded *harness.Yakt, released storedState) {

@@ -44,18 +44,7 @@ func (c *Client) sendAfterSASL(ctx context.Context, addr string, req *http.Reque
 	case err != nil:
 		return nil, c.explain(addr, err)
 	}
-
-	body, err := c.sendOn(ctx, conn, addr, req, nil)
-	if errors.Is(err, ErrNoRoute) && c.refusesHTTPAfterSASL(ctx, addr, login) {
-		// It is a failure to dial, because that node has not read the request.
-		return nil, &connectionError{
-			text: addr + " runs an older YAKt, whose HTTP API needs the SCRAM password itself, and this command sends that only " +
-				"over TLS to a verified host; set --server to an upgraded controller, or use the older release's command",
-			isMismatch: true,
-			err:        security.DialError(conn, err),
-		}
-	}
-	return body, err
+	return c.sendOn(ctx, conn, addr, req, nil)
 }
 
 // unansweredLogin is the error of a server that has closed the connection during a login, or has responded with HTTP.
@@ -126,26 +115,6 @@ func (c *Client) needsOwnPort(addr string, loginErr error) error {
 		isMismatch: true,
 		err:        loginErr,
 	}
-}
-
-// refusesHTTPAfterSASL reports whether a node serves HTTP, but closes a connection on which that follows a user's login.
-// Releases up to 449b95c0 do so.
-func (c *Client) refusesHTTPAfterSASL(ctx context.Context, addr string, login sasl.Login) bool {
-	if c.getWithoutLogin(ctx, addr, "/livez") != nil {
-		return false
-	}
-	conn, err := c.openWithSASL(ctx, addr, login)
-	if err != nil {
-		return false
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-
-	_, err = io.WriteString(conn, "GET /livez HTTP/1.0\r\n\r\n")
-	if err == nil {
-		_, err = conn.Read(make([]byte, 1))
-	}
-	return wire.HungUp(err)
 }
 
 // getWithoutLogin sends GET without the client's credentials, and returns only its error.
