@@ -89,7 +89,7 @@ type commandLine struct {
 	Quorum quorum.Commands `cmd:"" group:"quorum" help:"Show or change the quorum of controllers."`
 
 	Backup  data.Backup  `cmd:"" group:"data" help:"Back up the metadata of a running cluster to one file."`
-	Restore data.Restore `cmd:"" group:"data" help:"Restore a backup into the data directory of a new controller."`
+	Restore data.Restore `cmd:"" group:"data" help:"Restore the newest of some backups and nodes' directories for a new controller."`
 	Dump    data.Dump    `cmd:"" group:"data" help:"Print a metadata log, snapshot or record as JSON."`
 	Export  data.Export  `cmd:"" group:"data" help:"Write the metadata log of a stopped controller as files for Kafka's tools."`
 

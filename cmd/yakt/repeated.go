@@ -22,7 +22,7 @@ var targetFlags = map[string][]string{
 	"quotas delete":  {"user", "client-id", "ip"},
 	"quotas set":     {"user", "client-id", "ip"},
 	"reassign start": {"file"},
-	"restore":        {"data-dir"},
+	"restore":        {"data-dir", "choose"},
 	"users create":   {"mechanism"},
 	"users delete":   {"mechanism"},
 	"users update":   {"mechanism"},

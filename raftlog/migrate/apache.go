@@ -48,6 +48,8 @@ type Apache struct {
 	Voters *records.KRaftVoters
 	// Complete is for the caller to set, if it has proven that the log has all committed records.
 	Complete bool
+	// Broker is for the caller to set, if the log is a copy of that broker's. A backup keeps it.
+	Broker *int32
 
 	// staticVoters has the ids of the voters in a static quorum, from quorum-state or else from the last LeaderChange.
 	staticVoters []int32
@@ -64,7 +66,7 @@ type Apache struct {
 	// lock is the lock of root. It is nil after Close, and if another part of the program looks after the lock.
 	lock io.Closer
 
-	// leaveUnchanged says that a migration of this log neither seals nor unseals root. Copy.Read and Continue set it.
+	// leaveUnchanged says that a migration of this log neither seals nor unseals root. It is set for copies, and by Continue.
 	leaveUnchanged bool
 	// otherDirs has the directories of other controllers that a migration of this log seals too. Replaces sets it.
 	otherDirs []string
@@ -72,6 +74,8 @@ type Apache struct {
 	draft *Draft
 	// writeCheckpoint produces the content of Checkpoint if that is no file in logDir. StartAt sets it.
 	writeCheckpoint func(io.Writer) error
+	// writeAborted is nil unless a restore aborts an open metadata transaction. AbortTransaction sets it.
+	writeAborted func(leaderChange records.Batch, w io.Writer) error
 }
 
 // OpenApache locks the directory that meta.properties is in, and checks the whole log. The error is
@@ -135,7 +139,7 @@ func readApache(fs vfs.FS, dir string) (*Apache, error) {
 	if err := a.scanLog(); err != nil {
 		return nil, err
 	}
-	err = a.readQuorumState()
+	err = a.readQuorumState(a.logDir)
 	return a, err
 }
 
@@ -252,11 +256,11 @@ func (a *Apache) OpenCheckpoint() (io.ReadCloser, error) {
 }
 
 // readQuorumState stores in a the highest epoch that the process has heard of, and the static voters. Without the
-// file quorum-state, what the log says about them stands.
-func (a *Apache) readQuorumState() error {
+// file quorum-state in logDir, what the log says about them stands.
+func (a *Apache) readQuorumState(logDir string) error {
 	a.Epoch = a.LastEpoch
 
-	path := a.fs.PathJoin(a.logDir, quorumStateFile)
+	path := a.fs.PathJoin(logDir, quorumStateFile)
 	text, err := readText(a.fs, path)
 	if isMissing(err) {
 		return nil

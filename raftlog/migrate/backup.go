@@ -49,6 +49,10 @@ type Backup struct {
 	Epoch int32 `json:"epoch"`
 	// Time is when the backup was made.
 	Time time.Time `json:"time"`
+	// KnownEpoch is the highest leader epoch that the log's node had heard of, if that is above Epoch.
+	KnownEpoch int32 `json:"knownEpoch,omitempty"`
+	// Broker is set if the log comes from the directory of that broker.
+	Broker *int32 `json:"broker,omitempty"`
 }
 
 // CheckBackupName keeps a mistyped name from destroying a file. A backup may only have a new name, or replace an older
@@ -115,7 +119,10 @@ func isInDataDir(path string) bool {
 // is replaced only then, so a failure or a crash leaves the older backup intact. Only the owner may read the file.
 // progress gets the bytes that have been read so far, first from the log, and then from the new file.
 func (a *Apache) Pack(file string, now time.Time, progress func(bytes int64)) (Backup, error) {
-	backup := Backup{Version: backupVersion, Cluster: a.Cluster, End: a.End, Epoch: a.LastEpoch, Time: now.UTC()}
+	backup := Backup{Version: backupVersion, Cluster: a.Cluster, End: a.End, Epoch: a.LastEpoch, Time: now.UTC(), Broker: a.Broker}
+	if a.Epoch > a.LastEpoch {
+		backup.KnownEpoch = a.Epoch
+	}
 
 	part := Unfinished(file)
 	if err := a.packTo(part, backup, progress); err != nil {

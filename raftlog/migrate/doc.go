@@ -8,6 +8,7 @@
 //
 //	apache.go    reads the directory of a stopped Apache process
 //	copy.go      copies the log of a running quorum to a directory like Apache's
+//	capture.go   copies the log in a node's directory, also while a broker runs there
 //	in.go        writes a directory from which YAKt continues that log
 //	draft.go     that directory while its log grows
 //	takeover.go  the same steps for a node that was started with --take-over

@@ -12,6 +12,7 @@ package migrate
 import (
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -36,6 +37,13 @@ func (a *Apache) Restore(
 	if err != nil {
 		return err
 	}
+	last := newEpoch.Then[len(newEpoch.Then)-1]
+	if a.writeAborted != nil {
+		leaderChange := newEpoch.Then[0]
+		newEpoch.Then = newEpoch.Then[1:]
+		id := records.SnapshotID{EndOffset: leaderChange.EndOffset(), Epoch: leaderChange.LeaderEpoch()}
+		a.StartAt(id, func(w io.Writer) error { return a.writeAborted(leaderChange, w) })
+	}
 
 	m := a.moveTo(dir)
 	if err := m.begin(); err != nil {
@@ -49,8 +57,17 @@ func (a *Apache) Restore(
 		if err := draft.finish(newEpoch, part); err != nil {
 			return err
 		}
-		return a.verifyWritten(part, newEpoch.Then)
+		return a.verifyWritten(part, last)
 	})
+}
+
+// AbortTransaction lets Restore continue a log that ends inside a metadata transaction. write produces the checkpoint of the
+// metadata without that transaction, after the LeaderChange of the new epoch.
+//
+// The new log starts at that checkpoint, so each broker has to load it, and drops its part of the transaction. To cut the log
+// before the transaction instead would leave those brokers ahead of the controllers.
+func (a *Apache) AbortTransaction(write func(leaderChange records.Batch, w io.Writer) error) {
+	a.writeAborted = write
 }
 
 // beginningOfNewEpoch returns the term and the batches with which a node continues this log. Draft.finish fills in the
@@ -89,16 +106,15 @@ func (a *Apache) adoptedOrNewDraft(dir string, node int32, address string, progr
 }
 
 // verifyWritten reads the new directory as a starting node does. It must have the same log, and then the
-// added batches. A node skips batches that do not count, such as those of an unfinished transaction, and its log
+// added batches up to last. A node skips batches that do not count, such as those of an unfinished transaction, and its log
 // would then differ from the one that brokers know.
-func (a *Apache) verifyWritten(dir string, added []records.Batch) error {
+func (a *Apache) verifyWritten(dir string, last records.Batch) error {
 	written, err := offline.OpenFS(a.fs, dir)
 	if err != nil {
 		return err
 	}
 	defer written.Close()
 
-	last := added[len(added)-1]
 	endsWithLast := written.EndOffset() == last.EndOffset() && written.Epoch() == last.LeaderEpoch()
 	if endsWithLast && written.Dropped() == 0 {
 		return nil

@@ -95,7 +95,7 @@ func (m move) checkNames() error {
 	}
 
 	for i, dir := range m.oldDirs {
-		// An unpacked backup is in a temporary folder, which may be inside the new directory.
+		// A copy is in a temporary folder, which may be inside the new directory.
 		if isWorkName(filepath.Base(dir)) {
 			continue
 		}
@@ -103,7 +103,7 @@ func (m move) checkNames() error {
 		others := []string{m.newDir, m.partPath()}
 		others = append(others, m.oldDirs[:i]...)
 		for _, other := range others {
-			if isWithin(dir, other) || isWithin(other, dir) {
+			if IsWithin(dir, other) || IsWithin(other, dir) {
 				return fmt.Errorf("%s and %s overlap; specify separate directories", dir, other)
 			}
 		}
@@ -111,8 +111,8 @@ func (m move) checkNames() error {
 	return nil
 }
 
-// isWithin reports whether inner is the directory outer or lies in it, after symbolic links are resolved.
-func isWithin(inner, outer string) bool {
+// IsWithin reports whether inner is the directory outer or lies in it, after symbolic links are resolved.
+func IsWithin(inner, outer string) bool {
 	relative, err := filepath.Rel(resolved(outer), resolved(inner))
 	return err == nil && filepath.IsLocal(relative)
 }

@@ -156,7 +156,7 @@ func (h *Rollback) checkApacheDir() (epoch int32, err error) {
 // 0 without both.
 func (h *Rollback) apacheEpoch() (int32, error) {
 	existing := &Apache{fs: h.fs, logDir: h.fs.PathJoin(h.ApacheDir, store.MetadataDir)}
-	if err := existing.readQuorumState(); err != nil || existing.Epoch != 0 {
+	if err := existing.readQuorumState(existing.logDir); err != nil || existing.Epoch != 0 {
 		return existing.Epoch, err
 	}
 

@@ -100,7 +100,7 @@ func (l *layout) apacheStarts(fs vfs.FS) bool {
 func (l *layout) checkApache(t *testing.T, at string, fs vfs.FS) {
 	t.Helper()
 	a := &Apache{fs: fs, logDir: fs.PathJoin(l.apache, store.MetadataDir)}
-	err := errors.Join(a.scanLog(), a.readQuorumState())
+	err := errors.Join(a.scanLog(), a.readQuorumState(a.logDir))
 	id, isSealed, idErr := readIdentity(fs, l.apache)
 	if err != nil || idErr != nil || isSealed || a.End != l.last.Last.EndOffset() || a.Epoch != l.last.Epoch ||
 		a.Voters == nil || len(a.Voters.Voters) != 3 || (a.Voters.Voters[0].DirectoryID == id.Directory) == l.missed {

@@ -178,7 +178,7 @@ func onlyZeros(file vfs.File, position int64) bool {
 //
 // A batch with a damaged length looks the same at first, because no checksum covers the length. To take that for the
 // end of the log would lose the batch and all later ones. So the answer is false if the rest has any intact batch.
-func isCutShort(file vfs.File, position int64) bool {
+func isCutShort(file io.ReaderAt, position int64) bool {
 	rest, err := io.ReadAll(io.NewSectionReader(file, position, maxSegmentBytes))
 	if err != nil {
 		return false

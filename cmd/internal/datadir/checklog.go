@@ -30,14 +30,36 @@ func CheckLog(log *migrate.Apache, steps *progress.Reporter) (*image.Image, erro
 	return img, CheckEnd(img, log.VoterIDs())
 }
 
-// CheckBackup is CheckLog for a restore from a backup or from a broker's log. It accepts nodes of any release: they may
-// have been upgraded or removed since, and no controller is left that could record that.
+// CheckBackup is CheckLog with the check of CheckRestorable.
 func CheckBackup(log *migrate.Apache, steps *progress.Reporter) (*image.Image, error) {
 	img, err := replayAndFindStart(log, steps)
 	if err != nil {
 		return nil, err
 	}
-	return img, unfit(metadataProblems(img))
+	return img, CheckRestorable(img)
+}
+
+// CheckRestorable is CheckEnd for a restore. It accepts nodes of any release: they may have been upgraded or removed since,
+// and no controller is left that could record that.
+func CheckRestorable(img *image.Image) error { return unfit(metadataProblems(img)) }
+
+// ReplayForRestore returns the image at the end of a log, and prepares the log for a restore. A metadata transaction that
+// is open there is aborted, because the controllers that could end it are gone.
+func ReplayForRestore(log *migrate.Apache, steps *progress.Reporter) (*image.Image, error) {
+	img, err := replayAndFindStart(log, steps)
+	if err != nil || !img.InTransaction() {
+		return img, err
+	}
+
+	edit := img.Edit()
+	edit.Replay(&records.AbortTransaction{}, img.EndOffset()-1)
+	aborted := edit.Image()
+	log.AbortTransaction(func(leaderChange records.Batch, w io.Writer) error {
+		start := aborted.Edit()
+		start.ReplayBatch(leaderChange)
+		return start.Image().WriteCheckpoint(w, leaderChange.Timestamp())
+	})
+	return aborted, nil
 }
 
 // replayAndFindStart returns the image at the end of a log.

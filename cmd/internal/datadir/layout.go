@@ -48,6 +48,12 @@ func locateData(dir string) string {
 // IsNested reports whether the data directory is a folder in the directory that the operator has named.
 func (d Directory) IsNested() bool { return d.Data != d.Dir }
 
+// HasKafkaLayout reports whether Apache Kafka has written the data directory, be it sealed or not.
+func (d Directory) HasKafkaLayout() bool {
+	listing, err := listDataDir(d.Data)
+	return err == nil && listing.belongsToApache()
+}
+
 // CheckApacheDir refuses a nested layout for a command that needs a directory of Apache Kafka. Any log of Apache's that
 // is still there lacks the changes that YAKt has made since.
 func (d Directory) CheckApacheDir() error {

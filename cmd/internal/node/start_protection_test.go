@@ -87,7 +87,7 @@ func TestLogShowsThatAClusterWasSecured(t *testing.T) {
 	backup.CommandConfig = clientFile
 	err := cmdtest.Execute(t, backup, io.Discard)
 	cmdtest.StopNode(t, n)
-	restore := &data.Restore{File: backup.File, DataDir: filepath.Join(work, "restored"), Yes: true}
+	restore := &data.Restore{Sources: []string{backup.File}, DataDir: filepath.Join(work, "restored"), Yes: true}
 	if err := errors.Join(err, cmdtest.Execute(t, restore, io.Discard),
 		os.Remove(filepath.Join(used, "security.json"))); err != nil {
 		t.Fatal(err)

@@ -31,7 +31,7 @@ import (
 type Backup struct {
 	File string `arg:"" help:"The file to write, or - for standard output. An older backup is replaced only on success."`
 	Keep *int   `placeholder:"N" help:"Treat <file> as a directory, and keep the newest N backups there."`
-	Dir  string `placeholder:"DIR" help:"Back up from this YAKt data directory, even if it is damaged."`
+	Dir  string `placeholder:"DIR" help:"Back up from this controller's data directory or broker's log directory, even if it is damaged."`
 	client.Flags
 	cli.Format
 }

@@ -54,12 +54,12 @@ func TestRestoreAfterLossOfTheQuorum(t *testing.T) {
 
 	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Dump{Files: []string{file}}, io.Discard), "is a backup")
 
-	restore := &Restore{File: file, DataDir: filepath.Join(work, "new")}
+	restore := &Restore{Sources: []string{file}, DataDir: filepath.Join(work, "new")}
 	printed.Reset()
 	if err := cmdtest.Execute(t, restore, &printed); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"yakt migrate in FOLDER", "Nothing has changed", "-stray"} {
+	for _, want := range []string{"chosen", "Nothing has changed", "-stray"} {
 		if !strings.Contains(printed.String(), want) {
 			t.Errorf("the report lacks %q:\n%s", want, printed.String())
 		}
@@ -148,7 +148,7 @@ func TestBackupAndRestoreLeaveOtherFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmdtest.StopNode(t, n)
-	if err := cmdtest.Execute(t, &Restore{File: backup.File, DataDir: dir, Yes: true}, io.Discard); err != nil {
+	if err := cmdtest.Execute(t, &Restore{Sources: []string{backup.File}, DataDir: dir, Yes: true}, io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	for _, file := range []string{backup.File, backup.File + ".copy"} {
@@ -222,7 +222,7 @@ func TestBackupCountsOneThingInTheSingular(t *testing.T) {
 func TestRestoreOffersARehearsalWithoutSecurityOnlyOnLoopback(t *testing.T) {
 	for addr, want := range map[string]bool{"127.0.0.1:5050": true, "localhost:5050": true, "10.0.0.1:9093": false} {
 		var printed strings.Builder
-		restored{DataDir: "rehearsal", NodeID: 1, Addr: addr, Written: true}.Text(&printed)
+		restored{DataDir: "rehearsal", NodeID: 1, Addr: addr}.printNextSteps(&printed)
 
 		command := "yakt server -i 1 -a " + addr + " -d rehearsal --allow-less-security\n"
 		if strings.Contains(printed.String(), command) != want {
@@ -231,23 +231,17 @@ func TestRestoreOffersARehearsalWithoutSecurityOnlyOnLoopback(t *testing.T) {
 	}
 }
 
-func TestRestorePointsToTheStepsOfTheRunbook(t *testing.T) {
-	for _, written := range []bool{false, true} {
-		var printed strings.Builder
-		restored{DataDir: "rehearsal", NodeID: 1, Addr: "127.0.0.1:5050", Written: written}.Text(&printed)
-		text := printed.String()
+func TestRestorePointsToTheRunbook(t *testing.T) {
+	var printed strings.Builder
+	restored{DataDir: "rehearsal", NodeID: 1, Addr: "127.0.0.1:5050"}.printNextSteps(&printed)
+	text := printed.String()
+	checkHas(t, text, "yakt status", runbook)
 
-		for _, want := range []string{"yakt status", resetBrokersGuide} {
-			if !strings.Contains(text, want) {
-				t.Errorf("the output is missing %q:\n%s", want, text)
-			}
-		}
-		// A rehearsal that used the real properties file would connect to the real controllers.
-		if strings.Contains(text, "--config") || strings.Contains(text, "%!") {
-			t.Errorf("the output has --config or a formatting error:\n%s", text)
-		}
-		if written && strings.Index(text, "--allow-less-security") > strings.Index(text, "systemctl") {
-			t.Errorf("the rehearsal comes after the real start:\n%s", text)
-		}
+	// A rehearsal that used the real properties file would connect to the real controllers.
+	if strings.Contains(text, "--config") || strings.Contains(text, "%!") {
+		t.Errorf("the output has --config or a formatting error:\n%s", text)
+	}
+	if strings.Index(text, "--allow-less-security") > strings.Index(text, "systemctl") {
+		t.Errorf("the rehearsal comes after the real start:\n%s", text)
 	}
 }

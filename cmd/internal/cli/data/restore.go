@@ -1,9 +1,8 @@
 package data
 
-// This file has `yakt restore`. A backup is an archive of the metadata log in Apache's layout. The command unpacks it
-// into a temporary directory, checks it, and continues that log in a new data directory, as a migration from Apache's
-// controllers does. All changes since the backup are lost, so a dry run first explains what that means.
-// With --check it only reads the backup.
+// This file has `yakt restore`. It copies each source into a temporary directory, and continues the newest log in a new data
+// directory, as a migration from Apache's controllers does. Package sources decides which log that is. comparison.go and
+// restoretext.go have the output.
 
 import (
 	"context"
@@ -13,30 +12,27 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"time"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/datadir/sources"
 	"yakt/cmd/internal/observe/progress"
-	"yakt/controller/image"
-	"yakt/controller/query"
 	"yakt/raftlog/migrate"
 	"yakt/records/text/shell"
 )
 
-// resetBrokersGuide has the steps for the brokers. Messages do not summarize them, because a skipped step can lose messages.
-const resetBrokersGuide = `"Reset the brokers" in docs/recover/disasters.md`
-
-// Restore writes a data directory from a backup. Its node leads alone, and other nodes can join
-// it. Without --yes the command only reports.
+// Restore writes a data directory from the newest of some copies of the metadata log. Its node leads alone, and other nodes
+// can join it. Without --yes the command only reports.
 type Restore struct {
-	File      string `arg:"" help:"A file written by yakt backup, or - for standard input."`
-	DataDir   string `short:"d" placeholder:"NEW" help:"The data directory to write. It must be new or empty."`
-	NodeID    *int32 `short:"i" placeholder:"ID" help:"Id of the new node (default: the id of an old controller)."`
-	Advertise string `short:"a" placeholder:"HOST:PORT" help:"Address of the new node (default: the old controller's address)."`
-	Yes       bool   `help:"Write the new directory."`
-	Check     bool   `help:"Only check that the backup is complete and readable. This needs no -d."`
+	Sources   []string `arg:"" name:"source" help:"Backups (- for standard input), directories of stopped controllers, and log directories of brokers, which may be running."`
+	DataDir   string   `short:"d" placeholder:"NEW" help:"The data directory to write. It must be new or empty."`
+	NodeID    *int32   `short:"i" placeholder:"ID" help:"Id of the new node (default: the id of an old controller)."`
+	Advertise string   `short:"a" placeholder:"HOST:PORT" help:"Address of the new node (default: the old controller's address)."`
+	Choose    string   `placeholder:"SOURCE" help:"Restore this one of the sources, even if that loses changes of another."`
+	Yes       bool     `help:"Write the new directory."`
+	Check     bool     `help:"Only check and compare the sources. This needs no -d."`
 	cli.Format
 	cli.DryRunFlag
 }
@@ -49,7 +45,13 @@ func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
 		return c.check(screen)
 	}
 	if c.DataDir == "" {
-		return nil, errors.New("specify the data directory to write with -d, or add --check to only verify the backup")
+		return nil, errors.New("specify the data directory to write with -d, or add --check to only verify the sources")
+	}
+	for _, source := range c.Sources {
+		if source != sources.StandardInput && migrate.IsWithin(c.DataDir, source) {
+			return nil, fmt.Errorf("-d must be outside the source %s, which stays unchanged; move that directory away, and pass "+
+				"its new name", source)
+		}
 	}
 
 	layout := datadir.Inspect(c.DataDir)
@@ -63,7 +65,7 @@ func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return result.comparison.orNil(), err
 	}
 	result.nested = layout.IsNested()
 	result.ownedByRoot = owner.LeavesFilesToRoot()
@@ -73,145 +75,139 @@ func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
 	return result, owner.GiveFiles()
 }
 
-// check reads the backup as a restore does, in a temporary directory.
+// check reads the sources as a restore does, in a temporary directory.
 func (c *Restore) check(screen io.Writer) (_ cli.Result, err error) {
 	// Somebody who gives these flags expects a restore, and must not take the success of a check for one.
 	if c.Yes || c.DataDir != "" {
 		return nil, errors.New("--check cannot be combined with -d or --yes")
 	}
 
-	// The unpacked files have password hashes, so they must not stay behind.
-	dir, cleanUp, err := cli.ScratchDir("yakt-check-")
+	// The copies have password hashes, so they must not stay behind.
+	work, cleanUp, err := cli.ScratchDir("yakt-check-")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = cleanUp(err) }()
 
-	backup, err := c.open(filepath.Join(dir, "backup"), progress.New(screen))
+	compared, err := c.compare(work, progress.New(screen))
 	if err != nil {
-		return nil, err
+		return compared.orNil(), err
 	}
-	return checkedBackup{backup.summary}, backup.log.Close()
+	return checkedSources{compared.chosenSummary(), compared}, nil
 }
 
-// restore checks the backup, and with --yes writes the data directory, which the caller has reserved.
-func (c *Restore) restore(screen io.Writer) (_ restored, err error) {
+// restore compares the sources, and with --yes writes the data directory, which the caller has reserved.
+func (c *Restore) restore(screen io.Writer) (result restored, err error) {
 	// The data directory must be new or empty. What a node has left while it only waited to join a quorum does not count.
 	if err := migrate.ClearAbandonedJoin(c.DataDir); err != nil {
-		return restored{}, err
+		return result, err
 	}
 	if err := migrate.CheckMove(nil, c.DataDir); err != nil {
-		return restored{}, err
+		return result, err
 	}
 
-	// The unpacked files have password hashes, so they must not stay behind.
+	// The copies have password hashes, so they must not stay behind.
 	steps := progress.New(screen)
-	unpackDir := migrate.UnpackDir(c.DataDir)
-	cleanUp := cli.RemoveOnExit(func() error { return os.RemoveAll(unpackDir) })
+	work := migrate.UnpackDir(c.DataDir)
+	cleanUp := cli.RemoveOnExit(func() error { return os.RemoveAll(work) })
 	defer func() { err = errors.Join(err, cleanUp()) }()
-	backup, err := c.open(unpackDir, steps)
-	if err != nil {
-		return restored{}, err
-	}
-	defer func() { err = errors.Join(err, backup.log.Close()) }()
-	if err := c.fillInIdentity(backup.log, backup.img); err != nil {
-		return restored{}, err
+	if err := os.RemoveAll(work); err != nil { // A killed command may have left it.
+		return result, err
 	}
 
-	result := restored{
-		backupSummary: backup.summary,
-		DataDir:       c.DataDir,
-		NodeID:        *c.NodeID,
-		Addr:          c.Advertise,
-		Written:       c.Yes,
-		brokers:       realBrokers(backup.img),
+	if result.comparison, err = c.compare(work, steps); err != nil {
+		return result, err
 	}
+	if err := c.fillInIdentity(result.chosen); err != nil {
+		return result, err
+	}
+
+	result.backupSummary = result.chosenSummary()
+	result.DataDir, result.NodeID, result.Addr = c.DataDir, *c.NodeID, c.Advertise
+	result.Written = c.Yes
 	if !c.Yes {
 		return result, nil
 	}
-	return result, c.write(backup.log, backup.img, steps)
+	return result, c.write(result.chosen, result.all, steps)
 }
 
-// openBackup is a backup that has been unpacked and checked.
-type openBackup struct {
-	log *migrate.Apache
-	// img is the metadata at the end of the log.
-	img     *image.Image
-	summary backupSummary
+// compare reads all sources into a temporary directory, and chooses one. Beside an error, it returns what it has found.
+func (c *Restore) compare(work string, steps *progress.Reporter) (comparison, error) {
+	all, readErr := sources.ReadAll(c.Sources, work, steps)
+	if err := errors.Join(readErr, sources.CheckOneCluster(all)); err != nil {
+		return compare(all, nil, nil), err
+	}
+
+	chosen, err := sources.Newest(all)
+	rivals := []*sources.Source{chosen}
+	if undecided, ok := errors.AsType[*sources.Undecided](err); ok {
+		rivals = undecided.Rivals
+	} else if err != nil {
+		return compare(all, nil, nil), err
+	}
+
+	if c.Choose != "" {
+		chosen, err = c.findChosen(all)
+	} else if err != nil && len(rivals) > 0 {
+		err = fmt.Errorf("%w. Nothing has changed; to decide, repeat the command with --choose, as in --choose=%s", err, shell.Word(rivals[0].Name))
+	}
+	if err == nil {
+		err = datadir.CheckRestorable(chosen.Image)
+	}
+	return compare(all, rivals, chosen), err
 }
 
-// open unpacks the backup into a directory, and replays its log. The caller closes that log.
-func (c *Restore) open(dir string, steps *progress.Reporter) (openBackup, error) {
-	manifest, err := c.unpack(dir, steps)
-	if err != nil {
-		return openBackup{}, err
+// findChosen returns the source that --choose names.
+func (c *Restore) findChosen(all []*sources.Source) (*sources.Source, error) {
+	i := slices.IndexFunc(all, func(s *sources.Source) bool { return filepath.Clean(s.Name) == filepath.Clean(c.Choose) })
+	switch {
+	case i < 0:
+		return nil, fmt.Errorf("--choose names %s, which is not among the sources", c.Choose)
+	case all[i].Log.End == 0:
+		return nil, fmt.Errorf("--choose names %s, which has no readable record", c.Choose)
 	}
-	log, err := datadir.OpenApache(dir, steps)
-	if err != nil {
-		return openBackup{}, fmt.Errorf("%s: %w", c.File, err)
-	}
-
-	img, err := datadir.CheckBackup(log, steps)
-	if err != nil {
-		return openBackup{}, errors.Join(err, log.Close())
-	}
-	return openBackup{log: log, img: img, summary: summaryOf(manifest, img)}, nil
-}
-
-// unpack checks the backup in the file or on standard input, and writes its files to a directory.
-func (c *Restore) unpack(dir string, steps *progress.Reporter) (migrate.Backup, error) {
-	showProgress := func(bytes int64) { steps.Show("read %s of the backup", progress.Size(bytes)) }
-	if c.File != standardStream {
-		return migrate.Unpack(c.File, dir, showProgress)
-	}
-
-	if cli.IsDevice(os.Stdin) {
-		return migrate.Backup{}, errors.New("standard input has no backup; add < FILE, and run kubectl exec or docker exec with -i and " +
-			"without -t")
-	}
-	return migrate.UnpackStream(os.Stdin, "the backup on standard input", dir, showProgress)
+	return all[i], nil
 }
 
 // fillInIdentity sets NodeID and Advertise to those of an old controller, unless the flags have others, and checks both.
-func (c *Restore) fillInIdentity(log *migrate.Apache, img *image.Image) error {
-	if c.NodeID == nil {
-		// The log of a static quorum (controller.quorum.voters) does not name its voters.
-		if log.Voters == nil || len(log.Voters.Voters) == 0 {
-			return errors.New("the backup does not list the controllers; choose an id for the new controller with -i")
-		}
-		firstVoter := &log.Voters.Voters[0]
-		c.NodeID = &firstVoter.ID
+func (c *Restore) fillInIdentity(chosen *sources.Source) error {
+	voters := chosen.Log.Voters
+	switch {
+	case c.NodeID != nil:
+	case chosen.Kind == sources.Controller && chosen.Node != nil && chosen.Retired == "":
+		c.NodeID = chosen.Node
+	case voters != nil && len(voters.Voters) > 0:
+		c.NodeID = &voters.Voters[0].ID
+	default: // The log of a static quorum (controller.quorum.voters) does not name its voters.
+		return errors.New("the log does not list the controllers; choose an id for the new controller with -i")
 	}
-	if err := datadir.CheckNoBroker(img, *c.NodeID); err != nil {
+	if err := datadir.CheckNoBroker(chosen.Image, *c.NodeID); err != nil {
 		return err
 	}
 
 	if c.Advertise == "" {
-		c.Advertise, _ = log.Voters.Address(*c.NodeID)
+		c.Advertise, _ = voters.Address(*c.NodeID)
 	}
 	if c.Advertise == "" {
-		return errors.New("the backup has no address for this controller; pass the address that the brokers use with -a")
+		return errors.New("the log has no address for this controller; pass the address that the brokers use with -a")
 	}
 	_, _, err := net.SplitHostPort(c.Advertise)
 	return err
 }
 
-// realBrokers returns the ids of the brokers in an image. It leaves out those that a person or a script has registered,
-// which have no process.
-func realBrokers(img *image.Image) []string {
-	var ids []string
-	for broker := range img.Brokers() {
-		if !broker.Manual() {
-			ids = append(ids, strconv.Itoa(int(broker.ID)))
-		}
+// write copies the chosen log into the data directory, and ends it with records that protect the data on the brokers.
+func (c *Restore) write(chosen *sources.Source, all []*sources.Source, steps *progress.Reporter) error {
+	// Brokers ignore a quorum whose epoch is below one that they have heard of, and a partition stops if its leader epoch is
+	// below one in its log. So both rise above those of all sources, also of the ones that have lost.
+	log := chosen.Log
+	var highestPartitionEpoch int32
+	for _, source := range all {
+		log.Epoch = max(log.Epoch, source.Log.Epoch)
+		highestPartitionEpoch = max(highestPartitionEpoch, source.Image.HighestPartitionEpoch())
 	}
-	return ids
-}
 
-// write copies the log into the data directory, and ends it with records that protect the data on the brokers.
-func (c *Restore) write(log *migrate.Apache, img *image.Image, steps *progress.Reporter) error {
-	// Changes after the backup may have replaced any leader, and given out epochs. These records put the partitions in doubt.
-	restoration := img.AfterLoss(time.Now())
+	// Even the newest log may lack the last changes of leaders and ISRs. These records put the partitions in doubt.
+	restoration := chosen.Image.AfterLossAbove(time.Now(), highestPartitionEpoch)
 
 	showProgress := func(offset int64) { steps.Offset("copied", offset, log.End) }
 	if err := log.Restore(c.DataDir, *c.NodeID, c.Advertise, restoration, showProgress); err != nil {
@@ -220,90 +216,4 @@ func (c *Restore) write(log *migrate.Apache, img *image.Image, steps *progress.R
 
 	// The directory gets its name only now, so no node can start on a part of the log.
 	return log.Finish(c.DataDir)
-}
-
-// checkedBackup is the result of Restore with --check.
-type checkedBackup struct{ backupSummary }
-
-func (b checkedBackup) Text(w io.Writer) {
-	fmt.Fprintf(w, "%v\nThe backup is complete and readable.\n", b.backupSummary)
-}
-
-// restored is the result of Restore.
-type restored struct {
-	backupSummary
-	DataDir string `json:"dataDir"`
-	NodeID  int32  `json:"nodeId"`
-	Addr    string `json:"address"`
-	// Written is false after a dry run.
-	Written bool `json:"written"`
-
-	// brokers has the ids of the brokers in the backup. Each has a copy of the log, which may be newer.
-	brokers []string
-	// nested says that DataDir is a folder in a directory that Kafka's scripts have formatted.
-	nested bool
-	// ownedByRoot says that only root can read the new files.
-	ownedByRoot bool
-}
-
-func (r restored) Text(w io.Writer) {
-	fmt.Fprintln(w, r.backupSummary)
-	if !r.Written {
-		r.explain(w)
-		return
-	}
-
-	dir, addr := shell.Word(r.DataDir), shell.Word(r.Addr)
-	fmt.Fprintf(w, "\nThe backup is restored into %s.\n", dir)
-	if r.ownedByRoot {
-		fmt.Fprintf(w, "The files belong to root. If the controller runs as another user, first run `chown -R USER %s`.\n", dir)
-	}
-
-	// The rehearsal comes first, because the steps of a real restore would connect it to the real controllers.
-	// Without a properties file there is no security, so only loopback qualifies.
-	if host, _, _ := net.SplitHostPort(r.Addr); query.IsLoopback(host) && !r.nested {
-		fmt.Fprintf(w, "\nFor a rehearsal, leave the real controllers running, and start this one without their properties file:\n"+
-			"  yakt server -i %d -a %s -d %s --allow-less-security\n", r.NodeID, addr, dir)
-	}
-
-	fmt.Fprintf(w, `
-To bring the cluster back:
-1. If you have not done so yet, stop the other controllers, and replace their data directories with empty
-   ones. Keep the old directories, but never start a controller on them again.
-2. Start this controller as usual, for example with systemctl. It must use the restored directory,
-   node id %d and the address %s.
-3. Start the other controllers. They join if their properties files list that address, or with -e %[1]d/%[2]s.
-`, r.NodeID, addr)
-	if r.nested {
-		fmt.Fprintf(w, "   %s\n", joinUnderScripts)
-	}
-	fmt.Fprintln(w, "4. Run `yakt status`. If it lists brokers whose metadata log is ahead of the backup, or brokers that have")
-	fmt.Fprintf(w, "   run since the backup are down, follow %s.\n", resetBrokersGuide)
-	fmt.Fprintln(w, `5. Finish with "Verify the recovery" on that page.`)
-}
-
-// explain ends a dry run. It names a way that may lose less than the backup, and says what the backup loses.
-func (r restored) explain(w io.Writer) {
-	if !r.nested {
-		fmt.Fprintln(w, "\nIf kafka-server-start.sh starts this controller, run `kafka-storage.sh format` before you add --yes.")
-	}
-	fmt.Fprintf(w, `
-Each broker has its own metadata log, which may be newer. Leave the brokers running. Copy meta.properties
-and %[5]s from one broker's log directory into an empty folder, and inspect that first:
-  yakt migrate in FOLDER -d %[1]s -i %d -a %s
-If it prints an end offset above %d, use that log instead of this backup, unless you want to discard the
-later changes; see "Rebuild the quorum from a broker" in docs/recover/disasters.md.
-
-Restoring loses all changes made after the backup:
-- Brokers do not serve topics and partitions that are newer. They keep the data in folders named *-stray.
-- Partitions return to the brokers of the backup. If one has moved since, you have to copy its folder back.
-- Deleted users and permissions are valid again.
-
-Afterwards, "yakt status" lists each broker whose metadata log is ahead of the backup. Such a broker serves clients, but
-gets no metadata updates until it discards that log. This needs an outage of all these brokers,
-so follow %[6]s. Each partition then waits for the logs of all its replicas, and the best one leads.
-Brokers in the backup: %[7]s. More may have been added since.
-
-Nothing has changed. To write %[1]s, add --yes.
-`, shell.Word(r.DataDir), r.NodeID, shell.Word(r.Addr), r.End, datadir.MetadataDir, resetBrokersGuide, cli.List(r.brokers))
 }

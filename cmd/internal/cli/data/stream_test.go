@@ -27,7 +27,7 @@ func restoreFrom(t *testing.T, stream []byte, dir string) error {
 	}()
 	defer func(stdin *os.File) { os.Stdin = stdin }(os.Stdin)
 	os.Stdin = r
-	return cmdtest.Execute(t, &Restore{File: "-", DataDir: dir, Advertise: "node.example:5010", Yes: true}, io.Discard)
+	return cmdtest.Execute(t, &Restore{Sources: []string{"-"}, DataDir: dir, Advertise: "node.example:5010", Yes: true}, io.Discard)
 }
 
 func checkEmpty(t *testing.T, dir string) {
@@ -81,7 +81,7 @@ func TestCheckReadsABackupAndRestoresNothing(t *testing.T) {
 	t.Setenv("TMPDIR", temporary)
 
 	var printed strings.Builder
-	if err := cmdtest.Execute(t, &Restore{File: file, Check: true}, &printed); err != nil {
+	if err := cmdtest.Execute(t, &Restore{Sources: []string{file}, Check: true}, &printed); err != nil {
 		t.Fatal(err)
 	}
 	if !strings.HasSuffix(printed.String(), "\nThe backup is complete and readable.\n") || strings.Contains(printed.String(), "--yes") {
@@ -95,9 +95,9 @@ func TestCheckReadsABackupAndRestoresNothing(t *testing.T) {
 	if err := os.WriteFile(cut, whole[:len(whole)/2], 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: cut, Check: true}, io.Discard), "is damaged")
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: file, Check: true, Yes: true}, io.Discard), "--check", "--yes")
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: file, Check: true, DataDir: temporary}, io.Discard), "--check", " -d ")
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{File: file, Yes: true}, io.Discard), "with -d")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{Sources: []string{cut}, Check: true}, io.Discard), "is damaged")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{Sources: []string{file}, Check: true, Yes: true}, io.Discard), "--check", "--yes")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{Sources: []string{file}, Check: true, DataDir: temporary}, io.Discard), "--check", " -d ")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Restore{Sources: []string{file}, Yes: true}, io.Discard), "with -d")
 	checkEmpty(t, temporary)
 }

@@ -103,7 +103,7 @@ func TestBackupWithAnOldBrokerIsRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	restore := &data.Restore{File: file, DataDir: filepath.Join(t.TempDir(), "new"), NodeID: new(int32(1)), Advertise: "host:1", Yes: true}
+	restore := &data.Restore{Sources: []string{file}, DataDir: filepath.Join(t.TempDir(), "new"), NodeID: new(int32(1)), Advertise: "host:1", Yes: true}
 	if err := cmdtest.Execute(t, restore, io.Discard); err != nil {
 		t.Error(err)
 	}

@@ -1,0 +1,123 @@
+package data
+
+// This file has the results of `yakt restore`.
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/datadir/sources"
+	"yakt/controller/query"
+	"yakt/records/text/shell"
+)
+
+// runbook has all steps of a recovery.
+const runbook = "docs/recover/disasters.md"
+
+// checkedSources is the result of Restore with --check.
+type checkedSources struct {
+	backupSummary
+	comparison
+}
+
+func (c checkedSources) Text(w io.Writer) {
+	if len(c.all) == 1 && c.chosen.Kind == sources.Backup {
+		fmt.Fprintf(w, "%v\nThe backup is complete and readable.\n", c.backupSummary)
+		return
+	}
+	c.comparison.Text(w)
+	fmt.Fprintf(w, "\nA restore would take %s: %v\n", shell.Word(c.chosen.Name), c.backupSummary)
+}
+
+// restored is the result of Restore.
+type restored struct {
+	// backupSummary describes the chosen source.
+	backupSummary
+	comparison
+	DataDir string `json:"dataDir"`
+	NodeID  int32  `json:"nodeId"`
+	Addr    string `json:"address"`
+	// Written is false after a dry run.
+	Written bool `json:"written"`
+
+	// nested says that DataDir is a folder in a directory that Kafka's scripts have formatted.
+	nested bool
+	// ownedByRoot says that only root can read the new files.
+	ownedByRoot bool
+}
+
+func (r restored) Text(w io.Writer) {
+	r.comparison.Text(w)
+	fmt.Fprintf(w, "\n%s: %v\n", shell.Word(r.chosen.Name), r.backupSummary)
+	r.warnOfBrokers(w)
+	if r.Written {
+		r.printNextSteps(w)
+		return
+	}
+
+	fmt.Fprintln(w, "\nA restore loses any change that this log lacks: brokers move newer topics to folders named *-stray, older retentions\n"+
+		"apply again, and deleted users and permissions return.")
+	if !r.nested {
+		fmt.Fprintln(w, "\nIf kafka-server-start.sh starts this controller, run `kafka-storage.sh format` before you add --yes.")
+	}
+	fmt.Fprintf(w, "\nNothing has changed. To write %s, add --yes.\n", shell.Word(r.DataDir))
+}
+
+// warnOfBrokers names the brokers that have records which the chosen log lacks, or may have.
+func (r restored) warnOfBrokers(w io.Writer) {
+	var seen []int32
+	var ahead, unseen []string
+	for _, source := range r.all {
+		if broker := source.Log.Broker; broker != nil {
+			seen = append(seen, *broker)
+			if !r.chosen.Contains(source) {
+				ahead = append(ahead, strconv.Itoa(int(*broker)))
+			}
+		}
+	}
+	for broker := range r.chosen.Image.Brokers() {
+		if !broker.Manual() && !slices.Contains(seen, broker.ID) {
+			unseen = append(unseen, strconv.Itoa(int(broker.ID)))
+		}
+	}
+
+	if len(ahead) > 0 {
+		fmt.Fprintf(w, "\nThese brokers have records that this log lacks: %s. They cannot follow it until you accept that loss,\n"+
+			"which needs their restart; see %s.\n", cli.List(ahead), runbook)
+	}
+	if len(unseen) > 0 {
+		fmt.Fprintf(w, "\nThe logs of these brokers are not among the sources, and may be newer: %s. Leave them running, and add\n"+
+			"their log directories, or the files that `yakt backup FILE --dir DIR` writes on their hosts. If one is newer, the brokers\n"+
+			"get no metadata until you restore again or accept the loss.\n", cli.List(unseen))
+	}
+}
+
+func (r restored) printNextSteps(w io.Writer) {
+	dir, addr := shell.Word(r.DataDir), shell.Word(r.Addr)
+	fmt.Fprintf(w, "\nThe metadata is restored into %s.\n", dir)
+	if r.ownedByRoot {
+		fmt.Fprintf(w, "The files belong to root. If the controller runs as another user, first run `chown -R USER %s`.\n", dir)
+	}
+
+	// The rehearsal comes first, because the steps of a real restore would connect it to the real controllers.
+	// Without a properties file there is no security, so only loopback qualifies.
+	if host, _, _ := net.SplitHostPort(r.Addr); query.IsLoopback(host) && !r.nested {
+		fmt.Fprintf(w, "\nFor a rehearsal, leave the real controllers running, and start this one without their properties file:\n"+
+			"  yakt server -i %d -a %s -d %s --allow-less-security\n", r.NodeID, addr, dir)
+	}
+
+	fmt.Fprintf(w, `
+To bring the cluster back, leave the brokers running, and:
+1. Stop the other controllers, and replace their data directories with empty ones. Never start one on its old directory.
+2. Start this controller as usual, for example with systemctl, with node id %d and the address %s.
+3. Start the other controllers. They join if their properties files list that address, or with -e %[1]d/%[2]s.
+`, r.NodeID, addr)
+	if r.nested {
+		fmt.Fprintf(w, "   %s\n", joinUnderScripts)
+	}
+	fmt.Fprintf(w, "4. Run `yakt status`, and follow its remedies. The runbook is %s.\n", runbook)
+}
