@@ -62,6 +62,8 @@ func (idleAdmin) ElectRestored(context.Context, access.Caller, *kmsg.ElectLeader
 	return controller.Elections{}, errIdle
 }
 
+func (idleAdmin) AcceptLoss(context.Context, access.Caller) error { return errIdle }
+
 func (idleAdmin) ChangeGoals(context.Context, access.Caller, report.GoalChange) (report.Preview, *plan.Refusal, error) {
 	return report.Preview{}, nil, errIdle
 }

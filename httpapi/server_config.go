@@ -82,6 +82,8 @@ type Admin interface {
 	ElectRestored(
 		ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest, includeEmpty, dryRun bool,
 	) (controller.Elections, error)
+	// AcceptLoss agrees to lose the metadata that only brokers have.
+	AcceptLoss(context.Context, access.Caller) error
 
 	// ChangeGoals previews a change of the goals, and stores it if the change says so.
 	ChangeGoals(context.Context, access.Caller, report.GoalChange) (report.Preview, *plan.Refusal, error)

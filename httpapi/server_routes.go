@@ -31,6 +31,7 @@ func (s *Server) routeTable() []route {
 		s.featureRoutes(),
 		s.reassignmentRoutes(),
 		s.electionRoutes(),
+		s.lossRoutes(),
 		s.goalRoutes(),
 		s.policyRoutes(),
 		s.classicRoutes(),

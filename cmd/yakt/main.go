@@ -76,6 +76,7 @@ type commandLine struct {
 
 	Elect      remedy.Elect      `cmd:"" group:"repair" help:"Run a preferred leader election, or an unclean one for offline partitions."`
 	Unregister remedy.Unregister `cmd:"" group:"repair" help:"Unregister a stopped broker that will not return."`
+	AcceptLoss data.AcceptLoss   `cmd:"" group:"repair" help:"Go on without the metadata that only brokers have, after a restore."`
 
 	Drain     balance.Drain     `cmd:"" group:"balance" help:"Move all replicas off live or dead brokers, or with --dir off one disk."`
 	Rebalance balance.Rebalance `cmd:"" group:"balance" help:"Balance replicas, leaders and bytes across brokers, and restore rack awareness."`

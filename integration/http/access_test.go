@@ -122,6 +122,8 @@ var routes = map[string]struct {
 	"DELETE /v1/brokers/{id}":              {url: "/v1/brokers/6"},
 	"POST /v1/brokers/{id}/resume-queries": {url: "/v1/brokers/6/resume-queries"},
 	"POST /v1/elections":                   {url: "/v1/elections", body: `{"topic":"none"}`},
+	"GET /v1/loss":                         {url: "/v1/loss"},
+	"POST /v1/loss/accept":                 {url: "/v1/loss/accept", body: `{}`},
 
 	"GET /v1/acls":        {url: "/v1/acls"},
 	"GET /v1/acls/check":  {url: "/v1/acls/check?principal=User:bob&operation=READ&resourceType=TOPIC&resourceName=t"},

@@ -1,5 +1,5 @@
 // Package data has the commands for stored metadata: they dump, export or recover the data
-// directory of a stopped node, write a backup, and restore one.
+// directory of a stopped node, write a backup, restore the metadata, and accept its loss.
 package data
 
 // This file has `yakt backup`. It fetches the committed metadata log from the running controllers, as a broker does, into

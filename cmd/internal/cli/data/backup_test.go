@@ -235,7 +235,7 @@ func TestRestorePointsToTheRunbook(t *testing.T) {
 	var printed strings.Builder
 	restored{DataDir: "rehearsal", NodeID: 1, Addr: "127.0.0.1:5050"}.printNextSteps(&printed)
 	text := printed.String()
-	checkHas(t, text, "yakt status", runbook)
+	checkHas(t, text, "yakt status", restoreGuide)
 
 	// A rehearsal that used the real properties file would connect to the real controllers.
 	if strings.Contains(text, "--config") || strings.Contains(text, "%!") {

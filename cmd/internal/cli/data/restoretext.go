@@ -7,16 +7,17 @@ import (
 	"io"
 	"net"
 	"slices"
-	"strconv"
 
-	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/datadir/sources"
 	"yakt/controller/query"
 	"yakt/records/text/shell"
 )
 
-// runbook has all steps of a recovery.
-const runbook = "docs/recover/disasters.md"
+// These sections of the runbook have all steps of a recovery.
+const (
+	restoreGuide = "docs/recover/disasters.md"
+	acceptGuide  = "docs/recover/disasters.md"
+)
 
 // checkedSources is the result of Restore with --check.
 type checkedSources struct {
@@ -69,30 +70,29 @@ func (r restored) Text(w io.Writer) {
 
 // warnOfBrokers names the brokers that have records which the chosen log lacks, or may have.
 func (r restored) warnOfBrokers(w io.Writer) {
-	var seen []int32
-	var ahead, unseen []string
+	var seen, ahead, unseen []int32
 	for _, source := range r.all {
 		if broker := source.Log.Broker; broker != nil {
 			seen = append(seen, *broker)
 			if !r.chosen.Contains(source) {
-				ahead = append(ahead, strconv.Itoa(int(*broker)))
+				ahead = append(ahead, *broker)
 			}
 		}
 	}
 	for broker := range r.chosen.Image.Brokers() {
 		if !broker.Manual() && !slices.Contains(seen, broker.ID) {
-			unseen = append(unseen, strconv.Itoa(int(broker.ID)))
+			unseen = append(unseen, broker.ID)
 		}
 	}
 
 	if len(ahead) > 0 {
 		fmt.Fprintf(w, "\nThese brokers have records that this log lacks: %s. They cannot follow it until you accept that loss,\n"+
-			"which needs their restart; see %s.\n", cli.List(ahead), runbook)
+			"which needs their restart; see %s.\n", brokerList(ahead), acceptGuide)
 	}
 	if len(unseen) > 0 {
 		fmt.Fprintf(w, "\nThe logs of these brokers are not among the sources, and may be newer: %s. Leave them running, and add\n"+
 			"their log directories, or the files that `yakt backup FILE --dir DIR` writes on their hosts. If one is newer, the brokers\n"+
-			"get no metadata until you restore again or accept the loss.\n", cli.List(unseen))
+			"get no metadata until you restore again or accept the loss.\n", brokerList(unseen))
 	}
 }
 
@@ -119,5 +119,5 @@ To bring the cluster back, leave the brokers running, and:
 	if r.nested {
 		fmt.Fprintf(w, "   %s\n", joinUnderScripts)
 	}
-	fmt.Fprintf(w, "4. Run `yakt status`, and follow its remedies. The runbook is %s.\n", runbook)
+	fmt.Fprintf(w, "4. Run `yakt status`, and follow its remedies. See %s.\n", restoreGuide)
 }

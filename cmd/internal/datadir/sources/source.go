@@ -90,13 +90,26 @@ func Read(name, work string, steps *progress.Reporter) (*Source, error) {
 	if err := s.copyLog(work, steps); err != nil {
 		return nil, err
 	}
+	return s, s.replay(steps)
+}
 
-	var err error
+// ReadCopy reads the copy that a command has fetched from a running quorum into a temporary directory.
+func ReadCopy(name, dir string, steps *progress.Reporter) (*Source, error) {
+	log, err := migrate.ReadPrivate(dir)
+	if err != nil {
+		return nil, err
+	}
+	s := &Source{Name: name, Kind: Backup, Log: log}
+	return s, s.replay(steps)
+}
+
+// replay sets Image, and what else the records of Log say about the source.
+func (s *Source) replay(steps *progress.Reporter) (err error) {
 	if s.history, err = historyOf(s.Log); err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return fmt.Errorf("%s: %w", s.Name, err)
 	}
 	if s.Image, err = datadir.ReplayForRestore(s.Log, steps); err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return fmt.Errorf("%s: %w", s.Name, err)
 	}
 	s.history.marks = s.Image.Continuations()
 
@@ -111,7 +124,7 @@ func Read(name, work string, steps *progress.Reporter) (*Source, error) {
 	if s.Kind == "" {
 		s.findRole()
 	}
-	return s, nil
+	return nil
 }
 
 // Pack writes the log into a backup, as it was read. An open transaction stays in it, so that a restore knows where the log ended.
