@@ -22,6 +22,8 @@ type fakeLog struct {
 	machine *Controller
 	trusts  atomic.Bool // apply compares no images, which is too slow for large ones
 
+	nearlyFull atomic.Bool // the disk has only its reserve left
+
 	mu        sync.Mutex
 	leader    int32
 	epoch     int32
@@ -159,7 +161,7 @@ func (l *fakeLog) Confirmed(time.Duration) bool {
 	return !l.silent
 }
 
-func (l *fakeLog) Full() bool                      { return false }
+func (l *fakeLog) Full() bool                      { return l.nearlyFull.Load() }
 func (l *fakeLog) StartsWithOldVoters() bool       { return false }
 func (l *fakeLog) KeepForReaders(func(int64) bool) {}
 func (l *fakeLog) Seats() []records.Voter          { return nil }

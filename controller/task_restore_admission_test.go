@@ -224,3 +224,15 @@ func TestRestoreFromABrokersSnapshotKnowsEarlierLosses(t *testing.T) {
 		}
 	})
 }
+
+func TestLossIsAcceptedOnANearlyFullDisk(t *testing.T) {
+	inLossSite(t, func(s *lossSite) {
+		s.restore(s.loseTopic())
+		s.l.nearlyFull.Store(true)
+		s.acceptLoss()
+		for _, b := range s.brokers {
+			b.discardLog()
+		}
+		s.wantFollowers("after the consent and the resets", 101, 102, 103)
+	})
+}

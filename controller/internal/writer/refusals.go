@@ -144,6 +144,8 @@ func (op *Operation) mayUseReserve() bool {
 		return true
 	case "RegisterManually", "ChangeRegistration", "AllocateProducerIDsFor":
 		return true // These do the work of a broker's requests over HTTP.
+	case "AcceptLoss":
+		return true // Brokers cannot start until then.
 	case "DeleteTopics":
 		return true // Its record is small, and it frees space if a broker shares the disk.
 	case "NoOp", "BalanceLeaders", "Balancer", "DelegationTokenExpiry":
