@@ -31,6 +31,10 @@ type broker struct {
 	// nextLogRecovery is the least time that the next process needs to recover the logs.
 	nextLogRecovery time.Duration
 
+	// mayRevealLoss says that the broker had lost records when the nodes started on older directories, and that no loss has
+	// counted it since.
+	mayRevealLoss bool
+
 	// By the committed metadata.
 	restarted       bool          // see events.RiskOf
 	unfencedAt      time.Duration // 0: it is fenced

@@ -129,7 +129,7 @@ func (k *call) respond(resp kmsg.Response) {
 	case refusedWith(resp, kerr.KafkaStorageError):
 		w.histories.unknown(k)
 		k.checkStorageError()
-	case k.letsStop(resp):
+	case k.letsStop(resp), k.turnsAway(resp):
 		w.histories.omit(k)
 	default:
 		process := processKey{k.node.id, k.node.incarnation}

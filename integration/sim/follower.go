@@ -103,7 +103,11 @@ func (b *broker) fetch() {
 		b.fetchSnapshot(n)
 		return
 	}
-	resp := n.answerFetch(b.connect(), b.id, b.fetchRequest())
+	ctx, req := b.connect(), b.fetchRequest()
+	resp := n.answerFetch(ctx, b.id, req)
+	if f.stranded == 0 {
+		b.checkWithholding(n, req, resp)
+	}
 	b.recordFetch(n)
 	b.handleFetch(n, resp)
 }

@@ -156,7 +156,7 @@ func (op *operator) checkRecord(now *image.Image, r records.Record, by author) {
 	if op.w.policies != nil && by.API == "Balancer" {
 		op.w.checkPolicyRecord(now, r)
 	}
-	if p, ok := r.(*records.Partition); ok {
+	if p, ok := r.(*records.Partition); ok && !byTopicID(p.TopicID, p.PartitionID).exists(state{Image: now}) {
 		for _, g := range report.Goals(now) {
 			if g.Kind == report.GoalDrain && g.Policy == "" && slices.Contains(p.Replicas, *g.Broker) {
 				violate("drained-brokers-get-nothing", "%s puts a new partition on %v, expected none on %d", by.API, p.Replicas, *g.Broker)

@@ -190,6 +190,13 @@ func withResponse(all []porcupine.Operation) (known []porcupine.Operation) {
 	return known
 }
 
+// abandonProducerIDs leaves the present history of the producer ids unchecked, because the controller skips some.
+func (h *histories) abandonProducerIDs() {
+	if c := h.current[model.Object{Type: model.ProducerIDs}]; c != nil {
+		c.abandoned = true
+	}
+}
+
 // finish checks the remaining histories without pending operations.
 func (h *histories) finish() {
 	for _, c := range h.current {

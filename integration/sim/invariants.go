@@ -25,17 +25,22 @@ func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start i
 			return
 		}
 		o.createdAt[partitionKey{r.TopicID, r.PartitionID}] = o.w.now
-		if r.LeaderEpoch != 0 || r.PartitionEpoch != 0 {
+		first := now.Lineage().MinLeaderEpoch
+		if (r.LeaderEpoch != first && r.LeaderEpoch != 0) || r.PartitionEpoch != 0 {
 			violate("leader-epoch-rule",
-				"partition %d of %v begins with leader epoch %d and partition epoch %d, expected 0 and 0",
-				r.PartitionID, r.TopicID, r.LeaderEpoch, r.PartitionEpoch)
+				"partition %d of %v begins with leader epoch %d and partition epoch %d, expected %d and 0",
+				r.PartitionID, r.TopicID, r.LeaderEpoch, r.PartitionEpoch, first)
 		}
 		key := partitionKey{r.TopicID, r.PartitionID}
-		o.epochs[key] = partitionEpochs{leader: r.Leader}
+		o.epochs[key] = partitionEpochs{leader: r.Leader, leaderEpoch: r.LeaderEpoch}
 		o.changed[key] = true
 	case *records.PartitionChange:
-		o.checkChange(now, r, offset, by)
+		if !o.checkElectionAfterRaise(now, r, offset, by) {
+			o.checkChange(now, r, offset, by)
+		}
 		o.countChange(r, offset, by)
+	case *records.Config:
+		o.checkLossRecord(now, r, by)
 	case *records.ClearELR:
 		o.countClearedELR(now, r.TopicName)
 	case *records.RemoveTopic:

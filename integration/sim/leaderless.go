@@ -92,7 +92,7 @@ func (w *world) missingElection() (missing string) {
 	}
 	img := w.oracle.head.Stable()
 	img.EachPartitionOfBroker(records.NoLeader, func(t *image.Topic, id int32, p *image.Partition) bool {
-		if leaderByMetadata(img, p, w.oracle.rulesOf(img, t.Name)) != records.NoLeader {
+		if !img.Restore().Doubts(p) && leaderByMetadata(img, p, w.oracle.rulesOf(img, t.Name)) != records.NoLeader {
 			missing = w.describePartition(partitionKey{t.ID, id}) + " has no leader"
 		}
 		return missing == ""

@@ -133,6 +133,7 @@ func (n *node) tickTimer() {
 }
 
 func (n *node) tick() {
+	n.learnServedBrokers()
 	n.ctl.Tick()
 	n.w.runTasks()
 	n.recordTick()

@@ -59,7 +59,7 @@ func (b *broker) fetchAndWait() {
 		if ctx.Err() != nil || f.leader.id != n.id {
 			pause = w.pace.fetch / 5
 		}
-		if f.stranded != 0 { // A real controller holds the Fetch of a broker that waits.
+		if f.stranded != 0 || withholds(resp) { // A real controller holds the Fetch of a broker that waits.
 			pause = w.pace.fetch
 		}
 		b.after(pause, b.fetchAndWait)
@@ -75,6 +75,9 @@ func (b *broker) fetchAndWait() {
 			resp, _ := finish() // an error only closes the connection
 			n.answersLateFetch = false
 			answer := resp.(*kmsg.FetchResponse)
+			if !wasStranded && f.stranded == 0 {
+				b.checkWithholding(n, req, answer)
+			}
 			refusedRightly := answer.ErrorCode == kerr.BrokerNotAvailable.Code && n.catchesUpWithNewEpoch()
 			history := w.oracle
 			b.after(b.latency(), func() {

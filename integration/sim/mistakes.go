@@ -102,6 +102,7 @@ func replaceHistory(w *world) {
 	case restoration:
 		w.count("restorations")
 		w.continueAlone(false)
+		w.commitRestoration()
 		w.strandBrokers(strandedAtContinuation)
 	case olderDirectories:
 		w.count("quorums on older directories")
@@ -113,6 +114,7 @@ func replaceHistory(w *world) {
 			n.retire()
 		}
 	}
+	w.attendToLosses(w.replaced)
 }
 
 // returnTo stops all nodes and replaces their directories with the copies.

@@ -33,6 +33,9 @@ type oracle struct {
 	epochs  map[partitionKey]partitionEpochs
 	changed map[partitionKey]bool // partitions with a record in the present batch or transaction
 
+	// raised is the earlier state of the partition whose epochs the latest record has raised, or nil.
+	raised *image.Partition
+
 	nextProducerID int64
 	blocks         map[int64]int64 // acknowledged blocks of producer ids: first id → number of ids
 

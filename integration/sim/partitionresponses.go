@@ -307,7 +307,7 @@ func (o *oracle) checkElection(k *call, unclean bool, partition findPartition, c
 			// Under faults, any broker may look silent or crashed. Another leader then stays.
 			spared := p.HasLeader() && (!o.w.faultsOver || o.w.now < o.w.recovery.began+2*o.w.pace.session)
 			// Without ELR, the last member of an ISR leads again after a crash only once the logs are compared.
-			awaitsLogs := !p.HasLeader() && hasCrashedMember(s.Image, &p)
+			awaitsLogs := !p.HasLeader() && hasCrashedMember(s.Image, &p) || s.Restore().Doubts(&p)
 			return ok && p.Leader != p.Preferred() && (!eligible || spared || awaitsLogs)
 		})
 	case kerr.EligibleLeadersNotAvailable.Code:

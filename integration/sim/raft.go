@@ -95,6 +95,8 @@ type process struct {
 
 	waitingFetches []func() // each answers one
 
+	nextSurvey time.Duration // see learnServedBrokers
+
 	verifying int // calls of Verify without a result
 	retry     retry
 	guesses   guesses

@@ -9,6 +9,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/integration/linear/model"
+	"yakt/records"
 )
 
 // readMetadata asks a node for all topics. The response may be old, but it must show one committed
@@ -71,6 +72,10 @@ func (n *node) checkRead(img *image.Image, t *kmsg.MetadataResponseTopic) {
 	var seen []model.SeenPartition
 	for _, p := range t.Partitions {
 		want, _ := topic.Partition(p.Partition)
+		// Until its review, a partition keeps a leader that is fenced. Clients are not sent there.
+		if img.Restore().IsUnreviewed(&want) && p.Leader == records.NoLeader && slices.Contains(p.OfflineReplicas, want.Leader) {
+			want.Leader = records.NoLeader
+		}
 		if p.Leader != want.Leader && want.HasLeader() || p.LeaderEpoch != want.LeaderEpoch ||
 			!slices.Equal(p.Replicas, want.Replicas) || !slices.Equal(p.ISR, want.ISR) {
 			violate("reads-are-of-one-state", "node %d at %d describes %s-%d as %+v, expected %+v",

@@ -17,7 +17,7 @@ import (
 )
 
 // In the scenario Restores, the controllers return to a backup after partitions have moved, brokers have failed and ISRs have
-// changed. The operator resets the brokers that are ahead, as the manual says, and then follows the status.
+// changed. The operator accepts the loss, resets the brokers that are ahead, and then follows the status.
 
 const (
 	// restoreAPI stands for the records that `yakt restore` writes, and reviewAPI is the operation that reviews the partitions.
@@ -49,6 +49,9 @@ func (w *world) runRestores() {
 		w.beginOutage(w.drawOutage())
 	}
 	w.runFor(w.upToOneOf(4 * w.pace.session))
+	if slices.ContainsFunc(w.brokers, func(b *broker) bool { return b.follower.stranded != 0 || len(b.follower.log) == 0 }) {
+		w.giveConsent()
+	}
 	w.resetBrokersAhead()
 	w.await("brokers are unfenced", w.missingBroker)
 	if n := w.leader(); n != nil && w.plot.IntN(3) == 0 {
@@ -140,17 +143,38 @@ func (w *world) commitRestoration() {
 	n := w.nodes[w.leaders[head.Epoch()]-1]
 	batch := records.NewBatchBuilder(head.EndOffset(), head.Epoch(), head.Timestamp()+1)
 	by := author{API: restoreAPI}
-	for r := range head.AfterLoss(time.UnixMilli(head.Timestamp())).Records {
+	restoration := head.AfterLoss(time.UnixMilli(head.Timestamp()))
+	if restoration.NextProducerID == nil { // The cluster had not started.
+		return
+	}
+	add := func(r records.Record) bool {
 		if err := batch.Add(r, records.VersionOf(r, head.MetadataVersion())); err != nil {
 			panic(fmt.Sprintf("model: %v", err))
 		}
 		by.Records++
+		return true
 	}
+	add(records.SkipProducerIDs(*restoration.NextProducerID, head.Epoch()))
+	restoration.Records(add)
 
 	authors, _ := json.Marshal([]author{by})
 	w.serial++
 	n.extend(&entry{serial: w.serial, term: n.term, kind: entryBatch, batch: batch.Batch(), authors: authors, proposal: &proposal{}})
 	w.commitEntries(n.log)
+}
+
+// giveConsent repeats `yakt accept-loss --yes` until no loss is open.
+func (w *world) giveConsent() {
+	w.tell("the operator accepts the loss")
+	w.await("the loss is accepted", func() string {
+		if !w.oracle.head.Stable().Loss().IsOpen() {
+			return ""
+		}
+		if n := w.workingController(); n != nil {
+			n.acceptLoss()
+		}
+		return "it is open"
+	})
 }
 
 // resetBrokersAhead stops the brokers that know lost metadata together. They start with empty metadata logs, in any order.
@@ -201,18 +225,28 @@ func (w *world) followRestoreAdvice() {
 	w.tell("%s %s", checks[i].Summary, checks[i].Remedy)
 
 	img := w.oracle.head.Stable()
-	req := new(kmsg.ElectLeadersRequest)
 	img.EachLeaderless(func(t *image.Topic, id int32, p *image.Partition) bool {
 		if img.Restore().AwaitsLogs(p) {
 			w.checkNeedsOperator(partitionKey{t.ID, id}, p)
+		}
+		return true
+	})
+	w.leader().electRestored(strings.Contains(checks[i].Remedy, "--include-empty"))
+}
+
+// electRestored is `yakt elect --restored --yes`.
+func (n *node) electRestored(includeEmpty bool) {
+	img := n.ctl.Image()
+	req := new(kmsg.ElectLeadersRequest)
+	img.EachLeaderless(func(t *image.Topic, id int32, p *image.Partition) bool {
+		if img.Restore().AwaitsLogs(p) {
 			req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: t.Name, Partitions: []int32{id}})
 		}
 		return true
 	})
 
-	n, caller := w.leader(), operatorCaller
+	caller := operatorCaller
 	caller.ClientID = forceCommand
-	includeEmpty := strings.Contains(checks[i].Remedy, "--include-empty")
 	n.tasks.Go(func() {
 		_, _ = n.ctl.ElectRestored(impatient{context.Background()}, caller, req, includeEmpty, false) // The metadata has the result.
 		n.stepSoon()
@@ -242,20 +276,48 @@ func (w *world) showsMove(key partitionKey, p *image.Partition) bool {
 	return len(empty) == len(p.Replicas) || !isExplainedBy(p.Removing) && !isExplainedBy(p.Adding)
 }
 
-// checkRestoredPartition checks a record that replaces a partition, and reports whether it is of a restore or its review.
+// checkRestoredPartition checks a record that replaces a partition, and reports whether it is of a restore, of its review, or
+// raises the epochs for the election that follows.
 func (o *oracle) checkRestoredPartition(now *image.Image, r *records.Partition, by author) bool {
-	if by.API != restoreAPI && by.API != reviewAPI {
+	key := partitionKey{r.TopicID, r.PartitionID}
+	_, before := image.PartitionKey{Topic: r.TopicID, ID: r.PartitionID}.Lookup(now)
+	switch {
+	case by.API == restoreAPI, by.API == reviewAPI:
+	case before != nil && now.Restore().AwaitsLogs(before):
+		raised := *before
+		raised.LeaderEpoch, raised.PartitionEpoch = r.LeaderEpoch, r.PartitionEpoch
+		want := now.PartitionRecord(image.PartitionKey{Topic: r.TopicID, ID: r.PartitionID}, &raised)
+		if r.LeaderEpoch <= before.LeaderEpoch || r.PartitionEpoch <= before.PartitionEpoch || fmt.Sprint(r) != fmt.Sprint(want) {
+			violate("partitions-in-doubt-stay", "%s replaces %+v by %+v, expected only higher epochs", by.API, *before, *r)
+		}
+		o.w.count("epochs raised for an election")
+		o.raised = before
+	default:
 		return false
 	}
 
-	key := partitionKey{r.TopicID, r.PartitionID}
 	o.epochs[key] = partitionEpochs{leader: r.Leader, leaderEpoch: r.LeaderEpoch, partitionEpoch: r.PartitionEpoch}
 	o.changed[key] = true
 	if by.API == reviewAPI && r.Leader != records.NoLeader {
 		o.w.count("leaders kept")
-		_, before := image.PartitionKey{Topic: r.TopicID, ID: r.PartitionID}.Lookup(now)
 		o.w.checkLeaderAfterRestore(key, before, r.Leader, by)
 	}
+	return true
+}
+
+// checkElectionAfterRaise checks a change that follows a raise of the epochs, and reports whether it is one. The partition was
+// in doubt before the raise.
+func (o *oracle) checkElectionAfterRaise(now *image.Image, r *records.PartitionChange, offset int64, by author) bool {
+	if o.raised == nil {
+		return false
+	}
+	t, _ := now.Topic(r.TopicID)
+	c := &changeCheck{o: o, record: r, topic: t, offset: offset, api: by.API, before: *o.raised}
+	o.raised = nil
+	if r.Leader < 0 {
+		c.fail("partitions-in-doubt-stay", "an election after the raise of the epochs")
+	}
+	c.checkChangeInDoubt(now, by)
 	return true
 }
 
@@ -276,6 +338,9 @@ func (c *changeCheck) checkChangeInDoubt(now *image.Image, by author) {
 // checkLeaderAfterRestore checks the first leader that the restored controllers give a partition. Each acknowledged record
 // that it lacks needs a cause.
 func (w *world) checkLeaderAfterRestore(key partitionKey, p *image.Partition, leader int32, by author) {
+	if w.ledger == nil {
+		return
+	}
 	past := w.pastOf(key)
 
 	// The winner has died since it described its log, and never leads. The guarantee's check judges the next leader.

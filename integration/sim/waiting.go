@@ -2,7 +2,9 @@ package sim
 
 import (
 	"slices"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/records"
@@ -24,6 +26,7 @@ func (w *world) strandBrokers(how stranding) {
 	for _, b := range w.brokers {
 		f := &b.follower
 		_, elected := w.leaders[f.leader.epoch]
+		b.mayRevealLoss = how == strandedWithoutTrace && !w.oracle.beginsWith(f.log)
 		if !w.oracle.beginsWith(f.log) || how == strandedWithoutTrace && !elected {
 			w.tracef("broker %d: knows more than the new history", b.id)
 			f.stranded = how
@@ -61,9 +64,8 @@ func (b *broker) unrecognizable(n *node) bool {
 // waits records an empty response of the leader.
 func (b *broker) waits(n *node) {
 	if b.follower.stranded == 0 {
-		offset, last := b.follower.position()
-		violate("only-lost-records-make-wait", "node %d lets broker %d wait at %d, epoch %d; expected to serve it",
-			n.id, b.id, offset, last)
+		b.w.count("fetches withheld")
+		return
 	}
 	b.w.count("fetches that wait")
 	b.follower.waitedAt = processKey{n.id, n.incarnation}
@@ -82,6 +84,10 @@ func (n *node) reportWaiting(id int32) {
 	if b.follower.stranded == 0 && n.answersLateFetch {
 		return // The report is true of the sender, and the operator has reset the broker already.
 	}
+	if b.follower.stranded == 0 && b.isBeyondLimit(n) {
+		w.count("served brokers taken for lost ones")
+		b.follower.stranded = strandedWithoutTrace
+	}
 	if b.follower.stranded == 0 { // it has heard of a later term before this leader
 		if b.follower.leader.epoch <= n.term {
 			violate("only-lost-records-make-wait", "node %d reports that broker %d knows lost records", n.id, id)
@@ -89,12 +95,42 @@ func (n *node) reportWaiting(id int32) {
 		w.count("healthy brokers reported")
 		return
 	}
-	w.after(w.between(0, w.pace.session), func() {
-		if b.follower.stranded != 0 && !b.emptyCopy {
+	if w.scenario == Chaos {
+		b.resetAfterConsent()
+	}
+}
+
+// resetAfterConsent applies the remedy some time later, once no loss is open.
+func (b *broker) resetAfterConsent() {
+	w := b.w
+	w.after(w.between(10*time.Millisecond, w.pace.session), func() {
+		switch {
+		case b.follower.stranded == 0 || b.emptyCopy:
+		case w.oracle.head.Stable().Loss().IsOpen():
+			b.resetAfterConsent()
+		default:
 			w.count("waiting brokers restarted")
 			b.restartWithEmptyCopy()
 		}
 	})
+}
+
+// isBeyondLimit reports whether an observed loss awaits the broker, whose log goes on after the place where the histories part.
+// If a failover has made the quorum forget that it has served this broker, nothing shows which history that log has.
+func (b *broker) isBeyondLimit(n *node) bool {
+	loss := n.ctl.Image().Loss()
+	if !loss.Lists(b.id) || loss.Limit == nil {
+		return false
+	}
+	offset, last := b.follower.position()
+	return offset > loss.Limit.EndOffset || last > loss.Limit.Epoch
+}
+
+// turnsAway reports whether a response refuses the first registration of a broker that waits. It comes at once, and changes nothing.
+func (k *call) turnsAway(resp kmsg.Response) bool {
+	r, ok := k.request.(*kmsg.BrokerRegistrationRequest)
+	return ok && k.submitting && refusedWith(resp, kerr.BrokerNotAvailable) && slices.Contains(k.node.reported, r.BrokerID) &&
+		anyUnregistered([]int32{r.BrokerID})(state{Image: k.node.ctl.Image()})
 }
 
 // letsStop reports whether a response lets a broker stop that waits and whose registration the log
