@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,27 +9,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// lowLog is a log whose disk can have only its reserve left.
-type lowLog struct {
-	*fakeLog
-	full atomic.Bool
-}
-
-func (l *lowLog) Full() bool { return l.full.Load() }
-
 func TestReserveServesBrokersButNotUsers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig()
 		cfg.Settings.MaxIdleInterval = 500 * time.Millisecond
 		c := New(cfg)
-		l := &lowLog{fakeLog: newFakeLog(c)}
-		l.full.Store(true)
+		l := newFakeLog(c)
+		l.nearlyFull.Store(true)
 		c.Start(l)
 		defer func() {
 			c.Close()
 			l.close()
 		}()
-		awaitActive(t, c, l.fakeLog)
+		awaitActive(t, c, l)
 		unfence, _ := beat(t, c, register(t, c, 101), nil)
 		if resp := unfence(); resp.ErrorCode != 0 || resp.IsFenced {
 			t.Fatalf("a broker cannot start: %+v", resp)
@@ -38,11 +29,11 @@ func TestReserveServesBrokersButNotUsers(t *testing.T) {
 		if code := create(t, c, "a"); code != kerr.KafkaStorageError.Code || c.Image().NumTopics() != 0 {
 			t.Errorf("a new topic: error %d, %d topics", code, c.Image().NumTopics())
 		}
-		l.full.Store(false)
+		l.nearlyFull.Store(false)
 		if code := create(t, c, "a"); code != 0 {
 			t.Fatal("a new topic on a disk with room:", code)
 		}
-		l.full.Store(true)
+		l.nearlyFull.Store(true)
 		if code := create(t, c, "a"); code != kerr.TopicAlreadyExists.Code {
 			t.Error("a request that writes nothing:", code)
 		}
