@@ -83,6 +83,17 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 	if len(entries) == 0 {
 		return results
 	}
+	if err := f.checkNoGap(entries); err != nil {
+		// A node that stops applies the entries after its next start. In any other, the state would never advance again.
+		if !f.log.stopped() {
+			f.log.fail(err)
+		}
+		for i := range results {
+			results[i] = ErrClosed
+		}
+		return results
+	}
+
 	lastIndex := entries[len(entries)-1].Index
 	f.log.store.RecordCommitted(lastIndex)
 	f.log.transport.AnnounceCommit(lastIndex) // This comes first, so that the followers apply while the leader does.
@@ -103,6 +114,25 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 
 	f.publish(&effects, lastIndex)
 	return results
+}
+
+// checkNoGap returns an error unless some entries continue those that are applied. A batch after a gap would be dropped here and
+// count on the other nodes, or be taken for a sign that the log has diverged. Only no-ops and barriers never reach the state machine.
+func (f *fsm) checkNoGap(entries []*raft.Log) error {
+	previous := f.log.replay.applied.Load()
+	for _, entry := range entries {
+		for index := previous + 1; index < entry.Index; index++ {
+			var skipped raft.Log
+			err := f.log.store.Entry(index, &skipped)
+			isEmpty := err == nil && (skipped.Type == raft.LogNoop || skipped.Type == raft.LogBarrier)
+			// A snapshot of the applied state may end with a barrier, and has then replaced it.
+			if !isEmpty && index > (localNode{f.log}).CompactedIndex() {
+				return errors.Join(fmt.Errorf("raftlog: entry %d cannot be applied before entry %d; restart this node", entry.Index, index), err)
+			}
+		}
+		previous = entry.Index
+	}
+	return nil
 }
 
 // takeCommand takes an entry with a batch, and adds what counts from now on to the effects. It returns the reason if
@@ -232,7 +262,8 @@ func (f *fsm) recordApplied(index uint64) {
 
 // Snapshot implements raft.FSM. It captures the applied state, unless a snapshot would do harm now.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	if f.sequence.End == 0 || f.mustKeepEntries() {
+	// In a node that stops, the state may lack the entry with which raft would label the snapshot (checkNoGap).
+	if f.sequence.End == 0 || f.log.stopped() || f.mustKeepEntries() {
 		return nil, raft.ErrNothingNewToSnapshot
 	}
 	// The state lacks the batches that are held back, but the snapshot would replace their entries.

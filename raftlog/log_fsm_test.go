@@ -142,16 +142,64 @@ func TestNodeThatHasMissedRecordsAppliesNoLaterBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := loneVoter(t, func(*Config) {})
 		results := n.fsm.ApplyBatch([]*raft.Log{
+			{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{})},
 			{Index: 2, Term: 2, Data: controlBatch(5, 2, &records.LeaderChange{})},
 			{Index: 3, Term: 3, Data: controlBatch(0, 3, &records.LeaderChange{})},
 		})
 		if err := <-n.fatal; !mentions(err, "has diverged") {
 			t.Error(err)
 		}
-		if dropped := (contactNode{n.Log}).LastDroppedIndex(); slices.Contains(results, nil) || n.EndOffset() != 0 || dropped != 3 {
+		if dropped := (contactNode{n.Log}).LastDroppedIndex(); slices.Contains(results[1:], nil) || n.EndOffset() != 0 || dropped != 3 {
 			t.Errorf("the log ends at %d, and has last dropped entry %d, with %v", n.EndOffset(), dropped, results)
 		}
 	})
+}
+
+// TestNoEntryIsAppliedAfterAGap stores entries, and passes only the last one to the state machine.
+func TestNoEntryIsAppliedAfterAGap(t *testing.T) {
+	members := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{initialVoter(0)}})
+	for name, test := range map[string]struct {
+		skipped          raft.Log
+		stopping, counts bool
+	}{
+		"a no-op":                         {skipped: raft.Log{Type: raft.LogNoop}, counts: true},
+		"a barrier":                       {skipped: raft.Log{Type: raft.LogBarrier}, counts: true},
+		"a batch":                         {skipped: raft.Log{Data: controlBatch(0, 2, &records.LeaderChange{})}},
+		"a configuration":                 {skipped: raft.Log{Type: raft.LogConfiguration, Data: members}},
+		"a batch, in a node that stops":   {skipped: raft.Log{Data: controlBatch(0, 2, &records.LeaderChange{})}, stopping: true},
+		"a barrier, in a node that stops": {skipped: raft.Log{Type: raft.LogBarrier}, stopping: true, counts: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := loneVoter(t, func(*Config) {})
+				n.fsm.ApplyBatch([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: members}})
+				test.skipped.Index, test.skipped.Term = 2, 2
+				last := &raft.Log{Index: 3, Term: 2, Data: controlBatch(0, 2, &records.LeaderChange{})}
+				must(n.store.StoreLogs([]*raft.Log{&test.skipped, last}))
+				if test.stopping {
+					n.abortWaits()
+				}
+
+				result := n.fsm.ApplyBatch([]*raft.Log{last})[0]
+				if counts := n.EndOffset() > 0; counts != test.counts || (result == nil) != counts {
+					t.Errorf("the log ends at %d, and the entry has the result %v", n.EndOffset(), result)
+				}
+				if _, err := n.fsm.Snapshot(); test.stopping && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+					t.Errorf("the snapshot of a node that stops ends with %v", err)
+				}
+
+				synctest.Wait()
+				var fatal error
+				select {
+				case fatal = <-n.fatal:
+				default:
+				}
+				if mustFail := !test.counts && !test.stopping; mustFail != (fatal != nil) || mustFail && !mentions(fatal, "before entry 2") {
+					t.Errorf("the node has failed with %v", fatal)
+				}
+			})
+		})
+	}
 }
 
 // TestRestartFromASnapshotRestoresWhatTheEntriesHadShown restarts a voter that finds no leader, and so applies no entry.
