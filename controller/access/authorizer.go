@@ -207,7 +207,7 @@ func (denied deniedPatterns) overrule(allowing *records.AccessControlEntry) bool
 
 // concerns reports whether an ACL is for the caller with this principal and this address.
 func concerns(acl *records.AccessControlEntry, principal string, host Host) bool {
-	return IsFor(acl, principal) && host.Matches(acl.Host)
+	return IsFor(acl, principal) && host.IsCoveredBy(acl)
 }
 
 // IsFor reports whether an ACL applies to a principal, by its name or as one for everybody.

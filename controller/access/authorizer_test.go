@@ -15,7 +15,6 @@ import (
 	"yakt/records"
 )
 
-// vector is one line of testdata/authorizer.jsonl.gz: a set of ACLs, and the answers of Apache's
 // vector is one line of testdata/authorizer.jsonl.gz: a set of ACLs, and the right answers to some
 // questions. An ACL has a resource type, pattern type, name, principal, host, operation and
 // permission.
@@ -64,6 +63,12 @@ func (v *vector) check(t *testing.T) (questions int) {
 	a, err := New(v.Config["super.users"], v.Config["allow.everyone.if.no.acl.found"])
 	if err != nil {
 		t.Fatal(err)
+	}
+	// The answers are those of Kafka 4.4.0, to which a denial of ::1 names no address. hosts_test.go has what it does here.
+	for n, acl := range v.ACLs {
+		if acl[4] == "::1" && acl[6] == "DENY" {
+			v.ACLs[n][4] = "no address"
+		}
 	}
 	i := withACLs(v.ACLs)
 	answer := func(allowed bool) string {

@@ -1,13 +1,19 @@
 package access
 
-// This file compares the address of a client with the host of an ACL. Apache's brokers apply the same ACLs, and
-// compare a single address as text. So addresses are written and read here as Java does that, and not as Go does.
+// This file compares the address of a client with the host of an ACL. Apache's brokers apply the same ACLs. Up to 4.4.0 they compare
+// a single address as text, so addresses are written here as Java does that. Later ones compare it as an address.
+//
+// A grant counts here only if it does on all brokers, and a denial if it does on any. Otherwise a client that its broker
+// refuses could still make changes, because the broker leaves the check of those to the controller.
 
 import (
 	"encoding/binary"
 	"net/netip"
+	"regexp"
 	"strconv"
 	"strings"
+
+	"yakt/records"
 )
 
 // Host is the address of a client, in the form that the hosts of ACLs are compared with. Prepare it
@@ -36,8 +42,49 @@ func NewHost(address string) Host {
 // String returns the address as Java writes it. ACLs contain this form: 0:0:0:0:0:0:0:1, not ::1.
 func (h Host) String() string { return h.text }
 
-// Matches reports whether the host of an ACL covers this address. It does if it is "*", the same text, or a
-// range that contains the address (KIP-1276).
+// IsCoveredBy reports whether an ACL applies to this address.
+func (h Host) IsCoveredBy(acl *records.AccessControlEntry) bool {
+	if h.Matches(acl.Host) {
+		return true
+	}
+	if acl.PermissionType != deny {
+		return false
+	}
+	addresses, ok := DeniedAddresses(acl.Host)
+	return ok && addresses.Contains(h.addr)
+}
+
+// leadingZeros matches the zeros before a number in an address. Its groups are what precedes them, and the number.
+var leadingZeros = regexp.MustCompile(`(^|[.:])0+([[:xdigit:]]+)`)
+
+// DeniedAddresses returns the addresses that the host of a denial stands for, in any spelling that Java reads. A zone does
+// not count, and a number with leading zeros is not octal. It returns false for "*", and for what is no address or range.
+func DeniedAddresses(aclHost string) (_ netip.Prefix, ok bool) {
+	address, length, isRange := strings.Cut(aclHost, "/")
+	address, _, _ = strings.Cut(address, "%")
+	if isRange {
+		address = strings.Trim(address, "[]")
+	}
+
+	addr, err := netip.ParseAddr(address)
+	if err != nil {
+		addr, err = netip.ParseAddr(leadingZeros.ReplaceAllString(address, "$1$2"))
+	}
+	if err != nil {
+		return netip.Prefix{}, false
+	}
+
+	if !isRange {
+		addr = addr.Unmap()
+		return netip.PrefixFrom(addr, addr.BitLen()), true
+	}
+	bits, lengthErr := strconv.Atoi(length)
+	addresses, err := addr.Prefix(bits)
+	return addresses, lengthErr == nil && err == nil
+}
+
+// Matches reports whether the host of an ACL covers this address on all brokers. It does if it is "*", the same text,
+// or a range that contains the address (KIP-1276).
 func (h Host) Matches(aclHost string) bool {
 	if aclHost == wildcard || aclHost == h.text {
 		return true

@@ -1,6 +1,13 @@
 package access
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
 
 func TestHostsAreWrittenAsInJava(t *testing.T) {
 	for address, want := range map[string]string{
@@ -55,6 +62,51 @@ func TestHostsOfACLs(t *testing.T) {
 			if NewHost(address).Matches(c.acl) {
 				t.Errorf("an ACL for %q matches %s", c.acl, address)
 			}
+		}
+	}
+}
+
+// Brokers since 4.4.1 read each of these spellings, and earlier ones only Java's own.
+func TestDenialCountsInAnySpellingAndAGrantOnlyInJavas(t *testing.T) {
+	a, _ := New("", "")
+	isAllowed := func(address string, acls ...*records.AccessControlEntry) bool {
+		edit := new(image.Image).Edit()
+		for i, acl := range acls {
+			edit.Replay(acl, int64(i))
+		}
+		return a.Allowed(edit.Image(), Caller{Principal: "User:app", Host: address}, Delete, Topic("orders"))
+	}
+	acl := func(permission kmsg.ACLPermissionType, host string) *records.AccessControlEntry {
+		return &records.AccessControlEntry{
+			ID: records.UUID{byte(permission)}, ResourceType: int8(TopicType), ResourceName: "orders", PatternType: image.ACLLiteral,
+			Principal: "User:app", Host: host, Operation: int8(Delete), PermissionType: int8(permission),
+		}
+	}
+	everywhere := acl(kmsg.ACLPermissionTypeAllow, "*")
+
+	for address, spellings := range map[string][]string{
+		"2001:db8::1": {"2001:db8::1", "2001:DB8:0:0:0:0:0:1", "2001:0db8::00001", "2001:db8::1%3", "2001:00db8::/32"},
+		"fe80::1%lo":  {"fe80::1", "fe80:0:0:0:0:0:0:1%eth0", "fe80::%eth0/64", "[fe80::%eth0]/64"},
+		"10.0.0.1":    {"010.0.0.1", "10.00.000.0001", "::ffff:10.0.0.1", "::FFFF:a00:1", "::ffff:010.0.0.1"},
+		"::a00:1":     {"::010.0.0.1"},
+	} {
+		for _, host := range spellings {
+			denial := acl(kmsg.ACLPermissionTypeDeny, host)
+			if isAllowed(address, everywhere, denial) {
+				t.Errorf("a denial of %s lets %s pass", host, address)
+			}
+			if !isAllowed("8.0.0.1", everywhere, denial) || !isAllowed("2001:db9::1", everywhere, denial) {
+				t.Errorf("a denial of %s stops another client", host)
+			}
+			if isAllowed(address, acl(kmsg.ACLPermissionTypeAllow, host)) {
+				t.Errorf("a grant to %s lets %s pass, which older brokers refuse", host, address)
+			}
+		}
+	}
+
+	for _, host := range []string{"localhost", "10.0.1", "0266.0.0.1", "10.0.0.1 ", "10.0.0.0/", "10.0.0.0/33", ""} {
+		if !isAllowed("10.0.0.1", everywhere, acl(kmsg.ACLPermissionTypeDeny, host)) {
+			t.Errorf("a denial of %q, which is no address, stops a client", host)
 		}
 	}
 }

@@ -24,7 +24,7 @@ type CreateACLRequest struct {
 	ResourceName   string  `json:"resourceName" doc:"A name or a prefix. A literal * stands for all resources, and the cluster is called kafka-cluster."`
 	PatternType    *string `json:"patternType" doc:"Whether resourceName is a whole name or a prefix. The default is LITERAL."`
 	Principal      string  `json:"principal" doc:"The principal that the ACL applies to, such as User:alice. User:* stands for everybody."`
-	Host           *string `json:"host" doc:"The client's IP address, a range such as 10.0.0.0/8, or the default * for any. An IPv6 address matches only in Java's format, such as 0:0:0:0:0:0:0:1."`
+	Host           *string `json:"host" doc:"The client's IP address, a range such as 10.0.0.0/8, or the default * for any. Write an IPv6 address in Java's format, such as 0:0:0:0:0:0:0:1, which all brokers read."`
 	Operation      string  `json:"operation" doc:"What the ACL allows or denies. ALL stands for each operation."`
 	PermissionType string  `json:"permissionType" doc:"Whether the ACL allows or denies. A denial wins."`
 }

@@ -83,7 +83,7 @@ func (s *Security) searchBypasses(img *image.Image) *bypassSearch {
 	for acl := range img.MatchingACLs(int8(access.ClusterType), access.Cluster.Name) {
 		if !denies(acl) {
 			search.grants = append(search.grants, acl)
-		} else if addresses, ok := addressesOf(acl.Host); ok {
+		} else if addresses, ok := access.DeniedAddresses(acl.Host); ok {
 			search.hostsAfterDenials = append(search.hostsAfterDenials, lastAddress(addresses).Next().String())
 		}
 	}
@@ -154,7 +154,7 @@ func (s *bypassSearch) clientsOfBoth(first, second *records.AccessControlEntry) 
 	for _, address := range append([]string{firstHost(first.Host), firstHost(second.Host)}, s.hostsAfterDenials...) {
 		host := access.NewHost(address)
 		client := access.Caller{Principal: principal, Host: address}
-		if host.Matches(first.Host) && host.Matches(second.Host) && !slices.Contains(clients, client) {
+		if host.IsCoveredBy(first) && host.IsCoveredBy(second) && !slices.Contains(clients, client) {
 			clients = append(clients, client)
 		}
 	}

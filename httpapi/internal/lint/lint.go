@@ -135,7 +135,7 @@ func checkUserName(name string) string {
 	return ""
 }
 
-// checkHost returns why the host of an ACL matches no client, or "". Brokers compare a single address as text.
+// checkHost returns why the host of an ACL matches no client on some brokers, or "". Up to 4.4.0, they compare an address as text.
 func checkHost(host string) string {
 	if host == wildcard {
 		return ""
@@ -146,19 +146,20 @@ func checkHost(host string) string {
 		}
 	}
 
-	withoutZone, _, _ := strings.Cut(host, "%") // A broker sees a link-local address with its zone.
-	addr, err := netip.ParseAddr(withoutZone)
-	if err != nil {
+	if addr, err := netip.ParseAddr(host); err == nil && addr.Is4() && !addr.IsUnspecified() {
+		return "" // That parser accepts only one spelling.
+	}
+
+	addresses, ok := access.DeniedAddresses(host)
+	if !ok || access.IsRange(host) {
 		return "Host names and patterns never match a client; use one IP address, a CIDR range or *."
 	}
-	if addr.IsUnspecified() {
+	if addresses.Addr().IsUnspecified() {
 		return "No client has this address; use * for all hosts."
 	}
-	if addr.Is4() {
-		return "" // The parser accepts only one spelling.
-	}
-	if spelling := access.NewHost(withoutZone).String(); spelling != withoutZone {
-		return "The host matches only in Java's address format; use " + spelling + "."
+	withoutZone, _, _ := strings.Cut(host, "%") // Such a broker sees a link-local address with its zone.
+	if spelling := access.NewHost(addresses.Addr().String()).String(); spelling != withoutZone {
+		return "Only Java's address format matches on all brokers and controllers; use " + spelling + "."
 	}
 	return ""
 }

@@ -72,8 +72,10 @@ func TestOnlySlipsInACLsAreFound(t *testing.T) {
 }
 
 func TestSuggestedHostMatchesTheClient(t *testing.T) {
-	for _, client := range []string{"::1", "2001:db8::a", "::ffff:10.0.0.1"} {
-		_, suggested, _ := strings.Cut(strings.TrimSuffix(checkHost(client), "."), "; use ")
+	for host, client := range map[string]string{
+		"::1": "::1", "2001:db8::a": "2001:db8::a", "::ffff:10.0.0.1": "10.0.0.1", "010.0.0.1": "10.0.0.1",
+	} {
+		_, suggested, _ := strings.Cut(strings.TrimSuffix(checkHost(host), "."), "; use ")
 		if !access.NewHost(client).Matches(suggested) || checkHost(suggested) != "" {
 			t.Errorf("%q does not help for %s", suggested, client)
 		}
