@@ -7,11 +7,14 @@ package health
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/dustin/go-humanize/english"
 
+	"yakt/controller/configs"
 	"yakt/controller/image"
 )
 
@@ -93,10 +96,66 @@ func (c *cluster) missingCleanupConfigs(name string) (missing []string) {
 			missing = append(missing, "retention.ms=-1")
 		}
 	case image.RemoteLogTopic:
-		// Brokers always set a retention, which may be finite on purpose.
-		if retention == "" && policy != "compact" {
+		// Brokers always set a retention, which may be finite on purpose. But only this topic says where the remote segments are.
+		deletes := policy != "compact"
+		if deletes && (retention == "" || c.hasTieredTopicThatOutlives(c.retentionOf(name, configs.RetentionMs, slices.Min))) {
 			missing = append(missing, "retention.ms=-1")
+		}
+		if deletes && c.retentionOf(name, configs.RetentionBytes, slices.Min) != unlimited && c.hasTieredTopicThatOutlives(0) {
+			missing = append(missing, "retention.bytes=-1")
+		}
+		if c.isTiered(name) {
+			missing = append(missing, configs.RemoteStorage+"=false", configs.RemoteDelete+"=true")
 		}
 	}
 	return missing
+}
+
+// unlimited is the retention of a topic that sets -1.
+const unlimited = math.MaxInt64
+
+// hasTieredTopicThatOutlives reports whether a topic keeps records in remote storage for at least some milliseconds, and that is a limit.
+func (c *cluster) hasTieredTopicThatOutlives(ms int64) bool {
+	if ms == unlimited {
+		return false
+	}
+	for topic := range c.img.ConfigResources(image.ConfigTopic) {
+		if topic != image.RemoteLogTopic && c.isTiered(topic) && c.retentionOf(topic, configs.RetentionMs, slices.Max) >= ms {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *cluster) isTiered(topic string) bool {
+	text, _ := c.img.Config(image.ConfigTopic, topic, configs.RemoteStorage)
+	enabled, _ := configs.ParseBool(configs.Trim(text))
+	return enabled
+}
+
+// retentionOf returns the retention.ms or retention.bytes of a topic. If it inherits several from the brokers, choose picks one.
+// Kafka's default stands in for their files.
+func (c *cluster) retentionOf(topic, key string, choose func([]int64) int64) int64 {
+	def, _ := configs.Topic(key)
+	layers := configs.Layers{
+		Topic:   maps.Collect(c.img.Configs(image.ConfigTopic, topic)),
+		Cluster: maps.Collect(c.img.Configs(image.ConfigBroker, "")),
+	}
+	limit := func() int64 {
+		value, _ := strconv.ParseInt(configs.Trim(*def.Effective(layers).Value), 10, 64)
+		if value < 0 {
+			return unlimited
+		}
+		return value
+	}
+
+	if _, isOwn := layers.Topic[key]; isOwn || c.img.NumBrokers() == 0 {
+		return limit()
+	}
+	var inherited []int64
+	for b := range c.img.Brokers() {
+		layers.Node = maps.Collect(c.img.Configs(image.ConfigBroker, strconv.Itoa(int(b.ID))))
+		inherited = append(inherited, limit())
+	}
+	return choose(inherited)
 }
