@@ -131,11 +131,12 @@ func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	v, stateOf := s.viewerAndStatesBy(r, facts)
+	v := s.viewerOf(r)
 	topic, p := s.topicNamed(r, v.image, name)
 	if p != nil {
 		return p
 	}
+	stateOf := s.statesFor(r, v, facts, topic)
 
 	var sizes *shownSizes
 	if included.sizes {

@@ -68,7 +68,8 @@ func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	v, stateOf := s.viewerAndStatesBy(r, facts)
+	v := s.viewerOf(r)
+	stateOf := s.statesFor(r, v, facts, nil)
 	if asked.filter.guarantees != nil {
 		asked.filter.guaranteeOf = v.guaranteeStatuses(facts)
 	}

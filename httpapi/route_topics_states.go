@@ -20,14 +20,12 @@ import (
 // A partitionStateFunc returns the state of the partition with an id. Only one goroutine may call it.
 type partitionStateFunc func(t *image.Topic, id int32, p *image.Partition) health.State
 
-// viewerAndStatesBy returns the viewer of a request, and the states of the partitions in that viewer's image.
-func (s *Server) viewerAndStatesBy(r *http.Request, facts health.Facts) (viewer, partitionStateFunc) {
+// statesFor returns the states of the partitions in a viewer's image. only is the one topic that the request is about, or nil.
+func (s *Server) statesFor(r *http.Request, v viewer, facts health.Facts, only *image.Topic) partitionStateFunc {
 	if s.config.History != nil {
 		facts.History = s.historyLookupFor(r)
 	}
-
-	v := s.viewerOf(r)
-	return v, health.States(v.image, facts)
+	return health.States(v.image, facts, only)
 }
 
 // cachedFacts is a result of Config.TopicFacts that further requests may use until it expires.

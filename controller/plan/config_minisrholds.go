@@ -64,8 +64,8 @@ func (v *View) updateHolds(moving *image.Image, topics []*image.Topic) ([]record
 
 	var recs []records.Record
 	for _, t := range topics {
-		needed := neededHold(moving, t, moves)
 		held := minisr.Held(v.Image, t)
+		needed := neededHold(moving, t, held, moves)
 		if needed == held {
 			continue
 		}
@@ -84,13 +84,12 @@ func (v *View) updateHolds(moving *image.Image, topics []*image.Topic) ([]record
 	return v.withEffectsOnELR(recs)
 }
 
-// neededHold returns the value at which a topic must be held for its moves, or 0.
-func neededHold(img *image.Image, t *image.Topic, moves map[image.PartitionKey]goals.Move) int {
+// neededHold returns the value at which a topic must be held for its moves, or 0. held is the present one.
+func neededHold(img *image.Image, t *image.Topic, held int, moves map[image.PartitionKey]goals.Move) int {
 	inherited := minisr.HoldsBelow(img, t)
 	if inherited == 0 {
 		return 0
 	}
-	held := minisr.Held(img, t)
 
 	lowest := inherited
 	for id, p := range t.Partitions() {

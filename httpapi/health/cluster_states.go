@@ -80,8 +80,19 @@ func (p *partition) name() string { return partitionName(p.topic.Name, p.id) }
 
 // States returns a function that gives a partition the state that Explain gives it, up to maxAgeLookups and
 // findIsolatedLeaders. Only one goroutine may call that function. With the zero Facts it judges by the image alone.
-func States(img *image.Image, f Facts) func(*image.Topic, int32, *image.Partition) State {
+//
+// only is the one topic that the caller asks about, or nil. The reassignments of the others then cost nothing.
+func States(img *image.Image, f Facts, only *image.Topic) func(*image.Topic, int32, *image.Partition) State {
 	c := newCluster(img, f, Sight{})
+	if only != nil {
+		c.scanned = func(yield func(*image.Topic, int32, *image.Partition) bool) {
+			for id, p := range only.Partitions() {
+				if !yield(only, id, &p) {
+					return
+				}
+			}
+		}
+	}
 	return func(topic *image.Topic, id int32, stored *image.Partition) State {
 		return c.classify(topic, id, stored).state
 	}
