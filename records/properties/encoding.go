@@ -42,32 +42,27 @@ func DecodeText(content []byte) (string, error) {
 	return decode(content, transform.Nop)
 }
 
+// errMixedEncodings is for a file in UTF-16 to which a program such as echo has appended single bytes.
+var errMixedEncodings = errors.New("the file begins in UTF-16 and ends in another encoding; save all of it as UTF-8")
+
 // decode returns the characters of a file. withoutMark decodes one that has no byte order mark.
 func decode(content []byte, withoutMark transform.Transformer) (string, error) {
+	if isUTF16(content) && len(content)%2 != 0 {
+		return "", errMixedEncodings
+	}
 	decoded, _, err := transform.Bytes(unicode.BOMOverride(withoutMark), content)
-	if err != nil {
-		return "", err
-	}
-
-	text := string(decoded)
-	if endsOutsideUTF16(content, text) {
-		return "", errors.New("the file begins in UTF-16 and ends in another encoding; save all of it as UTF-8")
-	}
-	return trimPadding(text), nil
+	return trimPadding(string(decoded)), err
 }
 
-// endsOutsideUTF16 reports whether a program such as echo has appended single bytes to a file in UTF-16. Each pair of them
-// decodes as one character far beyond ASCII, so a line such as ssl.client.auth=required would silently have no effect.
-func endsOutsideUTF16(content []byte, text string) bool {
-	isUTF16 := bytes.HasPrefix(content, []byte("\xff\xfe")) || bytes.HasPrefix(content, []byte("\xfe\xff"))
-	if !isUTF16 {
-		return false
-	}
+func isUTF16(content []byte) bool {
+	return bytes.HasPrefix(content, []byte("\xff\xfe")) || bytes.HasPrefix(content, []byte("\xfe\xff"))
+}
 
-	endsInHalfUnit := len(content)%2 != 0
+// endsWithoutASCII reports whether the last line of a text can be neither a property nor a comment. In UTF-16, each pair of
+// appended bytes decodes as one character far beyond ASCII, so a line such as ssl.client.auth=required would have no effect.
+func endsWithoutASCII(text string) bool {
 	lastLine := text[strings.LastIndexAny(text, lineBreaks)+1:]
-	hasASCII := strings.ContainsFunc(lastLine, func(r rune) bool { return r < utf8.RuneSelf })
-	return endsInHalfUnit || lastLine != "" && !hasASCII
+	return lastLine != "" && !strings.ContainsFunc(lastLine, func(r rune) bool { return r < utf8.RuneSelf })
 }
 
 // trimPadding removes NUL characters after the last line break. To Java they are just one more unknown key, so they must

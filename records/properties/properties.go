@@ -46,6 +46,8 @@ type Property struct {
 	Value string
 	// Line is the number of the line on which the key begins, counted from 1.
 	Line int
+	// Written is the value with its escape sequences still in it.
+	Written string
 }
 
 // ReadFile returns the content of a file or a pipe of at most 1 MiB. Its errors name the path.
@@ -92,6 +94,9 @@ func Parse(content []byte, encoding Encoding) ([]Property, error) {
 	if err != nil {
 		return nil, err
 	}
+	if isUTF16(content) && endsWithoutASCII(text) {
+		return nil, errMixedEncodings
+	}
 
 	var properties []Property
 	var problems []error
@@ -111,7 +116,7 @@ func Parse(content []byte, encoding Encoding) ([]Property, error) {
 			problems = append(problems, fmt.Errorf(
 				`line %d: \u is not followed by four hex digits; write a backslash as \\`, line.number))
 		}
-		properties = append(properties, Property{Key: key, Value: value, Line: line.number})
+		properties = append(properties, Property{Key: key, Value: value, Line: line.number, Written: rawValue})
 	}
 
 	if len(problems) > 0 {
@@ -310,4 +315,21 @@ func appendJoiningSurrogates(text []rune, r rune) []rune {
 		}
 	}
 	return append(text, r)
+}
+
+// Escape returns a key or a value in printable ASCII, which reads the same in any encoding. special has further characters
+// that get a backslash.
+func Escape(text, special string) string {
+	var escaped strings.Builder
+	for _, unit := range utf16.Encode([]rune(text)) {
+		switch char := rune(unit); {
+		case char < ' ' || char > '~':
+			fmt.Fprintf(&escaped, `\u%04x`, unit)
+		case char == '\\' || strings.ContainsRune(special, char):
+			escaped.WriteString(`\` + string(char))
+		default:
+			escaped.WriteRune(char)
+		}
+	}
+	return escaped.String()
 }

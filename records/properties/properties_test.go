@@ -10,8 +10,18 @@ import (
 	"unicode/utf16"
 )
 
+// assignment is a Property without its written form.
+type assignment struct {
+	key, value string
+	line       int
+}
+
+func sameAssignment(p Property, want assignment) bool {
+	return assignment{p.Key, p.Value, p.Line} == want
+}
+
 // integration/apache compares the parser with Java's on generated files.
-var samples = map[string][]Property{
+var samples = map[string][]assignment{
 	"a=1\nb : 2\n\n  c  3 \nd":         {{"a", "1", 1}, {"b", "2", 2}, {"c", "3 ", 4}, {"d", "", 5}},
 	"a=\\\r\n  b\\\r\n c\r\nd=e\rf=g":  {{"a", "bc", 1}, {"d", "e", 4}, {"f", "g", 5}},
 	"# a=1\\\nb=2 # c\n! d\n":          {{"b", "2 # c", 2}},
@@ -25,12 +35,12 @@ var samples = map[string][]Property{
 
 func TestFilesAreReadAsJavaReadsThem(t *testing.T) {
 	for text, want := range samples {
-		if got, err := Parse([]byte(text), Latin1); err != nil || !slices.Equal(got, want) {
+		if got, err := Parse([]byte(text), Latin1); err != nil || !slices.EqualFunc(got, want, sameAssignment) {
 			t.Errorf("%q: got %#v, %v; want %#v", text, got, err, want)
 		}
 	}
 	got, err := Parse([]byte("a=\xe4\xe4\nb=ä"), UTF8)
-	if want := []Property{{"a", "\uFFFD\uFFFD", 1}, {"b", "ä", 2}}; err != nil || !slices.Equal(got, want) {
+	if want := []assignment{{"a", "\uFFFD\uFFFD", 1}, {"b", "ä", 2}}; err != nil || !slices.EqualFunc(got, want, sameAssignment) {
 		t.Errorf("as UTF-8: got %#v, %v", got, err)
 	}
 }
@@ -44,17 +54,27 @@ func inUTF16(text string, order binary.AppendByteOrder) (content []byte) {
 
 func TestByteOrderMarkDecidesTheEncoding(t *testing.T) {
 	const text = "node.id=7\r\na=ä😀"
-	want := []Property{{"node.id", "7", 1}, {"a", "ä😀", 2}}
+	want := []assignment{{"node.id", "7", 1}, {"a", "ä😀", 2}}
 	for name, content := range map[string][]byte{
 		"UTF-8":    []byte("\uFEFF" + text),
 		"UTF-16LE": inUTF16("\uFEFF"+text, binary.LittleEndian),
 		"UTF-16BE": inUTF16("\uFEFF"+text, binary.BigEndian),
 	} {
-		if got, err := Parse(content, Latin1); err != nil || !slices.Equal(got, want) {
+		if got, err := Parse(content, Latin1); err != nil || !slices.EqualFunc(got, want, sameAssignment) {
 			t.Errorf("properties in %s: got %#v, %v", name, got, err)
 		}
 		if got, err := DecodeText(content); err != nil || got != text {
 			t.Errorf("text in %s: got %q, %v", name, got, err)
+		}
+	}
+}
+
+func TestPasswordInUTF16NeedsNoASCII(t *testing.T) {
+	for _, order := range []binary.AppendByteOrder{binary.LittleEndian, binary.BigEndian} {
+		for _, text := range []string{"山高水长", "пароль", "äöü", "密码\r\n"} {
+			if got, err := DecodeText(inUTF16("\uFEFF"+text, order)); err != nil || got != text {
+				t.Errorf("%q in %v: got %q, %v", text, order, got, err)
+			}
 		}
 	}
 }
@@ -116,7 +136,7 @@ func TestReadFileStopsAtItsLimit(t *testing.T) {
 	}
 }
 
-// FuzzParse checks that both encodings find the same lines, on which callers rely to pair them.
+// FuzzParse checks that both encodings find the same lines.
 func FuzzParse(f *testing.F) {
 	for text := range samples {
 		f.Add([]byte(text))

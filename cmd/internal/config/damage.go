@@ -147,6 +147,18 @@ func (s *Settings) checkEmptySecurity() error {
 	return nil
 }
 
+// checkTyping returns an error if a character such as a full-width equals sign has cost a setting its effect on this node.
+func (s *Settings) checkTyping(v source.Value) error {
+	meant, err := v.MistypedKey()
+	if err == nil {
+		return nil
+	}
+	if status, _ := s.statusOfKey(meant); status != keyApplied {
+		return nil
+	}
+	return err
+}
+
 // checkEmptyDataDir returns an error if the node would use its default directory only because a setting has no value. Its
 // data, and the mounted volume, are elsewhere.
 func (s *Settings) checkEmptyDataDir(flags Flags) error {
@@ -163,7 +175,7 @@ func (s *Settings) checkEmptyDataDir(flags Flags) error {
 	if s.listedDataDir() != "" {
 		return nil
 	}
-	for _, key := range []string{"metadata.log.dir", "log.dirs", "log.dir"} {
+	for _, key := range source.DirKeys {
 		if _, isSet := s.Properties[key]; isSet {
 			return fmt.Errorf("%s: the key has no value; name the data directory, or remove the key", key)
 		}

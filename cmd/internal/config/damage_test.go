@@ -56,6 +56,15 @@ var damagedValues = map[string]string{
 	"listener.security.protocol.map=\n CONTROLLER:SSL":                                 ":5: listener.security.protocol.map: the key has no value",
 	"authorizer.class.name=\n org.apache.kafka.metadata.authorizer.StandardAuthorizer": "not read as the value of authorizer.class.name",
 
+	"authorizer.class.name＝org.apache.kafka.metadata.authorizer.StandardAuthorizer": ":5: the line of authorizer.class.name is not read as a setting",
+
+	"delegation.token.secret.key＝hunter2": "U+FF1D",
+	"min.insync.replicas：2":               "U+FF1A",
+	"min.insync.replicas\xa3\xbd2":        "the line of min.insync.replicas",
+	"min.insync.replicas\u3000=2":         "U+3000",
+	"\u00a0\u00a0min.insync.replicas=2":   "U+00A0",
+	"log.dirs ＝ /data":                    "the line of log.dirs",
+
 	"broker.rack=a\\\nmin.insync.replicas=2":                     "the setting of min.insync.replicas",
 	`broker.rack=a\nmin.insync.replicas=2`:                       "the setting of min.insync.replicas",
 	"broker.rack: a min.insync.replicas: 2":                      "the setting of min.insync.replicas",
@@ -124,6 +133,7 @@ func TestIntactFilesAreNotTakenForDamaged(t *testing.T) {
 		servers + "127.0.0.1:9091\nplugin.port=8080",
 		voters + "1@127.0.0.1:9091,2@b:1\ninitial.controllers=1@127.0.0.1:9091:x,2@b:1:y",
 		"authorizer.class.name=",
+		"num.io.threads＝8\n＃ 注释\nplugin.größe=1",
 		"plugin.url=jdbc://user:123@db:5432",
 		"plugin.labels=service.name=kafka,k8s.node.id=1",
 		"plugin.opts=-Dlog.dir=/var/log",

@@ -7,13 +7,9 @@ package config
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"yakt/controller/access"
-	"yakt/raftlog/migrate"
 )
 
 // These are Kafka's keys for authorization.
@@ -52,7 +48,6 @@ func (s *Settings) useProperties() (problems []error) {
 	problems = append(problems, s.loadListeners())
 	problems = append(problems, s.loadAuthorizer())
 	s.DataDir = s.listedDataDir()
-	problems = append(problems, checkOtherEncodings(s.DataDir))
 
 	return slices.DeleteFunc(problems, func(err error) bool { return err == nil })
 }
@@ -115,58 +110,4 @@ func (s *Settings) loadAuthorizer() error {
 	default:
 		return fmt.Errorf("%s: YAKt cannot load %s; use %s", authorizerKey, class, standardAuthorizer)
 	}
-}
-
-// listedDataDir returns the data directory that the properties name, or "". Like Kafka, it takes metadata.log.dir, and
-// otherwise the first of log.dirs or log.dir.
-func (s *Settings) listedDataDir() string {
-	if dir := strings.TrimSpace(s.Properties["metadata.log.dir"]); dir != "" {
-		return resolveMetadataLogDir(dir)
-	}
-
-	for _, key := range []string{"log.dirs", "log.dir"} {
-		if dirs := SplitList(s.Properties[key]); len(dirs) > 0 {
-			return dirs[0]
-		}
-	}
-	return ""
-}
-
-// resolveMetadataLogDir returns the directory for a value of metadata.log.dir. That is one path, even with a comma. But an
-// older release of YAKt reads it as a list, so the data may be at the part before the comma. A node that overlooked it
-// there would start with an empty directory after an upgrade.
-func resolveMetadataLogDir(path string) string {
-	parts := SplitList(path)
-	if len(parts) == 0 {
-		return path
-	}
-
-	beforeComma := parts[0]
-	if migrate.BelongsToYakt(beforeComma) && !migrate.BelongsToYakt(path) {
-		return beforeComma
-	}
-	return path
-}
-
-// checkOtherEncodings refuses a data directory if the node's data is at the same path in another encoding. A path with
-// an ä that is written with the wrong escapes would otherwise let the node start empty.
-func checkOtherEncodings(dir string) error {
-	inLatin1 := encodeLatin1(dir)
-	for _, other := range []string{decodeLatin1(dir), inLatin1, string([]rune(inLatin1))} {
-		if other != dir && amountOfData(other) > amountOfData(dir) {
-			return fmt.Errorf("the data directory is %+q, but the node's data is in %+q; write that path, or move the data", dir, other)
-		}
-	}
-	return nil
-}
-
-// amountOfData ranks a directory: one in which YAKt has run is above one that has only the ids, and that above any other.
-func amountOfData(dir string) int {
-	if migrate.BelongsToYakt(dir) || migrate.BelongsToYakt(filepath.Join(dir, migrate.InnerFolder)) {
-		return 2
-	}
-	if _, err := os.Stat(filepath.Join(dir, metaFile)); err == nil {
-		return 1
-	}
-	return 0
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"yakt/cmd/internal/config/source"
@@ -22,7 +23,12 @@ func Load(flags Flags) (Settings, error) {
 		s.addLenient(s.checkControllerLists())
 	}
 	s.addLenient(s.checkEmptySecurity())
+	for _, v := range s.Values.All {
+		s.addLenient(s.checkTyping(v))
+	}
 	s.addLenient(s.checkEmptyDataDir(flags))
+	s.addLenient(s.Values.list.CheckFiles(s.Ignored))
+	err = errors.Join(s.checkDirPaths(), err)
 	if flags.configIsEmpty && !flags.HasProperties() {
 		s.addLenient(errors.New("--config is empty; name the properties file, or omit the flag"))
 	}
@@ -38,10 +44,10 @@ func Load(flags Flags) (Settings, error) {
 	// A release of YAKt has accepted these mistakes. They must not keep a node with data from starting after an upgrade.
 	for _, problem := range s.inputs.lenientProblems {
 		problem = s.Mask(s.withOrigin(problem, ""))
-		if migrate.BelongsToYakt(s.DataDir) {
-			s.Values.Warnings = append(s.Values.Warnings, problem.Error())
-		} else {
+		if !migrate.BelongsToYakt(s.DataDir) {
 			err = errors.Join(err, problem)
+		} else if !slices.Contains(s.Values.Warnings, problem.Error()) {
+			s.Values.Warnings = append(s.Values.Warnings, problem.Error())
 		}
 	}
 	return s, err

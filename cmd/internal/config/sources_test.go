@@ -1,8 +1,6 @@
 package config_test
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -52,58 +50,23 @@ func TestErrorsShowNoResolvedSecret(t *testing.T) {
 	}
 }
 
-func TestPathsPrincipalsAndSecretsOutsideASCIINeedEscapes(t *testing.T) {
-	const tls = "listener.security.protocol.map=CONTROLLER:SSL\n"
-	for line, needs := range map[string]string{
-		"log.dirs=/hunterä":                           "",
-		"metadata.log.dir=/hunter\xe4":                "",
-		"delegation.token.secret.key=hunterä":         "",
-		"super.users=User:hunterä":                    cmdtest.WithAuthorizer,
-		"ssl.keystore.location=/hunterä":              tls,
-		"ssl.keystore.password=hunterä":               tls,
-		"ssl.principal.mapping.rules=RULE:hunterä/x/": tls,
-	} {
-		key, _, _ := strings.Cut(line, "=")
-		_, err := cmdtest.ParseSettings(t, needs+line)
-		if cmdtest.CheckRefused(t, err, key+" has characters outside ASCII"); strings.HasSuffix(key, "key") && strings.Contains(err.Error(), "hunter") {
-			t.Errorf("the error shows the secret: %v", err)
-		}
-	}
-
-	// The password is the broker's, since this node has no TLS.
-	s := cmdtest.Settings(t, cmdtest.WithAuthorizer+`super.users=User:voil\u00e0`+"\nssl.keystore.password=ä")
-	if !s.Authorizer.Trusts(access.Caller{Principal: "User:voilà"}) || s.Authorizer.Trusts(access.Caller{Principal: "User:voilÃ\u00a0"}) {
-		t.Error("the super user is not exactly the one that the escape names")
-	}
-}
-
-func TestNodeNeverStartsBesideItsDataInAnotherEncoding(t *testing.T) {
-	for _, c := range []struct {
-		written string
-		present []string
-		// advice is the end of the path that the refusal names, or "" if the node starts.
-		advice string
+func TestPrincipalsAndSecretsAreReadAsInKafka(t *testing.T) {
+	for _, test := range []struct {
+		mark, written, want string
+		warns               bool
 	}{
-		{`\u00e4`, nil, ""},
-		{`\u00e4`, []string{"ä/raft", "Ã¤/raft"}, ""},
-		{`\u00e4`, []string{"ä/raft", "Ã¤/meta.properties"}, ""},
-		{`\u00e4`, []string{"Ã¤/raft"}, `/\u00c3\u00a4"`},
-		{`\u00e4`, []string{"Ã¤/meta.properties"}, `/\u00c3\u00a4"`},
-		{`\u00e4`, []string{"\uFFFD/raft"}, `/\ufffd"`},
-		{`\u00c3\u00a4`, []string{"ä/raft"}, `/\u00e4"`},
-		{`\u00c3\u00a4`, []string{"Ã¤/meta.properties", "ä/yakt/raft"}, `/\u00e4"`},
+		{"", `hunter\u00e4`, "hunterä", false},
+		{"", "hunter\xe4", "hunterä", false},
+		{"", "hunterä", "hunterÃ¤", true},
+		{"\uFEFF", "hunterä", "hunterä", false},
 	} {
-		dir := filepath.ToSlash(t.TempDir()) + "/"
-		for _, path := range c.present {
-			if err := os.MkdirAll(dir+path, 0o700); err != nil {
-				t.Fatal(err)
-			}
+		s := cmdtest.Settings(t, test.mark+cmdtest.WithAuthorizer+"super.users=User:"+test.written+"\ndelegation.token.secret.key="+test.written)
+		if !s.Authorizer.Trusts(access.Caller{Principal: "User:" + test.want}) || s.Properties["delegation.token.secret.key"] != test.want {
+			t.Errorf("%+v: the properties are %q", test, s.Properties)
 		}
-		_, err := cmdtest.ParseSettings(t, "log.dirs="+dir+c.written)
-		if c.advice != "" {
-			cmdtest.CheckRefused(t, err, c.advice+"; write that path")
-		} else if err != nil {
-			t.Errorf("%q: %v", c, err)
+		warnings := strings.Join(s.Values.Warnings, "\n")
+		if (warnings != "") != test.warns || strings.Contains(warnings, "hunter") {
+			t.Errorf("%+v: the warnings are %q", test, warnings)
 		}
 	}
 }

@@ -2,6 +2,8 @@
 // takes them from. It knows where values come from, and little of what they mean.
 //
 //	source.go      the list of values: the file, then variables, then overrides
+//	characters.go  warns of characters outside ASCII that are not read as they look
+//	paths.go       finds damaged and ambiguous paths
 //	variables.go   KAFKA_* variables, as the apache/kafka image reads them
 //	references.go  replaces ${provider:path:key}
 //	providers.go   Kafka's config providers
@@ -88,13 +90,13 @@ func (o Origin) String() string {
 type Value struct {
 	Key string
 	// Text is the value as Kafka reads it, without surrounding blanks.
-	Text string
-	// HasRawBytes says that the value was written with bytes outside ASCII, whose meaning depends on the file's encoding.
-	HasRawBytes bool
-	Origin      Origin
+	Text   string
+	Origin Origin
 	// Secret says that the value must not be shown, as when it came through a config provider or from a JAAS file.
 	Secret bool
 
+	// written is the value as it stands in its file or variable, with its escape sequences. It is empty for any other origin.
+	written string
 	// substitutions has the references in the value that a provider has resolved. List.Mask hides their texts.
 	substitutions []substitution
 	// referenceErr says why a reference in the value cannot be resolved. List.Check reports it.
@@ -119,7 +121,7 @@ type List struct {
 // Callers must also call List.Check, which reports the values that cannot be used. Only they know which keys have an effect.
 func Read(in Input) (*List, error) {
 	l, err := collect(in)
-	l.warnOfRawBytes()
+	l.warnOfCharacters()
 	l.resolveReferences(in.Client)
 	return l, errors.Join(err, l.applySystemProperties(in))
 }
@@ -167,16 +169,12 @@ func (l *List) Values() []Value {
 	return slices.SortedFunc(maps.Values(l.values), func(a, b Value) int { return cmp.Compare(a.Key, b.Key) })
 }
 
-// Check returns an error for each reference that could not be resolved, and for each value that needs escapes. Pass the keys
-// that have no effect as ignored, because a file that brokers share may refer to secrets that only they have.
+// Check returns an error for each reference that could not be resolved. Pass the keys that have no effect as ignored,
+// because a file that brokers share may refer to secrets that only they have.
 func (l *List) Check(ignored []string) error {
 	var problems []error
 	for _, v := range l.Values() {
-		switch {
-		case slices.Contains(ignored, v.Key):
-		case v.HasRawBytes && needsEscapes(v.Key):
-			problems = append(problems, errors.New(describeRawBytes(v)))
-		case v.referenceErr != nil:
+		if v.referenceErr != nil && !slices.Contains(ignored, v.Key) {
 			problems = append(problems, fmt.Errorf("%v: %s: %w", v.Origin, v.Key, v.referenceErr))
 		}
 	}
@@ -209,24 +207,23 @@ func (l *List) addFile(path string) error {
 
 // addProperties adds text in the format of a properties file, and returns the number of properties in it.
 func (l *List) addProperties(content []byte, origin Origin) (int, error) {
-	inLatin1, err := properties.Parse(content, properties.Latin1)
+	parsed, err := properties.Parse(content, properties.Latin1)
 	if err != nil {
 		return 0, prefixLines(origin.Name, err)
 	}
 
-	withRawBytes := keysWithRawBytes(content)
-	for _, property := range inLatin1 {
+	for _, property := range parsed {
 		if origin.Kind == File {
 			origin.Line = property.Line
 		}
 		l.values[property.Key] = Value{
-			Key:         property.Key,
-			Text:        configs.Trim(property.Value), // In ISO 8859-1, strings.TrimSpace would cut the last byte of à or Å.
-			HasRawBytes: withRawBytes[property.Key],
-			Origin:      origin,
+			Key:     property.Key,
+			Text:    configs.Trim(property.Value), // In ISO 8859-1, strings.TrimSpace would cut the last byte of à or Å.
+			Origin:  origin,
+			written: property.Written,
 		}
 	}
-	return len(inLatin1), nil
+	return len(parsed), nil
 }
 
 // addOverride adds one key=value. Backslashes stay as they are, because Kafka reads no escapes in its arguments.

@@ -81,16 +81,12 @@ func TestValuesAreReadAsKafkaReadsThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for key, want := range map[string]Value{
-		"a": {Text: "voilÃ\u00a0", HasRawBytes: true}, "b": {Text: "ä", HasRawBytes: true}, "c": {Text: "ä"},
-		"d": {Text: "Ã¤", HasRawBytes: true}, "e": {Text: "ä"},
-	} {
-		if v := l.values[key]; v.Text != want.Text || v.HasRawBytes != want.HasRawBytes {
-			t.Errorf("%s: got %+v", key, v)
-		}
+	want := map[string]string{"a": "voilÃ\u00a0", "b": "ä", "c": "ä", "d": "Ã¤", "e": "ä"}
+	if !maps.Equal(texts(l), want) {
+		t.Errorf("got %q, want %q", texts(l), want)
 	}
-	if len(l.Warnings) != 3 {
-		t.Errorf("expected a warning for each of a, b and d: %q", l.Warnings)
+	if len(l.Warnings) != 2 {
+		t.Errorf("expected a warning for each of a and d: %q", l.Warnings)
 	}
 }
 

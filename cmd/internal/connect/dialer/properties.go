@@ -32,7 +32,7 @@ func FromProperties(list *source.List, warnings io.Writer) (Dialer, error) {
 
 	unused, keysErr := removeUnusedKeys(properties)
 	referencesErr := list.Check(unused)
-	err := errors.Join(referencesErr, keysErr)
+	err := errors.Join(referencesErr, list.CheckFiles(unused), keysErr)
 	if err == nil {
 		err = d.setUpSecurity(properties)
 	}
