@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/records"
 )
@@ -262,6 +263,33 @@ func TestLeaderEpochRisesOnlyIfTheLeaderWouldWaitForTheFollower(t *testing.T) {
 		s := withOrders(t, inSyncOn(2, 1, 3))
 		test.leave(s)
 		if p := s.orders(0); p.InISR(1) || p.Leader != 2 || p.LeaderEpoch != test.epoch {
+			t.Errorf("%s: the partition is %s, expected leader epoch %d", name, partitionText(p), test.epoch)
+		}
+	}
+}
+
+// The disk of broker 1 fails, which leaves brokers 2 and 3 in sync. Broker 2 leads.
+func TestLeaderEpochRisesOnlyIfTheRestOfTheISRTakesWrites(t *testing.T) {
+	for name, test := range map[string]struct {
+		ofTopic      string
+		ofController int32
+		inFiles      map[int32]int
+		epoch        int32
+	}{
+		"the topic needs two":                      {ofTopic: "2", ofController: 3, epoch: 1},
+		"the topic needs three":                    {ofTopic: "3", ofController: 1},
+		"the leader's file needs three":            {ofController: 1, inFiles: map[int32]int{2: 3, 3: 1}},
+		"only a follower's file needs three":       {ofController: 1, inFiles: map[int32]int{2: 1, 3: 3}, epoch: 1},
+		"only the controller's file needs three":   {ofController: 3, inFiles: map[int32]int{2: 1, 3: 1}, epoch: 1},
+		"that one does, and the others are unread": {ofController: 3},
+	} {
+		s := withOrders(t, inSyncOn(2, 1, 3))
+		s.write(setConfig(image.ConfigBroker, "", configs.MinISR, ""), setConfig(image.ConfigTopic, "orders", configs.MinISR, test.ofTopic))
+		s.doAll(func(v *View) {
+			v.Settings.MinISR = test.ofController
+			v.StaticMinISR = func(broker int32) int { return test.inFiles[broker] }
+		}, s.assignOrders(1, records.DirectoryLost))
+		if p := s.orders(0); p.InISR(1) || p.LeaderEpoch != test.epoch {
 			t.Errorf("%s: the partition is %s, expected leader epoch %d", name, partitionText(p), test.epoch)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/internal/rules/minisr"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -279,7 +280,7 @@ func (c *partitionChange) recordISRAndELR(r *records.PartitionChange) {
 }
 
 // raiseLeaderEpoch repeats the leader in the record, which raises the leader epoch, if the brokers must reset what they know
-// about the partition. That is so when a replica is removed, and when the leader would wait for a follower that has left
+// about the partition. That is so when a replica is removed, and when writes would wait for a follower that has left
 // the ISR. Brokers before 3.6 need it whenever the ISR shrinks (KAFKA-15021). The record must have its ISR already.
 func (c *partitionChange) raiseLeaderEpoch(r *records.PartitionChange) {
 	if r.Leader != records.LeaderUnchanged {
@@ -289,9 +290,23 @@ func (c *partitionChange) raiseLeaderEpoch(r *records.PartitionChange) {
 	removesReplica := !containsAll(c.replicas, c.old.Replicas)
 	shrinksISR := r.ISR != nil && !containsAll(r.ISR, c.old.ISR)
 	shrinkNeedsEpoch := c.level < levelShrinkKeepsLeaderEpoch
-	if removesReplica || (shrinksISR && (shrinkNeedsEpoch || c.dropsActiveFollower())) {
+	if removesReplica || (shrinksISR && (shrinkNeedsEpoch || c.newEpochHelpsWrites())) {
 		r.Leader = c.old.Leader
 	}
+}
+
+// newEpochHelpsWrites reports whether only a new leader epoch lets the leader acknowledge writes with the wanted ISR. Below
+// min.insync.replicas it acknowledges none either way. Its high watermark then could not reach the start of the new epoch, and until
+// it does, a leader tells no client where the partition ends (KIP-207).
+func (c *partitionChange) newEpochHelpsWrites() bool {
+	return c.dropsActiveFollower() && len(c.isr) >= c.minISROfLeader()
+}
+
+// minISROfLeader returns the min.insync.replicas that the present leader applies, which may stand only in its file.
+func (c *partitionChange) minISROfLeader() int {
+	t, _ := c.view.Image.Topic(c.topic)
+	resolver := minisr.Resolver{Image: c.view.Image, Static: c.view.StaticMinISR, Guess: c.rules.minISR}
+	return min(resolver.Partition(t.Name, []int32{c.old.Leader}).Needed, len(c.replicas))
 }
 
 // dropsActiveFollower reports whether the controller takes a follower out of the ISR whose broker is afterwards neither

@@ -134,7 +134,7 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "keep-leader-epoch", // a leader goes on waiting for a crashed follower that has left its ISR
 		File: "controller/plan/partition_change.go",
-		Old:  "|| c.dropsActiveFollower()",
+		Old:  "|| c.newEpochHelpsWrites()",
 		New:  "",
 	}, "three-replicas-fail-over-early"},
 	{harness.Defect{

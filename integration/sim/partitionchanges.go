@@ -216,7 +216,7 @@ func (c *changeCheck) cancelsToAdded() bool {
 }
 
 // checkLeaderEpoch checks a change that keeps the leader and the replicas. It raises the leader epoch, by naming the leader,
-// only for a follower that the controller takes out of the ISR while its broker stays active.
+// only for a follower that the controller takes out of the ISR while its broker stays active, and only if the rest can take writes.
 func (c *changeCheck) checkLeaderEpoch(now *image.Image) {
 	raises := c.record.Leader == c.before.Leader
 	if c.record.Replicas != nil || !raises && c.record.Leader != records.LeaderUnchanged {
@@ -225,13 +225,22 @@ func (c *changeCheck) checkLeaderEpoch(now *image.Image) {
 
 	isActive := func(id int32) bool { b, ok := now.Broker(id); return ok && b.Active() }
 	dropsActive := c.before.HasLeader() && slices.ContainsFunc(without(c.before.ISR, c.isr), isActive)
-	mustRaise := dropsActive && (c.api == "AssignReplicasToDirs" || c.api == "Demotion")
-	mayRaise := dropsActive && (c.api == "BrokerCrash" || c.api == "BrokerHeartbeat") // A later record may fence the broker.
+	keepsBroker := c.api == "AssignReplicasToDirs" || c.api == "Demotion"
+	mayFenceLater := c.api == "BrokerCrash" || c.api == "BrokerHeartbeat"
+
+	// The controller may not have read the minimum in the brokers' files yet.
+	ofController := min(c.rules.minISR, len(c.replicas))
+	ofBrokers := min(c.o.w.minISROfBrokers(now, c.topic.Name), len(c.replicas))
+	if first, ok := c.topic.Partition(0); ok {
+		ofController = min(ofController, len(first.Replicas))
+	}
+	mustRaise := dropsActive && keepsBroker && len(c.isr) >= max(ofController, ofBrokers)
+	mayRaise := dropsActive && (keepsBroker || mayFenceLater) && len(c.isr) >= min(ofController, ofBrokers)
 	switch {
 	case mustRaise && !raises:
 		c.fail("leader-epoch-rule", "a new leader epoch, or the leader would wait for the follower that has left")
-	case raises && !mustRaise && !mayRaise:
-		c.fail("leader-epoch-rule", "no leader, because the change keeps the present one and all replicas")
+	case raises && !mayRaise:
+		c.fail("leader-epoch-rule", "no leader, because a new leader epoch would help no write")
 	}
 }
 

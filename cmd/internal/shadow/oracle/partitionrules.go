@@ -349,13 +349,13 @@ func (p *partitionCase) rememberLastCandidate() {
 }
 
 // raiseEpochForActiveFollower: the controller has taken a follower out of the ISR whose broker is neither fenced nor shutting
-// down. The leader would go on waiting for it within the same leader epoch.
+// down. The leader would go on waiting for it within the same leader epoch, although enough replicas remain for writes.
 func (p *partitionCase) raiseEpochForActiveFollower() {
 	follower := p.departingBroker()
 	b, registered := p.apache.Broker(follower)
 	leavesISR := p.old.InISR(follower) && !p.want.InISR(follower)
 	keepsEpoch := p.want.HasLeader() && p.want.LeaderEpoch == p.old.LeaderEpoch
-	if !registered || !b.Active() || !leavesISR || !keepsEpoch {
+	if !registered || !b.Active() || !leavesISR || !keepsEpoch || len(p.want.ISR) < p.minISROfLeader() {
 		return
 	}
 
@@ -391,6 +391,17 @@ func (p *partitionCase) minISR() int {
 	}
 	first := partitionAt(p.Before, image.Place{Topic: p.place.Topic})
 	return min(minISR, len(first.Replicas))
+}
+
+// minISROfLeader returns the min.insync.replicas that the partition's leader applies, as far as the metadata shows it.
+func (p *partitionCase) minISROfLeader() int {
+	ofTopic, _ := p.Before.Config(image.ConfigTopic, p.place.Topic, configs.MinISR)
+	ofLeader := brokerConfig(p.Before, strconv.Itoa(int(p.old.Leader)), configs.MinISR)
+	minISR, err := strconv.Atoi(cmp.Or(configs.Trim(ofTopic), ofLeader, brokerConfig(p.Before, "", configs.MinISR)))
+	if err != nil {
+		minISR = p.minISR()
+	}
+	return min(minISR, len(p.want.Replicas))
 }
 
 // firstThatCanLead returns the first of the wanted replicas that is a candidate and can lead, or NoLeader.

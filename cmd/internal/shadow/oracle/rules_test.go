@@ -213,13 +213,14 @@ var examples = []example{
 		[]scene{
 			{request: changeISR}, {request: failDisk(3)}, {old: "isr=135"},
 			{request: failDisk(5), apache: "isr=123", yakt: "isr=123"}, {old: "leader=-"},
+			{old: "isr=12", apache: "isr=1 elr=2", yakt: "isr=1 elr=2"},
 		}},
 	{ruleActiveFollower,
 		scene{
-			request: assignReplica(records.DirectoryLost), old: "leader=2 isr=12 lost=1",
-			apache: "isr=2 elr=1 failed=1", yakt: "isr=2 elr=1 failed=1 epoch=1",
+			request: assignReplica(records.DirectoryLost), old: "leader=2 isr=123 lost=1",
+			apache: "isr=23 failed=1", yakt: "isr=23 failed=1 epoch=1",
 		},
-		[]scene{{yakt: "elr="}}},
+		[]scene{{yakt: "elr=1"}}},
 }
 
 // failDisk returns the heartbeat that reports a broker's directory as failed.
