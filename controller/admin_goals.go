@@ -260,6 +260,7 @@ func (c *Controller) Watched() *report.Watch {
 	}
 	img := c.Image()
 	watch := balancer.Watched(img)
+	watch.AbandonedCopies = c.querying.gate.AbandonedCopies(img)
 	if policy := c.demoting.term.Load(); policy != nil {
 		watch.Sick = policy.SickBrokers(img)
 	}

@@ -116,8 +116,8 @@ func toLogDirectory(b *image.Broker, dir report.LogDir) api.LogDirectory {
 	}
 	// The metadata shows a change of a cordon before the next collection does, and keeps that of a directory which has failed.
 	disk.Cordoned = dir.Cordoned
-	if dir.ID != records.ZeroUUID && b.CordonedLogDirs != nil {
-		disk.Cordoned = slices.Contains(b.CordonedLogDirs, dir.ID)
+	if cordoned, known := b.CordonsDir(dir.ID); known {
+		disk.Cordoned = cordoned
 	}
 	if dir.Failed {
 		return disk

@@ -69,6 +69,11 @@ func (b *Broker) Cordoned() bool {
 	return !slices.ContainsFunc(b.LogDirs, uncordoned)
 }
 
+// CordonsDir reports whether the broker has cordoned a directory. That is unknown for the zero id, and until the broker has told its cordons.
+func (b *Broker) CordonsDir(dir records.UUID) (cordoned, known bool) {
+	return slices.Contains(b.CordonedLogDirs, dir), dir != records.ZeroUUID && b.CordonedLogDirs != nil
+}
+
 // HasOnlineDir reports whether a replica in dir is in a working directory of the broker (KIP-858).
 // UNASSIGNED and MIGRATING count as online. If the broker's directories are unknown, all
 // directories except LOST do.

@@ -83,8 +83,24 @@ func (v *View) newReplicaDirectory(at image.PartitionKey, broker int32) records.
 	if len(open) == 0 {
 		return v.defaultDirectory(broker)
 	}
+	return spreadOver(open, at)
+}
 
-	// A hash spreads the replicas. Taking turns by partition would not, since the brokers take turns in that way too.
+// avoidCordon names a directory for the replica that a move of the balancer gives a broker with a cordon. The balancer has checked the
+// room of the broker's other directories only.
+func (c *partitionChange) avoidCordon(broker int32) {
+	b, registered := c.view.Image.Broker(broker)
+	if !registered || b.Cordoned() || len(goals.OpenDirs(c.view.Image, b)) > 0 {
+		return // No directory is left, or newReplicaDirectory chooses one.
+	}
+	if open := collections.Without(b.LogDirs, b.CordonedLogDirs...); len(open) < len(b.LogDirs) {
+		c.directories = map[int32]records.UUID{broker: spreadOver(open, image.PartitionKey{Topic: c.topic, ID: c.partition})}
+	}
+}
+
+// spreadOver returns one of some directories for a partition. Taking turns by partition would not spread the replicas, since the
+// brokers take turns in that way too.
+func spreadOver(open []records.UUID, at image.PartitionKey) records.UUID {
 	hash := fnv.New32a()
 	hash.Write(strconv.AppendInt(at.Topic[:], int64(at.ID), 10))
 	return open[hash.Sum32()%uint32(len(open))]

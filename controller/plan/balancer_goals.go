@@ -136,6 +136,7 @@ func (v *View) balancePartition(wanted goals.Change, throttled []string) *record
 			return nil
 		}
 		c.moveTo(wanted.Replicas)
+		c.avoidCordon(added)
 
 	case goals.Set:
 		dropped := collections.Without(p.Replicas, wanted.Replicas...)

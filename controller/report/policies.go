@@ -112,6 +112,8 @@ type Watch struct {
 	Unchecked map[int32]string `json:"unchecked"`
 	// FailedDirs has the paths of the failed log directories, by broker id.
 	FailedDirs map[int32][]string `json:"failedDirs,omitempty"`
+	// AbandonedCopies has the folders that an operator has to remove, sorted by broker.
+	AbandonedCopies []AbandonedCopy `json:"abandonedCopies,omitempty"`
 	// Threshold is the percentage from which on a disk counts as filling up.
 	Threshold int `json:"threshold"`
 	// Intents are the moves that policies have yet to begin, or cannot go on with.
@@ -120,6 +122,15 @@ type Watch struct {
 	Sick []SickBroker `json:"sick,omitempty"`
 	// Outdated has the voters that would not enforce the stored policies as the active controller.
 	Outdated []int32 `json:"outdated"`
+}
+
+// AbandonedCopy is the unfinished copy of a replica, whose move to another disk of its broker can no longer end.
+type AbandonedCopy struct {
+	Broker    int32  `json:"broker"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	// Path is that of the log directory with the copy.
+	Path string `json:"path"`
 }
 
 // SickBroker is a broker that the policy demote.after has demoted, or against which it has evidence.

@@ -23,6 +23,8 @@ type Brokers interface {
 	AskVersions(ctx context.Context, b *image.Broker) error
 	// AskLogDirs sends DescribeLogDirs for all partitions.
 	AskLogDirs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	// AskLogDirsOf sends DescribeLogDirs for some partitions. topics must not be nil.
+	AskLogDirsOf(ctx context.Context, b *image.Broker, topics []kmsg.DescribeLogDirsRequestTopic) (*kmsg.DescribeLogDirsResponse, error)
 	// AskDisks sends DescribeLogDirs for no partition, so the response has only the sizes of the file systems.
 	AskDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 	// AskConfigs sends DescribeConfigs for some of the broker's own configs, with their synonyms. Without names, it asks for all.

@@ -29,6 +29,7 @@ func (c *cluster) checkDisksAndPolicies(checks *checkList) {
 		return
 	}
 
+	c.checkAbandonedCopies(checks)
 	c.checkDisksFilling(checks, watch)
 	checkDisksUnchecked(checks, watch)
 	checkPoliciesUnknown(checks, watch)

@@ -70,6 +70,7 @@ const (
 	Start            Action = "start"
 	Reconnect        Action = "reconnect"
 	AskReadiness     Action = "ask-readiness"
+	RemoveCopy       Action = "remove-copy"
 	RepairDisk       Action = "repair-disk"
 	FreeDisk         Action = "free-disk"
 	RenewCertificate Action = "renew-certificate"
@@ -240,6 +241,8 @@ var sentences = []struct {
 	{Uncordon, "If the cordon is no longer needed, remove cordoned.log.dirs from the static and dynamic configs of NODES. " +
 		"A static config change needs a restart."},
 	{UpgradeFeatures, "Unless a feature is off on purpose, raise its level."},
+	{RemoveCopy, "Stop NODES, move each listed folder out of its log directory, and only then start the process again. " +
+		"You can delete the folder once all replicas of its partition are in sync."},
 	{ReturnDisk, "If the old disk of NODES still exists, restart the broker with it and check again: " +
 		"that disk may have all records. Restart it even though `yakt can-stop` lists the partitions that are already offline. " +
 		"Accept an unclean election only if the disk is gone or did not help."},

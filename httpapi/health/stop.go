@@ -98,6 +98,7 @@ func (c *cluster) judgeStop(controllers, brokers []int32, harm stopHarm) ([]Chec
 		c.checkISRsUncertain(&checks, brokers)
 		c.checkStopNeedsFollower(&checks, brokers)
 		c.checkStopDuringMove(&checks, brokers)
+		c.checkStopWithAbandonedCopy(&checks, brokers)
 	} else {
 		c.checkStopNeedsFailover(&checks, controllers) // checkISRsUncertain would name the same brokers.
 	}
@@ -190,7 +191,7 @@ func describeInSync(p *partition) string {
 
 // Stops returns what CanStop would say about each single node. It counts the partitions for all brokers in one pass.
 func (f Facts) Stops(img *image.Image) map[int32]NodeStop {
-	c := newCluster(img, f, Sight{})
+	c := newCluster(img, f, Sight{Topic: func(string) bool { return false }})
 	stops := map[int32]NodeStop{}
 
 	for _, m := range f.Members {

@@ -34,6 +34,8 @@ type diskDrains struct {
 	volumes map[int32][]*volume
 	// badSince is when a disk of a broker's process has failed or begun to hang.
 	badSince map[records.UUID]time.Duration
+	// hasAbandoned says that a broker has had an abandoned copy.
+	hasAbandoned bool
 
 	victim *broker
 	goal   report.Goal
@@ -189,6 +191,9 @@ func (w *world) disturbDrain() {
 		d.badSince[b.processID] = w.now
 	case lot == 1 && isHealthy && b.isWhereMetadataSays():
 		dir := b.dirs.registered[w.plot.IntN(len(b.dirs.registered))]
+		if i := slices.IndexFunc(b.storage.replicas, func(r *replica) bool { return r.future != nil }); i >= 0 && w.seed%3 > 0 {
+			dir = b.storage.replicas[i].dir // A disk is drained because it is about to fail.
+		}
 		w.tell("%s of broker %d fails", b.volumeOf(dir).path, b.id)
 		w.count("failed disks")
 		b.failDirectory(dir)
@@ -300,10 +305,12 @@ func (w *world) repairForDrain() {
 	_, isBad := d.badSince[d.victim.processID]
 	hasFailedCopy := slices.ContainsFunc(d.victim.storage.replicas, func(r *replica) bool { return r.future != nil && r.future.failed })
 	if isBad || hasFailedCopy {
+		w.checkAbandonedCopiesAreNamed() // This operator overlooks them, and sees them after the restart.
 		w.stopVictim()
 		d.victim.start()
 	}
 	w.await("the brokers are back", w.missingBroker)
+	w.removeAbandonedCopies()
 
 	isDraining := d.goal.Dir != "" && slices.ContainsFunc(report.Goals(w.oracle.head), isDiskDrain)
 	if d.lacksFixes && d.goal.LocalMoves == "" && isDraining {
@@ -336,6 +343,7 @@ func (w *world) removeDrainedDisk() {
 	if logs, _ := b.logsIn(dir); logs > 0 {
 		violate("reached-means-removable", "the operator removes %s of broker %d with %d logs", d.goal.Dir, b.id, logs)
 	}
+	b.dropAbandonedCopies(func(c abandonedCopy) bool { return c.dir == dir })
 	i := slices.Index(b.dirs.mounted, dir)
 	b.dirs.failed = without(b.dirs.failed, []records.UUID{dir})
 	if w.plot.IntN(2) == 0 || len(b.dirs.mounted) == 1 {

@@ -48,6 +48,7 @@
 //	slowness.go    the scenario Slowness: slow, throttled and hung brokers; slowprogress.go has its invariants
 //	restores.go    the scenario Restores: backups that are restored after moves and outages
 //	diskdrains.go  the scenario DiskDrains: one disk is emptied and removed; localmoves.go has the brokers' disks
+//	abandonedcopies.go the copies that a failed disk leaves on another one
 //	demotions.go   which broker may be demoted, and for how long
 //	hardships.go   slow starts, late returns, slow answers and crashing controllers, for Outages and Elections
 //	guarantee.go   when no acknowledged record may be lost
@@ -260,6 +261,8 @@
 //   - bad-disks-get-no-local-moves: Three seconds after a disk has failed or hung, its broker gets no request that names a partition.
 //   - risky-local-moves-need-consent, old-brokers-finish-their-moves: A broker without the fixes of Kafka 4.2 moves replicas only
 //     with the operator's consent, and discards a copy only to protect a disk.
+//   - abandoned-copies-are-named, abandoned-copies-end-their-moves: The status and can-stop name exactly the folders of the copies that
+//     a failed disk has left behind, and no broker is asked to move a replica that has one.
 //   - cordons-name-present-disks: No registered process has a cordon for a directory that it lacks.
 //
 // # Invariants of the policies

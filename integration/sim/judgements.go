@@ -76,8 +76,6 @@ func (w *world) survey() (health.Facts, *image.Image) {
 			m.Node.Recoveries = n.ctl.Recoveries()
 			if w.drains != nil || w.policies != nil {
 				m.Node.Goals = n.ctl.GoalProgress()
-			}
-			if w.policies != nil {
 				m.Node.Watch = n.ctl.Watched()
 			}
 		}

@@ -74,6 +74,11 @@ func (b *broker) logsIn(dir records.UUID) (logs, held int) {
 			held += r.copied()
 		}
 	}
+	for _, c := range b.storage.abandoned {
+		if c.dir == dir {
+			held += c.held
+		}
+	}
 	return logs, held
 }
 
@@ -239,9 +244,38 @@ func (b *broker) describeVolumes() *kmsg.DescribeLogDirsResponse {
 				})
 			}
 		}
+		for _, c := range b.storage.abandoned {
+			if t, exists := b.w.oracle.head.Topic(c.key.topic); exists && c.dir == id {
+				log := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: c.key.id, Size: int64(c.held) * recordBytes, IsFuture: true}
+				dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
+					Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{log},
+				})
+			}
+		}
 		resp.Dirs = append(resp.Dirs, dir)
 	}
 	return resp
+}
+
+// AskLogDirsOf implements transport.Brokers.
+func (w brokerClient) AskLogDirsOf(
+	ctx context.Context, asked *image.Broker, topics []kmsg.DescribeLogDirsRequestTopic,
+) (*kmsg.DescribeLogDirsResponse, error) {
+	resp, err := w.AskLogDirs(ctx, asked)
+	if err != nil {
+		return nil, err
+	}
+
+	// Each entry of that answer has one partition.
+	isUnasked := func(entry kmsg.DescribeLogDirsResponseDirTopic) bool {
+		return !slices.ContainsFunc(topics, func(t kmsg.DescribeLogDirsRequestTopic) bool {
+			return t.Topic == entry.Topic && slices.Contains(t.Partitions, entry.Partitions[0].Partition)
+		})
+	}
+	for i := range resp.Dirs {
+		resp.Dirs[i].Topics = slices.DeleteFunc(resp.Dirs[i].Topics, isUnasked)
+	}
+	return resp, nil
 }
 
 // MayAlterCluster implements transport.Brokers.
@@ -297,6 +331,7 @@ func (b *broker) alterDir(r *replica, path string) *kerr.Error {
 		return kerr.ReplicaNotAvailable
 	}
 
+	b.checkNoAbandonedCopy(r)
 	if f := r.future; f != nil && f.dir != dir {
 		b.checkMayCancel(f)
 		b.deleteLater(f.dir, r.copied())
@@ -312,9 +347,13 @@ func (b *broker) alterDir(r *replica, path string) *kerr.Error {
 // failDirectory takes a directory offline, with its logs.
 func (b *broker) failDirectory(dir records.UUID) {
 	b.dirs.failed = append(b.dirs.failed, dir)
+	b.dropAbandonedCopies(func(c abandonedCopy) bool { return c.dir == dir })
 	for _, r := range slices.Clone(b.storage.replicas) {
 		if r.future != nil && r.future.dir == dir {
 			r.future = nil
+		}
+		if r.dir == dir && r.future != nil {
+			b.abandonCopy(r)
 		}
 		if r.dir == dir {
 			b.recordDamage(lostData, r)

@@ -99,6 +99,8 @@ type progress struct {
 type storage struct {
 	replicas []*replica
 	applied  *image.Image
+	// abandoned has the copies on working disks whose moves cannot end.
+	abandoned []abandonedCopy
 }
 
 func (s *storage) replica(key partitionKey) *replica {
@@ -212,6 +214,7 @@ func (b *broker) applyMetadata() {
 			}
 			r = &replica{key: key, dir: dir}
 			s.replicas = append(s.replicas, r)
+			b.adoptCopy(r)
 		}
 		r.minISR = min(b.w.minISROfBrokers(img, t.Name), len(p.Replicas))
 		known := r.state.Replicas != nil
@@ -251,6 +254,7 @@ func hasMinISR(img *image.Image, topic string) bool {
 
 // deleteReplica deletes the broker's replica of a partition, if it has one.
 func (b *broker) deleteReplica(key partitionKey) {
+	b.dropAbandonedCopies(func(c abandonedCopy) bool { return c.key == key })
 	s := &b.storage
 	if r := s.replica(key); r != nil {
 		b.keepFiles(r)

@@ -243,6 +243,9 @@ func whyNoPlacement(
 	if risk := c.WhyLocalMovesAreRisky(r.Broker); risk != "" {
 		return risk + " To take that risk, use kafka-reassign-partitions.sh."
 	}
+	if sizes.HasAbandonedCopy(r.PartitionKey, r.Broker) {
+		return workplan.AbandonedCopyReason
+	}
 	if reason := workplan.WhyNoTarget(s, r.Broker, dir); reason != "" {
 		return reason
 	}

@@ -5,6 +5,7 @@ package balance
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
@@ -85,6 +86,23 @@ func (v *previewer) notesOnDisks() (notes []string) {
 		}
 	}
 	return notes
+}
+
+// noteOnUnrelievedDisks says why a rebalance leaves some directories too full, although their brokers have others, or returns "".
+func (v *previewer) noteOnUnrelievedDisks() string {
+	const maxNamed = 3
+	unrelieved := v.plan.Unrelieved
+
+	var sentences []string
+	for _, u := range unrelieved[:min(len(unrelieved), maxNamed)] {
+		sentences = append(sentences, fmt.Sprintf("The log directory %.200q of broker %d stays beyond the disk limit of %d %%, "+
+			"because neither another broker nor another of its disks can take enough replicas. %s",
+			u.Path, u.Broker, v.state.DiskLimit(), u.WhyNotLocal))
+	}
+	if len(unrelieved) > maxNamed {
+		sentences = append(sentences, fmt.Sprintf("In all, %d log directories stay beyond that limit.", len(unrelieved)))
+	}
+	return strings.Join(sentences, " ")
 }
 
 func (v *previewer) holdsMetadataLog(d *workplan.DrainedDisk) bool {

@@ -9,6 +9,9 @@ package balance
 //	the replica in the source          is requested, if it is still safe
 //	a copy in the target               runs, or is cancelled
 //	the replica elsewhere, no copy     is over
+//	an abandoned copy                  is over too, and `yakt status` names the folder
+//
+// A listing covers only the stored moves and the next few tasks.
 
 import (
 	"cmp"
@@ -33,6 +36,8 @@ const (
 	// on, even while its copy waits for a thread. A move that copies for more than a second takes largeLocalSlots.
 	localSlotsPerBroker = 4
 	largeLocalSlots     = 2
+	// tasksAhead is the number of a broker's tasks that its listing covers, so that they can start as soon as the running moves end.
+	tasksAhead = 2 * localSlotsPerBroker
 
 	// throttleDelay is the time that brokers get to apply the throttle. The request does not come through the metadata log, so it
 	// could overtake that.
@@ -88,8 +93,27 @@ type localBroker struct {
 	// whyUnlisted says why the listing shows nothing. whyNoAlter says why the broker must get no request. Either may be empty.
 	whyUnlisted, whyNoAlter string
 	usedSlots               int
-	// requests has the directories to ask for, by partition.
-	requests map[image.PartitionKey]string
+	// question is what the round asks of it.
+	question brokerinfo.DirQuestion
+	// nextTasks counts the tasks in that question which wait only for a slot or for a listing.
+	nextTasks int
+}
+
+// keepListing has the next listing cover a partition.
+func (b *localBroker) keepListing(at image.PartitionKey) {
+	collections.Put(&b.question.Partitions, at, true)
+}
+
+// enqueue makes a task one of the next to start.
+func (b *localBroker) enqueue(at image.PartitionKey) outcome {
+	b.keepListing(at)
+	b.nextTasks++
+	return outcome{status: proceeding}
+}
+
+// showsNow reports whether a decision about a partition may rest on the listing.
+func (b *localBroker) showsNow(at image.PartitionKey) bool {
+	return b.listing.Current && b.listing.Covers(at)
 }
 
 // workOnDisks makes the next step of each local move, local task and drain of a disk.
@@ -112,7 +136,7 @@ func (r *round) workOnDisks(collector *brokerinfo.Collector) {
 
 	for _, id := range slices.Sorted(maps.Keys(l.brokers)) {
 		if registration, registered := r.cluster.Image.Broker(id); registered && r.cluster.Serves(id) {
-			l.memory.poller.Poll(collector, r.cluster.Image, registration, r.cluster.Now, l.brokers[id].requests)
+			l.memory.poller.Poll(collector, r.cluster.Image, registration, r.cluster.Now, l.brokers[id].question)
 		}
 	}
 }
@@ -206,6 +230,7 @@ func (l *localRound) superviseLocalMoves() {
 func (l *localRound) store(b *localBroker, at image.PartitionKey, m goals.LocalMove) {
 	collections.Put(&l.step.After.LocalMoves, at, m)
 	b.usedSlots += l.localSlots(b, at)
+	b.keepListing(at)
 }
 
 func (l *localRound) localSlots(b *localBroker, at image.PartitionKey) int {
@@ -239,7 +264,7 @@ func (l *localRound) decideLocalMove(b *localBroker, p partition, m *goals.Local
 	_, copiedTo := b.listing.FutureOf(p.at, b.id)
 	var isOver bool
 	switch {
-	case !b.listing.Current:
+	case !b.showsNow(p.at):
 	case copiedTo == "":
 		isOver = !l.requestCopy(b, p, *m)
 	case m.Cancelled:
@@ -284,7 +309,7 @@ func (l *localRound) requestCopy(b *localBroker, p partition, m goals.LocalMove)
 		return false
 	}
 	if since := l.memory.throttledSince; !since.IsZero() && hasPassed(throttleDelay, since, l.cluster.Now) {
-		collections.Put(&b.requests, p.at, m.To)
+		collections.Put(&b.question.Targets, p.at, m.To)
 	}
 	return true
 }
@@ -296,7 +321,7 @@ func (l *localRound) requestCancellation(b *localBroker, p partition) {
 
 	// A broker refuses that for a cordoned directory. updateCordons lifts the balancer's own. Under any other, the move finishes.
 	if isListed && !dir.Cordoned && b.whyNoAlter == "" {
-		collections.Put(&b.requests, p.at, dir.Path)
+		collections.Put(&b.question.Targets, p.at, dir.Path)
 	}
 }
 
@@ -331,6 +356,10 @@ func (l *localRound) advanceLocalTask(task workplan.LocalTask) (over bool) {
 	if running, isStored := l.step.After.LocalMoves[task.PartitionKey]; isStored && running.Broker == task.Broker {
 		return false
 	}
+	if b := l.brokers[task.Broker]; b != nil && b.nextTasks >= tasksAhead {
+		l.taskCounts[proceeding]++ // It is not its turn for a while, and a disk may have very many such tasks.
+		return false
+	}
 
 	o := outcome{status: done}
 	p, exists := l.lookUp(task.PartitionKey)
@@ -354,17 +383,24 @@ func (l *localRound) decideLocalTask(b *localBroker, p partition, task workplan.
 	case b.whyUnlisted != "":
 		return l.await(b.id, b.whyUnlisted)
 	case b.usedSlots+l.localSlots(b, p.at) > localSlotsPerBroker:
-		return outcome{status: proceeding}
+		return b.enqueue(p.at)
 	}
 
+	// Until a listing covers the replica, the plan's word is enough to tell whether the task has to wait.
 	m := task.LocalMove
-	m.From = b.listing.PathOf(p.at, b.id)
+	if b.listing.Covers(p.at) {
+		m.From = b.listing.PathOf(p.at, b.id)
+	}
 	hasLeft := m.From == m.To || (m.From != task.From && task.From != "")
-	switch {
-	case hasLeft && b.listing.Current:
+	if hasLeft && b.showsNow(p.at) {
 		return outcome{status: done}
+	}
+	if b.listing.Covers(p.at) || m.From == "" {
+		b.keepListing(p.at)
+	}
+	switch {
 	case hasLeft:
-		return outcome{status: proceeding}
+		return b.enqueue(p.at)
 	case m.From == "":
 		return l.await(b.id, fmt.Sprintf("Broker %d has yet to create a replica that is to move between its disks.", b.id))
 	}
@@ -392,10 +428,11 @@ func (l *localRound) decideLocalTask(b *localBroker, p partition, task workplan.
 		return outcome{status: blocked, reason: reason}
 	}
 
-	if b.listing.Current {
-		l.store(b, p.at, m)
-		l.scan.AddLocalIncoming(b.id, bytes)
+	if !b.showsNow(p.at) {
+		return b.enqueue(p.at)
 	}
+	l.store(b, p.at, m)
+	l.scan.AddLocalIncoming(b.id, bytes)
 	return outcome{status: proceeding}
 }
 
@@ -408,6 +445,10 @@ func (l *localRound) whyLocalMoveIsUnsafe(b *localBroker, p partition, m goals.L
 	replica := goals.Replica{PartitionKey: p.at, Broker: b.id}
 	if failure, hasFailed := l.memory.failures[replica]; hasFailed {
 		return failure.reason
+	}
+
+	if b.listing.HasAbandonedCopy(p.at, b.id) {
+		return workplan.AbandonedCopyReason
 	}
 
 	// Another target would discard the copy, and an older broker would then not resume the partition's retention.

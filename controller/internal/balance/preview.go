@@ -62,7 +62,7 @@ func (v *previewer) preview(listMoves bool) report.Preview {
 	}
 
 	if v.state.Rebalance && v.plan.Sized && v.plan.WaitReason == "" {
-		preview.Uneven = cmp.Or(v.noteOnCrampedDisks(), v.whyBytesStayUneven(preview.Brokers))
+		preview.Uneven = cmp.Or(v.noteOnUnrelievedDisks(), v.noteOnCrampedDisks(), v.whyBytesStayUneven(preview.Brokers))
 	}
 
 	preview.Notes = []string{} // never nil, for JSON

@@ -40,6 +40,8 @@ type volumeWorld struct {
 	futures map[replica]*future
 	// requests counts the AlterReplicaLogDirs requests of each broker.
 	requests map[int32]int
+	// longestListing is the most partitions that a DescribeLogDirs has named.
+	longestListing int
 
 	isDenied bool
 	// refusal is the error for each partition in such a request, or nil.
@@ -49,6 +51,8 @@ type volumeWorld struct {
 	// settings has the brokers' log.dirs and static cordon, if they differ from the usual ones.
 	logDirs      []string
 	staticCordon string
+	// listsNoCordon says that DescribeLogDirs leaves the cordons to the heartbeats, and hidesConfigs that DescribeConfigs is denied.
+	listsNoCordon, hidesConfigs bool
 }
 
 type volume struct {
@@ -101,6 +105,9 @@ func (w *volumeWorld) failOver() {
 }
 
 func (w *volumeWorld) configsOf(_ context.Context, b *image.Broker) (brokerinfo.Configs, error) {
+	if w.hidesConfigs {
+		return brokerinfo.Configs{}, kerr.ClusterAuthorizationFailed
+	}
 	configs := brokerinfo.Configs{StaticMinISR: 1, Static: map[string]string{goals.CordonConfig: w.staticCordon}}
 	logDirs := w.logDirs
 	if w.logDirs == nil {
@@ -165,17 +172,24 @@ func (w *volumeWorld) describe(_ context.Context, b *image.Broker) (*kmsg.Descri
 	resp := new(kmsg.DescribeLogDirsResponse)
 	for _, v := range w.volumes[b.ID] {
 		dir := kmsg.DescribeLogDirsResponseDir{Dir: v.path, TotalBytes: v.total, UsableBytes: v.total - v.otherFiles}
-		dir.IsCordoned = slices.Contains(w.cordons(b.ID), v.path)
+		dir.IsCordoned = slices.Contains(w.cordons(b.ID), v.path) && !w.listsNoCordon
 		w.eachReplica(func(t *image.Topic, p *image.Partition, r replica) {
-			log := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.ID, Size: w.end(r.PartitionKey, p, b.ID)}
-			if f := w.futures[r]; f != nil && f.path == v.path {
-				log.IsFuture, log.OffsetLag, log.Size = true, (log.Size-f.copied)/recordBytes, f.copied
+			if r.broker != b.ID {
+				return
 			}
-			if r.broker == b.ID && (log.IsFuture || w.path(r) == v.path) {
-				dir.UsableBytes -= log.Size
-				dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
-					Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{log},
+			size := w.end(r.PartitionKey, p, b.ID)
+			var logs []kmsg.DescribeLogDirsResponseDirTopicPartition
+			if w.path(r) == v.path {
+				logs = append(logs, kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.ID, Size: size})
+			}
+			if f := w.futures[r]; f != nil && f.path == v.path {
+				logs = append(logs, kmsg.DescribeLogDirsResponseDirTopicPartition{
+					Partition: r.ID, Size: f.copied, IsFuture: true, OffsetLag: (size - f.copied) / recordBytes,
 				})
+			}
+			for i, log := range logs {
+				dir.UsableBytes -= log.Size
+				dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{Topic: t.Name, Partitions: logs[i : i+1]})
 			}
 		})
 		if v.failed {
@@ -184,6 +198,26 @@ func (w *volumeWorld) describe(_ context.Context, b *image.Broker) (*kmsg.Descri
 		resp.Dirs = append(resp.Dirs, dir)
 	}
 	return resp, nil
+}
+
+func (w *volumeWorld) DescribePartitions(
+	ctx context.Context, b *image.Broker, topics []kmsg.DescribeLogDirsRequestTopic,
+) (*kmsg.DescribeLogDirsResponse, error) {
+	asked := map[image.Place]bool{}
+	for _, t := range topics {
+		for _, id := range t.Partitions {
+			asked[image.Place{Topic: t.Topic, Partition: id}] = true
+		}
+	}
+	w.longestListing = max(w.longestListing, len(asked))
+
+	resp, err := w.describe(ctx, b)
+	for i := range resp.Dirs {
+		resp.Dirs[i].Topics = slices.DeleteFunc(resp.Dirs[i].Topics, func(t kmsg.DescribeLogDirsResponseDirTopic) bool {
+			return !asked[image.Place{Topic: t.Topic, Partition: t.Partitions[0].Partition}]
+		})
+	}
+	return resp, err
 }
 
 func (w *volumeWorld) MayAlterCluster(context.Context, *image.Broker) (bool, error) {
@@ -245,6 +279,7 @@ func (w *volumeWorld) step() {
 
 		switch f := w.futures[r]; {
 		case f == nil || w.stuck || w.conditions[r.broker] != "":
+		case f.path == w.path(r) || w.volume(r.broker, w.path(r)).failed: // The copy is abandoned.
 		case f.copied < w.size[t.Name]:
 			f.copied = min(f.copied+perTick(w.localRate())/int64(w.numCopies(r.broker)), w.size[t.Name])
 		case !w.holdsSwaps:

@@ -130,6 +130,14 @@ var brokerCodes = []codeEntry{
 			leader, so that it reports its directories again.`,
 	},
 	{
+		code: "BROKER_COPY_ABANDONED", severity: health.Warning,
+		meaning: `A move between a broker's disks cannot end, because the replica's disk has failed during the copy. The unfinished copy
+			remains in a folder whose name ends with {-future}. The check lists that folder, with {*} for the random id in its name.`,
+		action: `Stop the broker, move the folder out of its log directory, and only then start the broker again. If the disk has yet to be
+			replaced, do both in one stop. Keep the folder until all replicas of its partition are in sync.
+			The check also clears if the replica moves to another broker.`,
+	},
+	{
 		code: "BROKER_REFUSED", severity: health.Warning,
 		meaning: `A controller rejected a broker's registration within the last minute, or keeps rejecting its requests. The warning
 			clears when the broker registers or the rejections stop.`,

@@ -17,6 +17,11 @@ var stopCodes = []codeEntry{
 			replicas or accept the downtime.`,
 	},
 	{
+		code: "COPY_BLOCKS_RESTART", severity: health.Failure,
+		meaning: `A broker that would stop has {BROKER_COPY_ABANDONED}, so it must not simply be restarted.`,
+		action:  `If no other check objects, stop the broker, move the listed folder out of its log directory, and start the broker.`,
+	},
+	{
 		code: "STOP_BELOW_MIN_ISR", severity: health.Failure,
 		meaning: `Producers with {acks=all} would fail. This includes partitions that are already below {min.insync.replicas} and are
 			waiting for this broker to catch up.`,

@@ -49,6 +49,13 @@ func (s *Brokers) AskLogDirs(ctx context.Context, b *image.Broker) (*kmsg.Descri
 	return s.LogDirs(ctx, b)
 }
 
+// AskLogDirsOf calls LogDirs too, whose answer may have more partitions than were asked for.
+func (s *Brokers) AskLogDirsOf(
+	ctx context.Context, b *image.Broker, _ []kmsg.DescribeLogDirsRequestTopic,
+) (*kmsg.DescribeLogDirsResponse, error) {
+	return s.AskLogDirs(ctx, b)
+}
+
 // AskDisks calls Disks.
 func (s *Brokers) AskDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	if s.Disks == nil {

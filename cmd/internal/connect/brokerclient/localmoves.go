@@ -22,6 +22,13 @@ func (bc *Client) AlterReplicaLogDirs(
 	return resp.(*kmsg.AlterReplicaLogDirsResponse), nil
 }
 
+// AskLogDirsOf implements transport.Brokers.
+func (bc *Client) AskLogDirsOf(
+	ctx context.Context, b *image.Broker, topics []kmsg.DescribeLogDirsRequestTopic,
+) (*kmsg.DescribeLogDirsResponse, error) {
+	return bc.describeLogDirs(ctx, b, topics)
+}
+
 // MayAlterCluster implements transport.Brokers. DescribeCluster lists the sender's permissions, with one bit for each operation.
 func (bc *Client) MayAlterCluster(ctx context.Context, b *image.Broker) (bool, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()

@@ -149,6 +149,7 @@ func (p *placer) relieve(disk *contents, excess int64) reliefResult {
 	targets, skipsShared := p.reliefTargets(disk)
 	result.skipsShared = skipsShared
 
+	hasOtherDisks := len(p.scan.Sizes.Directories(disk.broker)) > 1
 	tried := map[image.PartitionKey]bool{}
 	tryToMove := func(replica candidate) {
 		if tried[replica.at] || p.planned[replica.at] || result.freed >= excess {
@@ -156,12 +157,16 @@ func (p *placer) relieve(disk *contents, excess int64) reliefResult {
 		}
 		tried[replica.at] = true
 
-		if p.moveWithinBroker(disk, replica) {
+		whyNotLocal := p.moveWithinBroker(disk, replica)
+		if whyNotLocal == "" {
 			result.freed += replica.bytes
 			return
 		}
 		chosen, reason := p.moveOff(disk.broker, replica, targets)
 		if chosen == nil {
+			if hasOtherDisks && whyNotLocal != reason {
+				reason += " " + whyNotLocal
+			}
 			result.stayingFor[reason] += replica.bytes
 			return
 		}
@@ -226,19 +231,28 @@ func (p *placer) roomForRelief(t *target) int64 {
 	return p.tightestDir(t).RoomBelow(p.state.PolicyLimit()) - t.promised
 }
 
-// moveWithinBroker adds the task that takes a replica to another directory of its broker, and reports whether it has. If an earlier
-// relief has freed nothing, the directories may share a file system after all.
-func (p *placer) moveWithinBroker(disk *contents, replica candidate) bool {
+// moveWithinBroker adds the task that takes a replica to another directory of its broker, or says why not.
+func (p *placer) moveWithinBroker(disk *contents, replica candidate) (whyNot string) {
 	topic, partition := p.cluster.Partition(replica.at)
-	_, wasFutile := p.setbacks.futileReliefs[disk.broker]
-	_, lacksCopy := p.cluster.MissingCopy(partition, disk.broker)
-	mayLoseRecords := lacksCopy || workplan.HasOneReplica(partition)
-	if wasFutile || mayLoseRecords || p.whyPinned(topic, partition) != "" || !p.local.PlaceToFree(replica.at, disk.broker, disk.dir) {
-		return false
+	if reason := p.whyPinned(topic, partition); reason != "" {
+		return reason
 	}
+	if _, wasFutile := p.setbacks.futileReliefs[disk.broker]; wasFutile {
+		return "An earlier relief has freed nothing, so the broker's other disks may share the file system."
+	}
+	if workplan.HasOneReplica(partition) {
+		return workplan.OneReplicaReason
+	}
+	if _, lacksCopy := p.cluster.MissingCopy(partition, disk.broker); lacksCopy {
+		return "The replica moves to another disk only while all others are in sync."
+	}
+	if reason := p.local.PlaceToFree(replica.at, disk.broker, disk.dir); reason != "" {
+		return reason
+	}
+
 	p.work.Local = p.local.Tasks
 	p.planned[replica.at] = true
-	return true
+	return ""
 }
 
 // moveOff adds the task that moves a replica off a full broker. If it has to stay, moveOff returns nil and the reason.

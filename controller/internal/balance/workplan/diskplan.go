@@ -26,6 +26,8 @@ type diskPlan struct {
 	evictions map[image.PartitionKey][]eviction
 	// hasFullDir says that a broker with several directories has one beyond the limit of a rebalance.
 	hasFullDir bool
+	// unrelieved becomes Plan.Unrelieved.
+	unrelieved []Unrelieved
 }
 
 // eviction is a replica that is to leave a directory for another broker.
@@ -108,7 +110,7 @@ func (d *diskPlan) drain(disk *DrainedDisk) {
 		switch {
 		case e.whyNotLocal != "":
 		case HasOneReplica(p):
-			ofReplica.whyNotLocal = oneReplicaReason
+			ofReplica.whyNotLocal = OneReplicaReason
 			ofReplica.mayStayLocal = true
 		default:
 			ofReplica.whyNotLocal = d.Place(at, disk.Broker)
@@ -213,8 +215,11 @@ func (d *diskPlan) relieve(broker int32, dir brokerinfo.Directory) {
 	})
 	slices.SortStableFunc(replicas, func(a, b image.PartitionKey) int { return cmp.Compare(sizeOf(a), sizeOf(b)) })
 
+	disk := goals.Disk{Broker: broker, Path: dir.Path}
 	open := d.openBrokers()
-	for excess := -dir.RoomBelow(d.limit()); excess > 0 && len(replicas) > 0; {
+	excess := -dir.RoomBelow(d.limit())
+	var whyReplicaStays string
+	for excess > 0 && len(replicas) > 0 {
 		// This is the smallest replica that is enough, or else the largest.
 		i, _ := slices.BinarySearchFunc(replicas, excess, func(at image.PartitionKey, excess int64) int { return cmp.Compare(sizeOf(at), excess) })
 		i = min(i, len(replicas)-1)
@@ -223,13 +228,29 @@ func (d *diskPlan) relieve(broker int32, dir brokerinfo.Directory) {
 
 		_, p := d.cluster.Partition(at)
 		mayLeave := d.fitsAnotherBroker(at, open)
-		prefersToLeave := mayLeave && HasOneReplica(p)
-		if !prefersToLeave && d.PlaceToFree(at, broker, dir) {
-			excess -= sizeOf(at)
-		} else if mayLeave {
-			d.evict(at, eviction{from: goals.Disk{Broker: broker, Path: dir.Path}, isOptional: true})
-			excess -= sizeOf(at)
+		whyNotLocal := OneReplicaReason
+		if prefersToLeave := mayLeave && HasOneReplica(p); !prefersToLeave {
+			whyNotLocal = d.PlaceToFree(at, broker, dir)
 		}
+		switch {
+		case whyNotLocal == "":
+			excess -= sizeOf(at)
+		case mayLeave:
+			d.evict(at, eviction{from: disk, whyNotLocal: whyNotLocal, isOptional: true})
+			excess -= sizeOf(at)
+		default:
+			whyReplicaStays = cmp.Or(whyReplicaStays, whyNotLocal)
+		}
+	}
+	if excess > 0 && whyReplicaStays != "" {
+		d.leaveFull(disk, whyReplicaStays)
+	}
+}
+
+// leaveFull records that a directory stays beyond the limit. The first reason counts.
+func (d *diskPlan) leaveFull(disk goals.Disk, whyNotLocal string) {
+	if !slices.ContainsFunc(d.unrelieved, func(u Unrelieved) bool { return u.Disk == disk }) {
+		d.unrelieved = append(d.unrelieved, Unrelieved{Disk: disk, WhyNotLocal: whyNotLocal})
 	}
 }
 
@@ -283,7 +304,7 @@ func (d *diskPlan) complete(plan *Plan) {
 				continue
 			}
 			leaves[goals.Replica{PartitionKey: task.PartitionKey, Broker: e.from.Broker}] = true
-			if !e.isOptional && !slices.Contains(plan.Detours, e.whyNotLocal) {
+			if !slices.Contains(plan.Detours, e.whyNotLocal) {
 				plan.Detours = append(plan.Detours, e.whyNotLocal)
 			}
 		}
@@ -294,24 +315,25 @@ func (d *diskPlan) complete(plan *Plan) {
 		staying := slices.DeleteFunc(slices.Clone(d.evictions[blocked.PartitionKey]), func(e eviction) bool {
 			return leaves[goals.Replica{PartitionKey: blocked.PartitionKey, Broker: e.from.Broker}]
 		})
-		if len(staying) == 0 || d.staysBlocked(plan, &blocked, staying) {
+		if len(staying) == 0 || d.staysBlocked(&blocked, staying) {
 			stillBlocked = append(stillBlocked, blocked)
 		}
 	}
 	plan.Blocked = stillBlocked
 	plan.Local = d.Tasks
+	plan.Unrelieved = d.unrelieved
 }
 
 // staysBlocked tries the last resort for the replicas of a partition that no other broker can take. If one has to stay on a
 // drained disk, it adds the reason to blocked.
-func (d *diskPlan) staysBlocked(plan *Plan, blocked *Blocked, staying []eviction) bool {
+func (d *diskPlan) staysBlocked(blocked *Blocked, staying []eviction) bool {
 	for _, e := range staying {
 		if e.mayStayLocal {
 			e.whyNotLocal = d.Place(blocked.PartitionKey, e.from.Broker)
 		}
 		switch {
-		case e.isOptional && !slices.Contains(plan.Cramped, e.from.Broker):
-			plan.Cramped = append(plan.Cramped, e.from.Broker)
+		case e.isOptional:
+			d.leaveFull(e.from, e.whyNotLocal)
 		case e.whyNotLocal != "":
 			blocked.Disk = e.from
 			blocked.WhyNotLocal = e.whyNotLocal

@@ -95,11 +95,23 @@ func (c *Cluster) WhyLocalMovesAreRisky(broker int32) string {
 // with the copy, and only another replica can give it what that lacks.
 func HasOneReplica(p *image.Partition) bool { return len(p.Replicas) == 1 }
 
-const oneReplicaReason = "A partition has only one replica, whose last messages a restart could lose during a move between disks."
+const (
+	// OneReplicaReason says why a partition for which HasOneReplica holds avoids local moves.
+	OneReplicaReason = "A partition has only one replica, whose last messages a restart could lose during a move between disks."
+	// AbandonedCopyReason says why a replica with an abandoned copy gets no local move. A broker has only one copy of a replica.
+	AbandonedCopyReason = "An earlier move between disks has left an abandoned copy of the replica; `yakt status` says how to remove it."
+)
 
-// MayMoveLocallyUnasked reports whether a rebalance or a policy may use local moves on a broker. Nobody has agreed to any risk.
-func (c *Cluster) MayMoveLocallyUnasked(sizes *brokerinfo.Sizes, broker int32) bool {
-	return c.WhyNoLocalMoves(sizes, broker) == "" && c.WhyLocalMovesAreRisky(broker) == "" && sizes.CheckAlter(broker) == nil
+// whyNoUnaskedLocalMoves says why a rebalance or a policy must not use local moves on a broker, or returns "". Nobody has agreed to
+// any risk.
+func (c *Cluster) whyNoUnaskedLocalMoves(sizes *brokerinfo.Sizes, broker int32) string {
+	if reason := cmp.Or(c.WhyNoLocalMoves(sizes, broker), c.WhyLocalMovesAreRisky(broker)); reason != "" {
+		return reason
+	}
+	if err := sizes.CheckAlter(broker); err != nil {
+		return fmt.Sprintf("Broker %d has not said whether the controllers may move replicas between its disks: %v.", broker, err)
+	}
+	return ""
 }
 
 // WhyNameIsTooLong says that a broker could not name the folder for the copy of a partition, or returns "".
@@ -120,6 +132,8 @@ func WhyNoTarget(s goals.State, broker int32, dir brokerinfo.Directory) string {
 		state = "is being drained"
 	case dir.Cordoned:
 		state = "is cordoned"
+	case dir.MayBeCordoned:
+		state = "may be cordoned; to tell, the controllers need DescribeConfigs on the cluster"
 	case !dir.HasSize():
 		state = "has no known size"
 	default:
@@ -212,14 +226,29 @@ func (p *LocalPlacer) Place(at image.PartitionKey, broker int32) (whyNot string)
 	return p.placeAmong(at, broker, p.targetsOf(broker))
 }
 
-// PlaceToFree is Place for a move that is to free space, and reports whether it has added a task. It leaves out the directories
-// that may be on the same file system, where the copy would take the last of that space.
-func (p *LocalPlacer) PlaceToFree(at image.PartitionKey, broker int32, full brokerinfo.Directory) bool {
-	if !p.cluster.MayMoveLocallyUnasked(p.scan.Sizes, broker) {
-		return false
+// PlaceToFree is Place for a move that is to free space. It leaves out the directories that may be on the same file system, where the
+// copy would take the last of that space.
+func (p *LocalPlacer) PlaceToFree(at image.PartitionKey, broker int32, full brokerinfo.Directory) (whyNot string) {
+	if reason := p.cluster.whyNoUnaskedLocalMoves(p.scan.Sizes, broker); reason != "" {
+		return reason
 	}
-	mayShare := func(t *localTarget) bool { return full.MayShareFileSystem(t.dir) }
-	return p.placeAmong(at, broker, slices.DeleteFunc(slices.Clone(p.targetsOf(broker)), mayShare)) == ""
+	others := slices.DeleteFunc(slices.Clone(p.targetsOf(broker)), func(t *localTarget) bool { return t.dir.Path == full.Path })
+	separate := slices.DeleteFunc(slices.Clone(others), func(t *localTarget) bool { return full.MayShareFileSystem(t.dir) })
+	if len(others) > 0 && len(separate) == 0 {
+		return fmt.Sprintf("The other log directories of broker %d have about as little free space, so they may share its file system.", broker)
+	}
+	return p.placeAmong(at, broker, separate)
+}
+
+// whyNoOtherDisk says why none of a broker's directories but the one at a path can get replicas.
+func (p *LocalPlacer) whyNoOtherDisk(broker int32, path string) string {
+	whyNot := fmt.Sprintf("Broker %d has no other disk that can get replicas.", broker)
+	for _, dir := range p.cluster.DirectoriesOf(p.scan.Sizes, broker) {
+		if reason := WhyNoTarget(p.state, broker, dir); reason != "" && dir.Path != path {
+			return whyNot + " " + reason
+		}
+	}
+	return whyNot
 }
 
 func (p *LocalPlacer) placeAmong(at image.PartitionKey, broker int32, targets []*localTarget) (whyNot string) {
@@ -230,6 +259,9 @@ func (p *LocalPlacer) placeAmong(at image.PartitionKey, broker int32, targets []
 	}
 	if reason := p.scan.LocalFailures[goals.Replica{PartitionKey: at, Broker: broker}]; reason != "" {
 		return reason
+	}
+	if sizes.HasAbandonedCopy(at, broker) {
+		return AbandonedCopyReason
 	}
 
 	from := sizes.PathOf(at, broker)
@@ -242,7 +274,6 @@ func (p *LocalPlacer) placeAmong(at image.PartitionKey, broker int32, targets []
 		return a.room > b.room
 	}
 
-	whyNot = fmt.Sprintf("Broker %d has no other disk that can get replicas.", broker)
 	var best *localTarget
 	for _, target := range targets {
 		switch {
@@ -258,7 +289,7 @@ func (p *LocalPlacer) placeAmong(at image.PartitionKey, broker int32, targets []
 		}
 	}
 	if best == nil {
-		return whyNot
+		return cmp.Or(whyNot, p.whyNoOtherDisk(broker, from))
 	}
 
 	best.room -= bytes

@@ -71,8 +71,10 @@ type Plan struct {
 	Later []Task
 	// Local has the moves between the directories of a broker.
 	Local []LocalTask
-	// Detours has the different reasons for which tasks take replicas off a drained disk to other brokers.
+	// Detours has the different reasons for which tasks take replicas off a drained or full disk to other brokers.
 	Detours []string
+	// Unrelieved has the full directories that a rebalance cannot bring back to the disk limit, on brokers that have others.
+	Unrelieved []Unrelieved
 	// Blocked has the partitions that miss a goal even after all tasks.
 	Blocked []Blocked
 	// WaitReason says why a rebalance has been left out of the plan for now. It is empty if it has not.
@@ -98,6 +100,13 @@ type Blocked struct {
 	Reason planner.Reason
 	// Disk is the drained directory that a replica cannot leave, if any. WhyNotLocal says why its broker's other ones cannot help.
 	Disk        goals.Disk
+	WhyNotLocal string
+}
+
+// Unrelieved is a directory that stays too full, because no other broker can take its replicas.
+type Unrelieved struct {
+	goals.Disk
+	// WhyNotLocal says why its broker's other directories cannot either.
 	WhyNotLocal string
 }
 

@@ -128,6 +128,9 @@ func (g *Gate) beginCheck(p *process, due *check, now time.Time) {
 // listLogs sends DescribeLogDirs for all partitions. It counts as a probe, even if somebody wants the sizes.
 func (g *Gate) listLogs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	resp, err := g.cfg.Brokers.AskLogDirs(ctx, b)
+	if err == nil && resp.ErrorCode == 0 {
+		g.recordAbandonedCopies(b, resp)
+	}
 	if !g.canProbe() {
 		return resp, err
 	}

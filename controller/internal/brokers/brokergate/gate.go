@@ -12,6 +12,7 @@
 //	errors.go      what the transport's errors show, and what callers are told
 //	checks.go      the gate's own requests: the repeat, the probe and the ping
 //	evidence.go    what all that shows about a broker
+//	abandoned.go   the abandoned copies of replicas that the probes show
 //	suspension.go  when the stored suspension is set and cleared
 //
 // The pings and probes of package liveness do not pass the gate. They touch no disk, and need new connections.
@@ -75,6 +76,8 @@ type process struct {
 	reachability brokerinfo.Reachability
 	// measuredAt is when it last got a response time.
 	measuredAt time.Time
+	// abandoned is what the present term has seen of abandoned copies, perhaps in an earlier process.
+	abandoned listedCopies
 	// checking says that one of the gate's own requests is under way, and not yet overdue.
 	checking bool
 }
@@ -105,6 +108,7 @@ func (g *Gate) BeginTerm(img *image.Image) {
 	for _, p := range g.processes {
 		p.contact = contact{awaitsProbe: g.cfg.Watches}
 		p.reachability = p.reachability.NextTerm()
+		p.abandoned = listedCopies{}
 	}
 }
 
@@ -167,6 +171,7 @@ func (g *Gate) processOf(b *image.Broker) *process {
 	if known != nil {
 		known.abandonStuckRequests()
 		next.reachability = known.reachability.NextProcess()
+		next.abandoned = known.abandoned
 	}
 	g.processes[b.ID] = next
 	return next

@@ -1,6 +1,6 @@
 package brokergate
 
-// This file has the only request with which the controller changes a broker, and the test of its permission for that.
+// This file has the only request with which the controller changes a broker, and those that go with it.
 
 import (
 	"context"
@@ -24,6 +24,15 @@ func (g *Gate) AlterReplicaLogDirs(
 			return g.cfg.Brokers.AlterReplicaLogDirs(ctx, b, kmsg.NewPtrAlterReplicaLogDirsRequest())
 		}
 		return g.cfg.Brokers.AlterReplicaLogDirs(ctx, b, req)
+	})
+}
+
+// DescribePartitions sends DescribeLogDirs for some partitions, in the lane of AlterReplicaLogDirs.
+func (g *Gate) DescribePartitions(
+	ctx context.Context, b *image.Broker, topics []kmsg.DescribeLogDirsRequestTopic,
+) (*kmsg.DescribeLogDirsResponse, error) {
+	return sendAs(ctx, client{g, []laneID{routineLane}}, b, func(ctx context.Context) (*kmsg.DescribeLogDirsResponse, error) {
+		return g.cfg.Brokers.AskLogDirsOf(ctx, b, topics)
 	})
 }
 

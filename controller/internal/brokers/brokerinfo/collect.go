@@ -115,6 +115,7 @@ func (c *Collector) startCollection(img *image.Image, now time.Time, brokers []i
 		answered:         map[int32]bool{},
 		sizes:            newSizes(img, now, brokers),
 	}
+	started.sizes.configs = c.Configs
 	c.collecting = started
 	earlier := c.latest
 	if earlier != nil {

@@ -8,6 +8,7 @@
 //	collect.go    asks all brokers for their sizes, and keeps the latest answers
 //	sizes.go      what those answers say about replicas and free space
 //	directories.go the log directories in those answers, with their ids
+//	cordons.go    which of them are cordoned; abandoned.go finds the copies in them whose moves cannot end
 //	dirsettings.go what a broker's file says about them; localmoves.go moves replicas between them
 //	summary.go    the sizes that people see, without estimates
 //	partial.go    the sizes so far, for a preview that must not wait for a hung broker

@@ -22,6 +22,8 @@ type Directory struct {
 	Failed bool
 	// Cordoned says that it gets no new replicas (KIP-1066).
 	Cordoned bool
+	// MayBeCordoned says that the broker has a cordon which cannot be matched with a path.
+	MayBeCordoned bool
 
 	// Total is the size of the file system that the directory is on.
 	Total int64
@@ -32,10 +34,12 @@ type Directory struct {
 
 	// NumReplicas counts the logs that the metadata assigns to the broker. Sizes.ReplicasIn names them.
 	NumReplicas int
-	// NumStrays counts the other logs, apart from Futures. The broker has yet to delete them, or they are newer than the metadata.
+	// NumStrays counts the other logs, apart from the copies. The broker has yet to delete them, or they are newer than the metadata.
 	NumStrays int
 	// Futures has the unfinished copies of replicas that move here from another directory of the broker (KIP-113).
 	Futures []FutureReplica
+	// Abandoned has the partitions whose copies are here, although their moves cannot end. Futures lacks those.
+	Abandoned []image.PartitionKey
 }
 
 // FutureReplica is the unfinished copy of a replica that moves between two directories of a broker.
@@ -87,8 +91,9 @@ func (s *Sizes) addDirectories(b *image.Broker, answers []kmsg.DescribeLogDirsRe
 	// During a move between directories, the metadata may name either of them.
 	dirs := make([]Directory, len(answers))
 	moving := map[image.PartitionKey]bool{}
+	abandoned := FindAbandonedCopies(answers)
 	for i := range answers {
-		dirs[i] = s.readDirectory(&answers[i])
+		dirs[i] = s.readDirectory(&answers[i], abandoned)
 		for _, future := range dirs[i].Futures {
 			moving[future.PartitionKey] = true
 		}
@@ -99,6 +104,7 @@ func (s *Sizes) addDirectories(b *image.Broker, answers []kmsg.DescribeLogDirsRe
 		}
 	}
 	completeIDs(b, dirs, s.lastKnown[b.ID])
+	markCordons(dirs, s.image, b, s.configs)
 
 	s.allDirs[b.ID] = dirs
 	s.lastKnown[b.ID] = knownDirs{epoch: b.Epoch, dirs: dirs}
@@ -112,7 +118,7 @@ func (s *Sizes) addDirectories(b *image.Broker, answers []kmsg.DescribeLogDirsRe
 }
 
 // readDirectory returns a directory of an answer, within the limits. It leaves the id and the counts to addReplicas.
-func (s *Sizes) readDirectory(answer *kmsg.DescribeLogDirsResponseDir) Directory {
+func (s *Sizes) readDirectory(answer *kmsg.DescribeLogDirsResponseDir, abandoned AbandonedCopies) Directory {
 	if answer.ErrorCode != 0 {
 		return Directory{Path: pathOf(answer), Failed: true}
 	}
@@ -133,8 +139,14 @@ func (s *Sizes) readDirectory(answer *kmsg.DescribeLogDirsResponseDir) Directory
 			if !known {
 				continue
 			}
-			if _, exists := t.Partition(log.Partition); exists {
-				at := image.PartitionKey{Topic: t.ID, ID: log.Partition}
+			if _, exists := t.Partition(log.Partition); !exists {
+				continue
+			}
+
+			at := image.PartitionKey{Topic: t.ID, ID: log.Partition}
+			if _, isAbandoned := abandoned[image.Place{Topic: topic.Topic, Partition: log.Partition}]; isAbandoned {
+				d.Abandoned = append(d.Abandoned, at)
+			} else {
 				d.Futures = append(d.Futures, FutureReplica{at, clampReplicaSize(log.Size), max(log.OffsetLag, 0)})
 			}
 		}
@@ -195,9 +207,8 @@ func completeIDs(b *image.Broker, dirs []Directory, earlier knownDirs) {
 	var unmatched []*Directory
 	for i := range dirs {
 		d := &dirs[i]
-		before := slices.IndexFunc(earlier.dirs, func(other Directory) bool { return other.Path == d.Path })
-		if d.ID == records.ZeroUUID && earlier.epoch == b.Epoch && before >= 0 && !isTaken(earlier.dirs[before].ID) {
-			d.ID = earlier.dirs[before].ID
+		if before := earlier.find(d.Path); d.ID == records.ZeroUUID && earlier.epoch == b.Epoch && !isTaken(before.ID) {
+			d.ID = before.ID
 		}
 		if d.ID == records.ZeroUUID {
 			unmatched = append(unmatched, d)
@@ -210,6 +221,22 @@ func completeIDs(b *image.Broker, dirs []Directory, earlier knownDirs) {
 	if left := slices.DeleteFunc(slices.Clone(b.LogDirs), isTaken); len(unmatched) == 1 && len(left) == 1 {
 		unmatched[0].ID = left[0]
 	}
+}
+
+// lastDirectoriesOf returns the directories that the process of a broker has listed for the latest collection, if any.
+func (c *Collector) lastDirectoriesOf(b *image.Broker) knownDirs {
+	if latest := c.latestCollection(); latest != nil && latest.sizes.lastKnown[b.ID].epoch == b.Epoch {
+		return latest.sizes.lastKnown[b.ID]
+	}
+	return knownDirs{}
+}
+
+// find returns the directory with a path, or the zero value.
+func (k knownDirs) find(path string) Directory {
+	if i := slices.IndexFunc(k.dirs, func(d Directory) bool { return d.Path == path }); i >= 0 {
+		return k.dirs[i]
+	}
+	return Directory{}
 }
 
 // knownDirsIn returns lastKnown for a later collection, without the brokers that its image lacks.

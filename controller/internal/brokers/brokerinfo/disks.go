@@ -176,6 +176,7 @@ func (m *DiskMonitor) ask(collector *Collector, due dueBroker, poll DiskPoll) {
 	state := due.state
 	resp, err := collector.Client.DescribeDisks(ctx, due.broker)
 	dirs, err := workingDirs(resp, err)
+	collector.correctCordons(dirs, poll.Image, due.broker)
 
 	// Listing all replicas costs the broker much more. So it is done only if the answer can make a difference, and rarely.
 	replicaBytes := state.replicaBytes

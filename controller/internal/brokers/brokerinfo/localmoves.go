@@ -20,9 +20,8 @@ import (
 )
 
 const (
-	// baseListingInterval and listingIntervalPerReplica make up the time between two listings of a broker with local moves.
-	baseListingInterval       = 500 * time.Millisecond
-	listingIntervalPerReplica = 100 * time.Microsecond
+	// listingInterval is the time between two listings of a broker with local moves. They name only a few partitions.
+	listingInterval = 500 * time.Millisecond
 	// maxListingAge is how long a listing counts as evidence that all disks of its broker work.
 	maxListingAge = time.Second
 )
@@ -31,11 +30,21 @@ const (
 type DirClient interface {
 	// MayAlterCluster reports whether a broker grants the controller Alter on the cluster, which AlterReplicaLogDirs needs.
 	MayAlterCluster(ctx context.Context, b *image.Broker) (bool, error)
+	// DescribePartitions sends DescribeLogDirs for some partitions. topics must not be nil.
+	DescribePartitions(ctx context.Context, b *image.Broker, topics []kmsg.DescribeLogDirsRequestTopic) (*kmsg.DescribeLogDirsResponse, error)
 	// AlterReplicaLogDirs sends that request.
 	AlterReplicaLogDirs(ctx context.Context, b *image.Broker, req *kmsg.AlterReplicaLogDirsRequest) (*kmsg.AlterReplicaLogDirsResponse, error)
 }
 
-// Listing is what one broker has said about its directories.
+// DirQuestion is what one poll asks of a broker.
+type DirQuestion struct {
+	// Targets has the paths of the directories into which it is to put some replicas.
+	Targets map[image.PartitionKey]string
+	// Partitions has those whose replicas it is to list afterwards. A list of all would make each move the slower, the more it has.
+	Partitions map[image.PartitionKey]bool
+}
+
+// Listing is what one broker has said about its directories, and about some of its replicas.
 type Listing struct {
 	// Sizes has the answer of that broker alone. It is never nil, and has no directories after an error.
 	*Sizes
@@ -45,7 +54,13 @@ type Listing struct {
 	Refusals map[image.PartitionKey]*kerr.Error
 	// Current says that the listing has just arrived, and that no request has been sent since. Otherwise it is only for display.
 	Current bool
+
+	// asked has the partitions that the request has named.
+	asked map[image.PartitionKey]bool
 }
+
+// Covers reports whether the broker was asked about a partition. Otherwise it means nothing that the listing lacks the replica.
+func (l Listing) Covers(at image.PartitionKey) bool { return l.asked[at] }
 
 // DirPoller sends each broker its AlterReplicaLogDirs and DescribeLogDirs in turn, so that a listing shows the effect of all
 // earlier requests. Any goroutine may use it. The zero value is ready for use.
@@ -86,15 +101,12 @@ func (p *DirPoller) Latest(c *Collector, b *image.Broker) Listing {
 	return listing
 }
 
-// Poll asks a broker to put some replicas into the directories with the given paths, and then for a new listing. It does not wait.
-// Without targets, it asks only if a listing is due. While earlier requests are under way, it does nothing.
-func (p *DirPoller) Poll(c *Collector, img *image.Image, b *image.Broker, now time.Time, targets map[image.PartitionKey]string) {
-	replicas, _ := img.NumReplicas(b.ID)
-	interval := baseListingInterval + time.Duration(replicas)*listingIntervalPerReplica
-
+// Poll asks a broker for its moves, and then for a new listing. It does not wait. Without targets, it asks only if a listing is due.
+// While earlier requests are under way, it does nothing.
+func (p *DirPoller) Poll(c *Collector, img *image.Image, b *image.Broker, now time.Time, q DirQuestion) {
 	p.mu.Lock()
 	state := p.stateOf(b)
-	isDue := !state.asking && (len(targets) > 0 || now.Sub(state.askedAt).Abs() >= interval)
+	isDue := !state.asking && (len(q.Targets) > 0 || now.Sub(state.askedAt).Abs() >= listingInterval)
 	if isDue {
 		state.asking = true
 		state.askedAt = now
@@ -105,7 +117,7 @@ func (p *DirPoller) Poll(c *Collector, img *image.Image, b *image.Broker, now ti
 	}
 
 	c.Runner.Go(func() {
-		listing := c.moveAndList(img, b, now, targets)
+		listing := c.moveAndList(img, b, now, q)
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		state.asking = false
@@ -115,13 +127,13 @@ func (p *DirPoller) Poll(c *Collector, img *image.Image, b *image.Broker, now ti
 }
 
 // moveAndList sends the requests of one poll.
-func (c *Collector) moveAndList(img *image.Image, b *image.Broker, now time.Time, targets map[image.PartitionKey]string) Listing {
+func (c *Collector) moveAndList(img *image.Image, b *image.Broker, now time.Time, q DirQuestion) Listing {
 	ctx, cancel := c.Tasks().WithTimeout(c.Runner.Context(), describeTimeout+2*c.ReachabilityIn(img, b.ID).Allowance())
 	defer cancel()
 
 	listing := Listing{Sizes: newSizes(img, now, []int32{b.ID})}
-	if len(targets) > 0 {
-		resp, err := c.Dirs.AlterReplicaLogDirs(ctx, b, alterRequest(img, targets))
+	if len(q.Targets) > 0 {
+		resp, err := c.Dirs.AlterReplicaLogDirs(ctx, b, alterRequest(img, q.Targets))
 		if err != nil {
 			listing.Err = err
 			return listing
@@ -129,12 +141,45 @@ func (c *Collector) moveAndList(img *image.Image, b *image.Broker, now time.Time
 		listing.Refusals = refusalsIn(img, resp)
 	}
 
-	resp, err := c.Client.DescribeReplicas(ctx, b)
+	// The latest listing of all replicas supplies what a partial one cannot show: the ids of the directories, the copies of other
+	// tools, and the bytes of all logs. The room of a directory depends on the last two.
+	whole := c.lastDirectoriesOf(b)
+	listing.configs = c.Configs
+	listing.lastKnown[b.ID] = whole
+	listing.asked = maps.Clone(q.Partitions)
+	for _, dir := range whole.dirs {
+		for _, future := range dir.Futures {
+			collections.Put(&listing.asked, future.PartitionKey, true)
+		}
+	}
+
+	resp, err := c.Dirs.DescribePartitions(ctx, b, topicsToDescribe(img, listing.asked))
 	if err == nil {
 		err = listing.addAnswer(b.ID, resp)
 	}
 	listing.Err = err
+	dirs := listing.allDirs[b.ID]
+	for i := range dirs {
+		dirs[i].Held = max(dirs[i].Held, whole.find(dirs[i].Path).Held)
+	}
 	return listing
+}
+
+// topicsToDescribe returns some partitions as DescribeLogDirs names them, without those whose topics are gone.
+func topicsToDescribe(img *image.Image, partitions map[image.PartitionKey]bool) []kmsg.DescribeLogDirsRequestTopic {
+	topics := []kmsg.DescribeLogDirsRequestTopic{} // nil would mean all.
+	for _, at := range slices.SortedFunc(maps.Keys(partitions), image.PartitionKey.Compare) {
+		t, exists := img.Topic(at.Topic)
+		if !exists {
+			continue
+		}
+		if len(topics) == 0 || topics[len(topics)-1].Topic != t.Name {
+			topics = append(topics, kmsg.DescribeLogDirsRequestTopic{Topic: t.Name})
+		}
+		topic := &topics[len(topics)-1]
+		topic.Partitions = append(topic.Partitions, at.ID)
+	}
+	return topics
 }
 
 // alterRequest returns the request that puts replicas into directories. The image must have their topics.

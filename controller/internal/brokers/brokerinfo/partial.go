@@ -48,6 +48,7 @@ func (c *collection) snapshot() *Sizes {
 		usableDirs:  maps.Clone(s.usableDirs),
 		lastKnown:   maps.Clone(s.lastKnown),
 		lacksDirs:   maps.Clone(s.lacksDirs),
+		alterErrors: maps.Clone(s.alterErrors),
 	}
 	for id, t := range s.topics {
 		copied.topics[id] = &topicSizes{copySizes: slices.Clone(t.copySizes), reports: slices.Clone(t.reports), width: t.width}

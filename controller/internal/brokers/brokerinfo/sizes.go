@@ -24,6 +24,8 @@ type Sizes struct {
 	image *image.Image
 	// topicNamed finds a topic of image for the answers, which have no ids.
 	topicNamed topicLookup
+	// configs has the cordons in the brokers' files. It may be nil.
+	configs *ConfigCache
 	// asked has the brokers that were asked, in the order of the image.
 	asked []int32
 	// failures has the error of each broker that was asked in vain.
