@@ -45,6 +45,9 @@ func (w *world) runDiskDrains() {
 	w.startWithVolumes()
 	d := w.drains
 	w.storeDiskDrain()
+	if w.seed%5 == 0 {
+		w.failDiskDuringCopy()
+	}
 	for range 2 + w.plot.IntN(2) {
 		w.runFor(w.upToOneOf(time.Second, 10*time.Second, 40*time.Second))
 		w.disturbDrain()
@@ -190,14 +193,7 @@ func (w *world) disturbDrain() {
 		b.load.logsLocked, b.load.lockedSince = true, w.now
 		d.badSince[b.processID] = w.now
 	case lot == 1 && isHealthy && b.isWhereMetadataSays():
-		dir := b.dirs.registered[w.plot.IntN(len(b.dirs.registered))]
-		if i := slices.IndexFunc(b.storage.replicas, func(r *replica) bool { return r.future != nil }); i >= 0 && w.seed%3 > 0 {
-			dir = b.storage.replicas[i].dir // A disk is drained because it is about to fail.
-		}
-		w.tell("%s of broker %d fails", b.volumeOf(dir).path, b.id)
-		w.count("failed disks")
-		b.failDirectory(dir)
-		d.badSince[b.processID] = w.now
+		w.failDiskOfVictim(b.dirs.registered[w.plot.IntN(len(b.dirs.registered))])
 	case lot == 2:
 		w.tell("the copies of broker %d stop", b.id)
 		for _, r := range b.storage.replicas {
@@ -218,6 +214,24 @@ func (w *world) disturbDrain() {
 		w.moves.stalled = w.now + 3*o.delay + w.pace.session
 	default:
 		w.disturbMoves(nil)
+	}
+}
+
+func (w *world) failDiskOfVictim(dir records.UUID) {
+	b := w.drains.victim
+	w.tell("%s of broker %d fails", b.volumeOf(dir).path, b.id)
+	w.count("failed disks")
+	b.failDirectory(dir)
+	w.drains.badSince[b.processID] = w.now
+}
+
+// failDiskDuringCopy lets the drained disk fail as soon as a replica is copied off it.
+func (w *world) failDiskDuringCopy() {
+	b := w.drains.victim
+	copies := func() string { return missingUnless(b.copiesLocally() && b.isWhereMetadataSays(), "no copy runs") }
+	if w.within(20*time.Second, copies) == "" {
+		dir, _ := b.dirAt(w.drains.goal.Dir)
+		w.failDiskOfVictim(dir)
 	}
 }
 

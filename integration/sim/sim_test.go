@@ -320,7 +320,7 @@ func options(scenario Scenario, seed uint64) Options {
 var mustHappen = map[Scenario][]string{
 	DiskDrains: {
 		"local moves ended", "local moves cancelled", "moves ended", "copies resumed", "hung disks", "failed disks", "tight disks",
-		"rounds with a cordon", "drains that wait for the operator", "disks removed", "copies abandoned",
+		"rounds with a cordon", "drains that wait for the operator", "disks removed", "copies abandoned", "abandoned copies removed",
 	},
 	Chaos: mustHappenInChaos,
 	Outages: {
