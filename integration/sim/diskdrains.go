@@ -321,6 +321,9 @@ func (w *world) repairForDrain() {
 	if isBad || hasFailedCopy {
 		w.checkAbandonedCopiesAreNamed() // This operator overlooks them, and sees them after the restart.
 		w.stopVictim()
+		if dir, _ := d.victim.dirAt(d.goal.Dir); len(d.victim.storage.abandoned) > 0 && slices.Contains(d.victim.dirs.failed, dir) {
+			w.unmountDrainedDisk(dir) // A new disk would get the new replicas, and their copies could go on.
+		}
 		d.victim.start()
 	}
 	w.await("the brokers are back", w.missingBroker)
@@ -365,13 +368,21 @@ func (w *world) removeDrainedDisk() {
 		b.dirs.mounted[i] = w.uuid()
 		b.previousEpoch = -1 // The new disk has no file that shows a clean shutdown.
 	} else {
-		w.tell("the operator removes the disk")
-		b.dirs.mounted = slices.Delete(b.dirs.mounted, i, i+1)
-		d.volumes[b.id] = slices.Delete(d.volumes[b.id], i, i+1)
+		w.unmountDrainedDisk(dir)
 	}
 	w.count("disks removed")
 	d.goal.Dir = ""
 	b.start()
+}
+
+// unmountDrainedDisk takes the disk out of the log.dirs of its broker, which must be stopped.
+func (w *world) unmountDrainedDisk(dir records.UUID) {
+	d, b := w.drains, w.drains.victim
+	w.tell("the operator removes the disk")
+	i := slices.Index(b.dirs.mounted, dir)
+	b.dirs.mounted = slices.Delete(b.dirs.mounted, i, i+1)
+	d.volumes[b.id] = slices.Delete(d.volumes[b.id], i, i+1)
+	d.goal.Dir = ""
 }
 
 // missingCleanUp names a goal, a throttle or a cordon that remains after the removal of the disk.
