@@ -94,6 +94,49 @@ func drainAndRemoveDisk(t *testing.T, version string) {
 	c.finish(t)
 }
 
+// TestDiskThatFailsDuringItsDrainLeavesANamedCopy overlooks the folder at the first restart, and follows the remedy at the second.
+func TestDiskThatFailsDuringItsDrainLeavesANamedCopy(t *testing.T) {
+	tier.Soak(t, "disk_outages")
+	needJava(t)
+	c := &balanced{q: harness.StartSteadyQuorum(t)}
+	kept, failing := filepath.Join(harness.TempDir(t), "a"), filepath.Join(harness.TempDir(t), "b")
+	c.addBrokers(t, 1)
+	broker := StartBroker(t, Current, 102, c.q.Nodes[0], ByBootstrapServers(c.q.Nodes...), "log.dirs="+kept+","+failing)
+	c.brokers = append(c.brokers, broker)
+	c.connect(t)
+	c.fill(t, balancedTopic, 2, 2, 16)
+
+	c.yakt(t, "drain", "102", "--dir", failing, "--disk-limit", "98", "--rate", "10KiB", "--yes")
+	harness.Eventually(t, time.Minute, "the broker copies", func() error {
+		return errorUnless(len(foldersIn(t, kept, "*-future")) > 0, "%s has no copy", kept)
+	})
+	folder := foldersIn(t, kept, "*-future")[0]
+	partition, _, _ := strings.Cut(folder, ".")
+	named := filepath.Join(kept, partition+".*-future")
+	if err := os.Rename(failing, failing+".failed"); err != nil { // The broker's next checkpoint fails.
+		t.Fatal(err)
+	}
+	c.awaitStatus(t, "BROKER_COPY_ABANDONED", named)
+
+	broker.Stop(t)
+	broker.setLogDirs(t, kept)
+	broker.Start(t)
+	waitStarted(t, broker.Process())
+	c.awaitStatus(t, "BROKER_COPY_ABANDONED", named, "0 in trouble")
+	c.yakt(t, "goals", "--wait", "--timeout", "2m")
+	if page, err := harness.RunYakt(t, c.command("can-stop", "102")...); err == nil || !strings.Contains(page, named) {
+		t.Errorf("can-stop ends with %v:\n%s", err, page)
+	}
+
+	broker.Stop(t)
+	if err := os.Rename(filepath.Join(kept, folder), filepath.Join(harness.TempDir(t), folder)); err != nil {
+		t.Fatal(err)
+	}
+	broker.Start(t)
+	waitStarted(t, broker.Process())
+	c.yakt(t, "status", "--wait", "--timeout", "2m")
+}
+
 func errorUnless(ok bool, format string, args ...any) error {
 	if ok {
 		return nil

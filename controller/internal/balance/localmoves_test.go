@@ -200,3 +200,17 @@ func TestWaitingLocalTasksDoNotHoldUpTheOthers(t *testing.T) {
 	w.untilBlockedBy("the one on broker 3 is in sync")
 	w.wantOnDisks(1, 3*tasksAhead, 6)
 }
+
+func TestRestartAfterTheEndOfADiskDrainLeavesTheGoalsReached(t *testing.T) {
+	w := threeCopies(t, kafka44)
+	w.store(add(drainDir(1, "/a")))
+	w.finish()
+	w.volumes[1] = w.volumes[1][1:]
+	w.register(1, 2)
+	w.until("the goal ends", func() bool { return !goals.HasWork(w.img) })
+
+	w.register(1, 3)
+	if p := w.progress(); p.State != report.GoalsReached {
+		t.Errorf("the progress is %+v", *p)
+	}
+}

@@ -92,7 +92,9 @@ func (b *Balancer) Progress(img *image.Image) *report.Progress {
 	s := goals.Read(img)
 	last := b.report.Load()
 	progress := progressOf(s, last)
-	if progress.State == report.GoalsReached && last != nil && last.mayMissNewReplica(img) {
+
+	// The report outlasts the drain of a disk, because no round follows the last goal.
+	if progress.State == report.GoalsReached && len(s.DiskDrains) > 0 && last != nil && last.mayMissNewReplica(img) {
 		progress.State = report.GoalsPlanning
 	}
 
