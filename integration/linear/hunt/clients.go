@@ -63,8 +63,8 @@ func (c *client) close() {
 	}
 }
 
-// create creates a topic. Each list of brokers is a partition. Without any, the controller places one
-// replica.
+// create creates a topic. Each list of brokers is a partition. Without any, the controller applies its
+// defaults.
 func (c *client) create(name string, partitions ...[]int32) error {
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, -1, -1
@@ -167,8 +167,11 @@ func (c *cluster) createFixedTopics() error {
 	topics := map[string][][]int32{copyPage: nil}
 	for _, m := range c.brokers {
 		topics[ownTopic(m)] = [][]int32{{m.id}}
-		partner := without(c.brokers, m)[0]
-		topics[recordsTopic] = append(topics[recordsTopic], []int32{m.id, partner.id})
+		replicas := []int32{m.id}
+		for _, follower := range without(c.brokers, m) {
+			replicas = append(replicas, follower.id)
+		}
+		topics[recordsTopic] = append(topics[recordsTopic], replicas)
 	}
 	for name, partitions := range topics {
 		if err := c.createTopic(name, partitions...); err != nil {

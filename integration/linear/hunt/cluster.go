@@ -32,7 +32,10 @@ const (
 	hostCount      = 7
 )
 
-// cluster has controllers, two brokers and clients. It lasts for some rounds, or until a finding. Only
+// brokerCount is the least with which the default min.insync.replicas lets writes go on while a broker is down.
+const brokerCount = 3
+
+// cluster has controllers, brokers and clients. It lasts for some rounds, or until a finding. Only
 // the test's goroutine causes faults.
 type cluster struct {
 	*hunt
@@ -97,7 +100,9 @@ func newCluster(t *testing.T, h *hunt, l layout, logs string) *cluster {
 	c.newcomer.absent.Store(true)
 	c.controllers = c.founders
 	if !c.NoBrokers {
-		c.brokers = []*machine{c.newBroker(101), c.newBroker(102)}
+		for i := range brokerCount {
+			c.brokers = append(c.brokers, c.newBroker(101+i))
+		}
 	}
 	for _, m := range append(c.servers(), c.newcomer) {
 		m.listed = c.founders

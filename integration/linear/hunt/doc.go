@@ -1,6 +1,6 @@
 // Package hunt looks for half-faults: machines that work in part, and copies of their disks. It also
 // plays the operator. Each round causes two faults, or one fault and one operation, in a cluster of
-// three controllers and two Apache brokers, and judges the consequences. No check knows a particular
+// three controllers and three Apache brokers, and judges the consequences. No check knows a particular
 // fault. See docs/design/simulation.md.
 //
 // What to play:

@@ -34,7 +34,7 @@ const (
 // machine has a controller, a copy of one, or a broker. Clients use only its name, its id, its address
 // and its login.
 type machine struct {
-	// name is c1 to c4 for controllers, s1 to s3 for their copies, and b101 or b102 for brokers.
+	// name is c1 to c4 for controllers, s1 to s3 for their copies, and b101 to b103 for brokers.
 	name string
 	id   int32
 	// host is its index in the network, or -1 for a broker, which runs beside the hunt.

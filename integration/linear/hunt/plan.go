@@ -75,7 +75,7 @@ func combine(first, second blow) bool {
 	case first.is(atEveryServer):
 		return false // No server is left to hit.
 	case first.is(atBroker) && second.is(atBroker|atEveryServer):
-		return false // One broker has to keep the records.
+		return false // Writes need two of the three brokers.
 	case second.is(released | upgrades):
 		return false // These come first, so that the cases below see them.
 	case first.isOperation():

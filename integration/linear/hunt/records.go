@@ -23,7 +23,7 @@ const (
 type records struct {
 	mu     sync.Mutex
 	values map[position]string
-	sent   [2]time.Duration // of the latest acknowledged record of each partition
+	sent   [brokerCount]time.Duration // of the latest acknowledged record of each partition
 }
 
 type position struct {
