@@ -38,10 +38,12 @@ type Recoveries struct {
 type RestoreWaits struct {
 	// Awaited counts for each broker the partitions that wait for its log.
 	Awaited map[int32]int `json:"awaited,omitempty"`
-	// MayHaveMoved counts the partitions whose logs are known, and of which some are empty as after a reassignment.
+	// MayHaveMoved counts the partitions of which some logs are empty as after a reassignment. Other logs may still be awaited.
 	MayHaveMoved int `json:"mayHaveMoved,omitzero"`
-	// Incomparable counts those whose logs are known, but not precisely enough to prove one the best.
+	// Incomparable counts those whose logs are known, but not their leader epochs, which would prove one the best.
 	Incomparable int `json:"incomparable,omitzero"`
+	// Purged counts those in which a log without records ends after one with records, and no epoch can tell which is newer.
+	Purged int `json:"purged,omitzero"`
 }
 
 // Recovery is the state of one such election.
@@ -63,6 +65,8 @@ type Recovery struct {
 	Skipped []int32 `json:"skipped,omitempty"`
 	// MayHaveMoved says that the partition waits after a restore, and that some of its logs are empty as after a reassignment.
 	MayHaveMoved bool `json:"mayHaveMoved,omitzero"`
+	// Purged says that the partition is one of RestoreWaits.Purged.
+	Purged bool `json:"purged,omitzero"`
 	// Logs describes the log of each replica, as a part of a sentence.
 	Logs string `json:"logs"`
 }

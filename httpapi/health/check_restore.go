@@ -49,7 +49,7 @@ func (c *cluster) addStepsAfterRestore(fix *remedy, p *partition) {
 		case c.knowsLostRecords(broker):
 			fix.add(ResetMetadata, kindBroker, broker)
 		case !c.isRegistered(broker):
-			fix.add(Start, kindBroker, broker)
+			c.addBrokerStep(fix, Start, broker)
 		case !c.canServe(p, broker):
 			c.addBrokerStep(fix, c.actionForReplica(p, broker), broker)
 		case c.active.RecoveryOff:
@@ -71,6 +71,9 @@ func (c *cluster) explainRestore(p *partition) string {
 		return cause + "The election is waiting for " + nameAll(kindBroker, awaited) + " with no time limit." + c.describeLogs(p)
 	case r.MayHaveMoved:
 		return cause + "An empty log suggests that the partition has moved to other brokers." + c.describeLogs(p)
+	case r.Purged:
+		return cause + "A log whose records are all deleted ends after one that has records, and no longer shows which is newer." +
+			c.describeLogs(p)
 	case listed:
 		return cause + "No log is provably the best, because their leader epochs are unknown." + c.describeLogs(p)
 	}
@@ -106,7 +109,8 @@ func (c *cluster) checkRestoreWaits(checks *checkList) {
 // restoreHint ends the remedy of checkRestoreWaits. The ways that lose nothing come first.
 func (c *cluster) restoreHint(fix remedy) string {
 	waits := c.restoreWaits()
-	awaitsAnswer := fix.has(func(t task) bool { return slices.Contains([]Action{Wait, AllowSizes}, t.action) })
+	awaitsAnswer := fix.has(func(t task) bool { return t.action == Wait || t.action == AllowSizes })
+	awaitsReturn := fix.has(func(t task) bool { return slices.Contains([]Action{Start, Reconnect, RepairDisk}, t.action) })
 
 	var sentences []string
 	if awaitsAnswer || waits.Incomparable > 0 {
@@ -118,7 +122,17 @@ func (c *cluster) restoreHint(fix remedy) string {
 			"If any broker has a folder *-stray of such a partition, copy that folder as in "+restoreGuide+". "+
 			"For the others, `yakt elect --restored --include-empty` previews the election.")
 	}
-	if len(fix.tasks) > 0 || waits.MayHaveMoved == 0 || waits.Incomparable > 0 {
+	if waits.Purged > 0 {
+		sentences = append(sentences, "In "+printed.Amount(waits.Purged, "partition")+", a log whose records are all deleted "+
+			"ends after one that has records. Unless there has been an unclean election, the shorter log is out of date; "+
+			"`yakt elect TOPIC PARTITION --unclean --broker ID` previews the election of the other one.")
+	}
+
+	switch {
+	case awaitsReturn:
+		sentences = append(sentences, "If a broker or its disk is gone for good, "+forcedElection,
+			"If a partition has no other replica, first start a broker with the same id on an empty disk, and add --include-empty.")
+	case len(fix.tasks) > 0 || waits.MayHaveMoved == 0 || waits.Incomparable+waits.Purged > 0:
 		sentences = append(sentences, "As a last resort, "+forcedElection)
 	}
 	return strings.Join(sentences, " ")

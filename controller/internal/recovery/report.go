@@ -86,7 +86,8 @@ func (u undecidedElection) describe() report.Recovery {
 		ForStartup: u.outcome.EndsAt == bestlog.LimitReached && !u.deadline.IsZero(),
 		Logs:       u.election.DescribeLogs(),
 	}
-	described.MayHaveMoved = u.election.Restored != nil && u.election.MayHaveMoved()
+	obstacle := restoreObstacleOf(u.election, u.outcome)
+	described.MayHaveMoved, described.Purged = obstacle == emptyLog, obstacle == purgedLog
 	if best := u.election.LeaderWithoutWait(); best != records.NoLeader {
 		described.Best = &best
 	}

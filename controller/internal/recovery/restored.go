@@ -34,13 +34,43 @@ func (all *restoredElections) add(p bestlog.PendingElection, outcome bestlog.Out
 	for _, broker := range outcome.Awaited {
 		collections.Put(&all.report.Awaited, broker, all.report.Awaited[broker]+1)
 	}
-	switch {
-	case len(outcome.Awaited) > 0:
-	case p.Election.MayHaveMoved():
+	switch restoreObstacleOf(p.Election, outcome) {
+	case emptyLog:
 		all.report.MayHaveMoved++
-	default:
+	case unknownEpoch:
 		all.report.Incomparable++
+	case purgedLog:
+		all.report.Purged++
 	}
+}
+
+// restoreObstacle is what the known logs of a restored partition put in the way of its election.
+type restoreObstacle int8
+
+const (
+	// noObstacle is that of any other partition, and of one that only waits for brokers.
+	noObstacle restoreObstacle = iota
+	// emptyLog suggests that the records are on other brokers. It also keeps an operator from doing without an awaited broker.
+	emptyLog
+	// unknownEpoch is that of the last record of a log.
+	unknownEpoch
+	// purgedLog has no records, and so no epoch, but ends after a log that has some.
+	purgedLog
+)
+
+// restoreObstacleOf returns the obstacle of an election without a winner.
+func restoreObstacleOf(e *bestlog.Election, outcome bestlog.Outcome) restoreObstacle {
+	switch {
+	case e.Restored == nil:
+		return noObstacle
+	case e.MayHaveMoved():
+		return emptyLog
+	case len(outcome.Awaited) > 0:
+		return noObstacle
+	case slices.ContainsFunc(e.Replicas, e.NeedsEpochOf):
+		return unknownEpoch
+	}
+	return purgedLog
 }
 
 // WithRestoredLogs returns a copy of a view, with what is known about the logs of the partitions that wait after a restore.

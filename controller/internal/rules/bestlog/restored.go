@@ -27,7 +27,7 @@ func (e *Election) decideRestored() Outcome {
 	e = e.Clone()
 	e.Replicas = slices.DeleteFunc(e.Replicas, func(r Replica) bool { return !r.Expected })
 
-	if len(e.Replicas) == 1 && e.Replicas[0].isAvailable() && slices.Contains(e.Restored.InPlace, e.Replicas[0].Broker) {
+	if len(e.Replicas) == 1 && e.needsNoLog(e.Replicas[0]) {
 		return Outcome{Leader: e.Replicas[0].Broker} // There is nothing to compare.
 	}
 
@@ -52,15 +52,61 @@ func (e *Election) decideRestored() Outcome {
 	return winner
 }
 
+// needsNoLog reports whether the only replica can lead unread. In a new directory, only its log tells a moved disk from a lost one.
+func (e *Election) needsNoLog(r Replica) bool {
+	return r.isAvailable() && !r.Moved && slices.Contains(e.Restored.InPlace, r.Broker)
+}
+
 // coversAll reports whether no log can be better than that of r, whichever epochs within their ranges they have.
 func (e *Election) coversAll(r Replica) bool {
 	return !slices.ContainsFunc(e.Replicas, func(other Replica) bool {
-		if other.Log.AllDeleted {
-			return other.Log.End > r.Log.End
-		}
-		mayBeBetter := cmp.Or(cmp.Compare(other.Log.MaxEpoch, r.Log.MinEpoch), cmp.Compare(other.Log.End, r.Log.End)) > 0
-		return other.Broker != r.Broker && mayBeBetter
+		return other.Broker != r.Broker && e.mayBeBetter(*other.Log, *r.Log)
 	})
+}
+
+// mayBeBetter reports whether the election of a candidate could cost records or offsets of a rival's log.
+func (e *Election) mayBeBetter(rival, candidate Log) bool {
+	if rival.AllDeleted || (candidate.AllDeleted && e.isDeletedByLeader(rival)) {
+		return rival.End > candidate.End
+	}
+	return cmp.Or(cmp.Compare(rival.MaxEpoch, candidate.MinEpoch), cmp.Compare(rival.End, candidate.End)) > 0
+}
+
+// isDeletedByLeader reports whether the backup's leader has deleted all offsets of a log, whose replica has missed that.
+//
+// The deletions of any other replica prove nothing. It may have been away since before an unclean election, after which the
+// others have acknowledged new records at those offsets. Its log has no epoch left that would show that.
+func (e *Election) isDeletedByLeader(log Log) bool {
+	leader, found := e.replica(e.Restored.Leader)
+	return found && leader.Log.AllDeleted && log.End < leader.Log.End
+}
+
+// NeedsEpochOf reports whether a restored partition could get a winner if a replica told the exact epoch of its log. A permission
+// that is granted later lets it do so. No epoch helps if the log that ends last has no records.
+func (e *Election) NeedsEpochOf(r Replica) bool {
+	if e.Restored == nil || r.Log == nil || !r.Log.InDoubt() {
+		return false
+	}
+
+	var endOfRecords, endOfDeleted int64
+	for _, other := range e.Replicas {
+		switch {
+		case other.Log == nil:
+		case other.Log.AllDeleted:
+			endOfDeleted = max(endOfDeleted, other.Log.End)
+		default:
+			endOfRecords = max(endOfRecords, other.Log.End)
+		}
+	}
+	return endOfRecords >= endOfDeleted
+}
+
+// MayHaveLostAllLogs reports whether each replica of a restored partition is in a new directory, and the winner's log is empty or
+// unknown. If it has records, or another disk is left, a new directory only shows a move that the lost metadata has had.
+func (e *Election) MayHaveLostAllLogs(winner int32) bool {
+	r, _ := e.replica(winner)
+	hasRecords := r.Log != nil && r.Log.End > 0
+	return !hasRecords && !slices.ContainsFunc(e.Replicas, func(r Replica) bool { return !r.Moved })
 }
 
 // MayHaveMoved reports whether the known logs suggest that the records of a restored partition are on other brokers. A broker

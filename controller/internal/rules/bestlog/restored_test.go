@@ -55,10 +55,18 @@ func TestRestoredPartitionElectsOnlyAProvablyBestLog(t *testing.T) {
 			logs: []*Log{nil, exact(0, 5), exact(0, 9)}, change: func(e *Election) { e.Replicas[0].CanLead = false },
 			leader: none, forced: 3, awaited: []int32{1},
 		},
-		"unknown epochs":               {logs: []*Log{vague(400), vague(300)}, leader: none, forced: 1},
-		"unknown epochs in one log":    {logs: []*Log{empty, vague(300)}, change: inPlace(1), leader: 2, forced: 2},
-		"deleted records":              {logs: []*Log{deleted(200), exact(0, 300)}, leader: 2, forced: 2},
-		"deleted records beyond a log": {logs: []*Log{exact(0, 300), deleted(400)}, leader: none, forced: 1},
+		"unknown epochs":                          {logs: []*Log{vague(400), vague(300)}, leader: none, forced: 1},
+		"unknown epochs in one log":               {logs: []*Log{empty, vague(300)}, change: inPlace(1), leader: 2, forced: 2},
+		"deleted records":                         {logs: []*Log{deleted(200), exact(0, 300)}, leader: 2, forced: 2},
+		"deleted records beyond a log":            {logs: []*Log{exact(0, 300), deleted(400)}, leader: none, forced: 1},
+		"the leader has deleted what another has": {logs: []*Log{deleted(200), deleted(200), exact(0, 100)}, leader: 1, forced: 1},
+		"the same, with unknown epochs":           {logs: []*Log{deleted(200), vague(100)}, leader: 1, forced: 1},
+		"a follower has deleted even more":        {logs: []*Log{deleted(150), deleted(200), exact(0, 100)}, leader: 2, forced: 2},
+		"the leader has deleted only some":        {logs: []*Log{deleted(50), deleted(200), exact(0, 100)}, leader: none, forced: 2},
+		"only a follower has deleted them":        {logs: []*Log{exact(0, 150), deleted(200), exact(1, 100)}, leader: none, forced: 3},
+		"a replica has yet to delete its copy":    {logs: []*Log{deleted(200), exact(0, 200)}, leader: 2, forced: 1},
+		"a fork goes beyond the deleted records":  {logs: []*Log{deleted(200), exact(5, 100), exact(3, 300)}, leader: none, forced: 3},
+		"only deleted records":                    {logs: []*Log{deleted(100), deleted(200)}, leader: 2, forced: 2},
 
 		"one drained replica":             {logs: []*Log{empty, exact(0, 9), exact(0, 9)}, leader: none, forced: 2, moved: true},
 		"one empty log that never moved":  {logs: []*Log{empty, exact(0, 9), exact(0, 9)}, change: inPlace(1), leader: 2, forced: 2},
@@ -74,6 +82,10 @@ func TestRestoredPartitionElectsOnlyAProvablyBestLog(t *testing.T) {
 		"empty logs that never moved": {logs: []*Log{empty, empty}, change: inPlace(1, 2), leader: 1, forced: 1},
 		"a single unknown log":        {logs: []*Log{nil}, leader: none, forced: 1, awaited: []int32{1}},
 		"the same, never moved":       {logs: []*Log{nil}, change: inPlace(1), leader: 1, forced: 1},
+		"the same, in a new directory": {
+			logs: []*Log{nil}, change: func(e *Election) { e.Restored.InPlace, e.Replicas[0].Moved = []int32{1}, true },
+			leader: none, forced: 1, awaited: []int32{1},
+		},
 	} {
 		e := restoredWith(test.logs...)
 		if test.change != nil {
@@ -88,6 +100,37 @@ func TestRestoredPartitionElectsOnlyAProvablyBestLog(t *testing.T) {
 		if e.ForcedLeader() != test.forced || e.MayHaveMoved() != test.moved {
 			t.Errorf("%s: an operator elects %d, and moved is %v; expected %d and %v",
 				name, e.ForcedLeader(), e.MayHaveMoved(), test.forced, test.moved)
+		}
+	}
+}
+
+// Each wait that is left once all logs are known has one of two obstacles. An epoch is named only if it is the lack of that.
+func TestRestoredPartitionAsksOnlyForEpochsThatCanHelp(t *testing.T) {
+	vague := func(end int64) *Log { return &Log{End: end, MaxEpoch: 9} }
+	exact := func(end int64) *Log { return &Log{End: end, MinEpoch: 4, MaxEpoch: 4} }
+	deleted := &Log{End: 200, MinEpoch: NoEpoch, MaxEpoch: 9, AllDeleted: true}
+
+	for name, logs := range map[string][]*Log{
+		"two vague logs":                   {vague(400), vague(300)},
+		"one vague log":                    {exact(400), vague(300)},
+		"a deleted log ends last":          {vague(100), deleted},
+		"the same, with an exact epoch":    {exact(100), deleted},
+		"a deleted log ends between":       {vague(100), deleted, vague(300)},
+		"a deleted log ends with the last": {vague(100), deleted, vague(200)},
+	} {
+		e := restoredWith(logs...)
+		if outcome := e.Decide(); outcome.Leader != records.NoLeader || len(outcome.Awaited) > 0 {
+			t.Fatalf("%s: the outcome is %+v, expected an obstacle", name, outcome)
+		}
+		needsEpoch := slices.ContainsFunc(e.Replicas, e.NeedsEpochOf)
+
+		for i, r := range e.Replicas {
+			if r.Log.InDoubt() {
+				e.Replicas[i].Log = exact(r.Log.End)
+			}
+		}
+		if hasHelped := e.Decide().Leader != records.NoLeader; needsEpoch != hasHelped {
+			t.Errorf("%s: the election needs an epoch: %v, but the epochs give it a winner: %v", name, needsEpoch, hasHelped)
 		}
 	}
 }
