@@ -162,6 +162,8 @@ func (v viewer) countReplicas(byID map[int32]*api.BrokerSummary) {
 	// The partitions come topic by topic, so the permission is checked only once for each topic.
 	var checkedTopic *image.Topic
 	var visible bool
+	// A partition without a leader keeps naming the old directory of a replica whose disk was replaced.
+	hasNewDisk := report.BrokersWithNewReplicas(v.image)
 
 	v.image.EachPartition(func(t *image.Topic, _ int32, p *image.Partition) (goOn bool) {
 		if t != checkedTopic {
@@ -179,7 +181,7 @@ func (v viewer) countReplicas(byID map[int32]*api.BrokerSummary) {
 				continue
 			}
 			summary.NumReplicas++
-			if mayBeOffline && isOnFailedDisk(v.image, p, id) {
+			if mayBeOffline && !hasNewDisk[id] && isOnFailedDisk(v.image, p, id) {
 				summary.DiskFailed = true
 			}
 			if id == p.Leader {

@@ -105,6 +105,21 @@ func TestDisksCombineTheBrokersAnswerWithTheMetadata(t *testing.T) {
 	}
 }
 
+// The partitions keep naming the old directory until they have a leader, which can take long after a restore.
+func TestReplacedDiskIsNotReportedAsFailed(t *testing.T) {
+	c := newJBODController([]records.UUID{diskA, diskC}, report.LogDir{Path: "/a", ID: diskA}, report.LogDir{Path: "/c", ID: diskC})
+	b, _ := c.image.Broker(1)
+	deferredKey := fmt.Sprintf("yakt.balance.policy.deferred.1.%d.%v.%v.0", b.Epoch, diskB, diskC)
+	c.image = with(c.image, &records.Config{
+		ResourceType: image.ConfigBroker, ResourceName: image.OwnResource, Name: deferredKey, Value: new(topicID("t").String() + ":1,2"),
+	})
+
+	s := newServer(Config{Controller: c})
+	if read[api.BrokerPage](t, s, "/v1/brokers").Brokers[0].DiskFailed {
+		t.Error("the broker is marked with a failed disk")
+	}
+}
+
 func TestDisksOfOneBroker(t *testing.T) {
 	s := newServer(Config{Controller: newJBODController([]records.UUID{diskA})})
 	wantInBody(t, s, "/v1/disks?broker=2", `"disks":[]`, "Dummy brokers")

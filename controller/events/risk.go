@@ -15,13 +15,14 @@ import (
 )
 
 // RiskOf returns the reason why a change of a partition may lose records that were acknowledged with
-// acks=all, or "". p is the partition before the change. The history makes a PartitionsUnclean event of
-// each such change.
+// acks=all, or "". p is the partition before the change, and img the metadata then. The history makes a
+// PartitionsUnclean event of each such change.
 //
 // restarted reports whether a broker has registered after an unclean shutdown, and may not have
 // led since.
-func RiskOf(p *image.Partition, r *records.PartitionChange, restarted func(broker int32) bool) Cause {
-	if !p.HasLeader() && replacesDirectory(p, r) {
+func RiskOf(img *image.Image, p *image.Partition, r *records.PartitionChange, restarted func(broker int32) bool) Cause {
+	// After a restore, the directories may be out of date too. The election reads the logs, and is unclean if they are gone.
+	if !p.HasLeader() && replacesDirectory(p, r) && !img.Restore().Doubts(p) {
 		return DirectoryReplaced
 	}
 

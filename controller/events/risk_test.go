@@ -87,7 +87,7 @@ func TestChangesThatMayLoseRecords(t *testing.T) {
 			change{Leader: stays, Directories: dirs(3, 2)}, "",
 		},
 	} {
-		if got := events.RiskOf(&c.before, &c.change, func(broker int32) bool { return broker == 9 }); got != c.want {
+		if got := events.RiskOf(new(image.Image), &c.before, &c.change, func(broker int32) bool { return broker == 9 }); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}

@@ -182,12 +182,13 @@ func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules to
 	// Once it is assigned, a new replica could be elected, and the others would truncate their logs to its empty one.
 	// So it waits, unless no replica with records can return: all are new, or there is no other. Even if all are new, only
 	// some may have got their files. So they wait for an election by their logs too, if the controller can ask for those.
+	// After a restore they always do, because the lost metadata may have had the replica's move to that directory.
 	oldDir, _ := p.Directory(a.broker.ID)
 	isNew := dir != oldDir && c.lostDirectory(a.broker.ID)
 	if isNew && !p.HasLeader() {
 		// A report of a failed directory does not show that this replica's records are gone.
 		allNew := dirWorks && !c.othersMayHaveRecords(a.broker.ID)
-		if (!allNew && len(p.Replicas) > 1) || c.canCompareLogs() {
+		if (!allNew && len(p.Replicas) > 1) || c.canCompareLogs() || c.isInDoubt() {
 			return a.postpone(at, deferred.Assignment{From: oldDir, To: dir})
 		}
 

@@ -29,6 +29,9 @@ var (
 	errNoRestoredLeader = refuse(kerr.EligibleLeadersNotAvailable,
 		"The backup's leader is not running, and no running replica's log is known; "+
 			"start that broker, or choose another one with `yakt elect TOPIC PARTITION --unclean --broker ID --yes`.")
+	errNoRestoredReplica = refuse(kerr.EligibleLeadersNotAvailable,
+		"No replica of the partition is running; start one of its brokers. If all are gone for good, start a broker with one of "+
+			"their ids on an empty disk, and add --include-empty.")
 )
 
 // isInDoubt reports whether the partition's leader, ISR and ELR may be out of date.
@@ -55,8 +58,9 @@ func (c *partitionChange) buildRecordInDoubt() *records.PartitionChange {
 	if c.logElection != nil {
 		winner = c.logElection.Decide().Leader
 	}
-	// Only the backup's leader is in the ISR, so any other winner counts as an unclean one.
-	return c.restoredRecord(winner, !c.old.InISR(winner))
+	// Only the backup's leader is in the ISR, so any other winner counts as an unclean one. So does one that a new disk has emptied.
+	unclean := winner != records.NoLeader && (!c.old.InISR(winner) || c.logElection.MayHaveLostAllLogs(winner))
+	return c.restoredRecord(winner, unclean)
 }
 
 // restoredRecord returns the record that gives a partition in doubt its wanted directories, and a leader unless that is NoLeader.
@@ -177,7 +181,8 @@ func (c *partitionChange) describeRestoredReplica(id int32, evidence *bestlog.Ev
 		r.Log = &bestlog.Log{MinEpoch: bestlog.NoEpoch, MaxEpoch: bestlog.NoEpoch}
 		r.CanLead, r.Unfenced, r.Runs = c.canLead(id), !b.Fenced, true
 	case c.view.Inquiry == nil:
-		r.CanLead, r.Unfenced, r.Runs = c.canLead(id), !b.Fenced, !b.Fenced
+		r.CanLead, r.Unfenced, r.Runs = c.canLead(id) || c.canLeadAsNew(id), !b.Fenced, !b.Fenced
+		r.Moved = c.lostDirectory(id)
 	default:
 		const required = true
 		r = c.describeReplica(b, required, evidence)
@@ -253,6 +258,9 @@ func (v *View) checkForcedElection(e *bestlog.Election, includeEmpty bool) *Refu
 	}
 	if e.MayHaveMoved() && !includeEmpty {
 		return errMayHaveMoved
+	}
+	if !slices.ContainsFunc(e.Replicas, func(r bestlog.Replica) bool { return r.CanLead && r.Runs }) {
+		return errNoRestoredReplica
 	}
 	if e.ForcedLeader() == records.NoLeader {
 		return errNoRestoredLeader

@@ -67,7 +67,7 @@ func (c *changeCheck) recordPast(now *image.Image) {
 	w := c.o.w
 	past := w.pastOf(c.key())
 	restarted := func(id int32) bool { return w.broker(id).restarted || report.IsCrashedLastMember(now, id) }
-	if events.RiskOf(&c.before, c.record, restarted) != "" {
+	if events.RiskOf(now, &c.before, c.record, restarted) != "" {
 		w.count("unclean events")
 		past.warned = c.before.LeaderEpoch + 1
 	}

@@ -92,7 +92,7 @@ func uncleanElections(recs []records.Record, before *image.Image) []partitionsAt
 		}
 
 		partition, _ := topic.Partition(change.PartitionID)
-		cause := events.RiskOf(&partition, change, noneRestarted)
+		cause := events.RiskOf(before, &partition, change, noneRestarted)
 		if cause == "" {
 			continue
 		}

@@ -172,9 +172,10 @@ func mayBeRisky(before *events.PartitionState, r *records.PartitionChange) bool 
 
 // riskOf says why the current record may lose acknowledged records of its partition, or returns nothing.
 func (op *operation) riskOf(r *records.PartitionChange) events.Cause {
-	t, _ := op.before().Topic(r.TopicID)
+	img := op.before()
+	t, _ := img.Topic(r.TopicID)
 	before, _ := t.Partition(r.PartitionID)
-	return events.RiskOf(&before, r, op.restarted)
+	return events.RiskOf(img, &before, r, op.restarted)
 }
 
 // keepsOrder reports whether a partition has the same replicas in the same order as before, and is adding the same ones.
