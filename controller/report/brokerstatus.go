@@ -107,6 +107,8 @@ type RefusedBroker struct {
 	ID     int32  `json:"id"`
 	Host   string `json:"host"`
 	Reason string `json:"reason"`
+	// NeedsRestart says that the metadata lacks the registration of the broker's process, and that a restart loses nothing.
+	NeedsRestart bool `json:"needsRestart,omitzero"`
 	// Time is when the controller last refused the broker.
 	Time time.Time `json:"time"`
 }

@@ -96,6 +96,15 @@ func (r *Recorder) recordFetch(id int32, host, listener string) {
 	f.lastAt = time.Now()
 }
 
+// followsLog reports whether this node serves the metadata log to a broker at a host. That broker then has no records that it lacks.
+func (r *Recorder) followsLog(id int32, host string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	f := r.fetchers[id]
+	return f != nil && f.Host == host && !f.hasEnded()
+}
+
 // recordArrival records that a node has reached the advertised address.
 func (r *Recorder) recordArrival(id int32) {
 	r.mu.Lock()

@@ -74,6 +74,8 @@ func New(img func() *image.Image, logger *slog.Logger) *Recorder {
 // refusal is the latest of a series of equal refusals.
 type refusal struct {
 	reason string
+	// needsRestart is that of report.RefusedBroker.
+	needsRestart bool
 	// broker is the id of the broker that was refused, if the series is about topics.
 	broker int32
 	// offset is where the metadata ended at the time. A broker with at least this epoch has registered since.

@@ -120,6 +120,49 @@ func TestRefusedBrokerIsListedWhileItKeepsTrying(t *testing.T) {
 	})
 }
 
+func TestOnlyABrokerThatFollowsTheLogIsToldToRestart(t *testing.T) {
+	const served, withheld = 0, -1 // the high watermark in the response to its Fetch
+	fence := &records.BrokerRegistrationChange{BrokerID: 101, BrokerEpoch: 1, Fenced: 1}
+	for name, test := range map[string]struct {
+		// epoch is relative to the registered one.
+		epoch, highWatermark int64
+		record               records.Record
+		fetchesFrom          string
+		silence              time.Duration
+		needsRestart         bool
+	}{
+		"a restore has lost its registration": {epoch: +1, highWatermark: served, needsRestart: true},
+		"it is unregistered":                  {record: &records.UnregisterBroker{BrokerID: 101, BrokerEpoch: 1}, needsRestart: true},
+		"the registered process is gone":      {epoch: -1, record: fence, needsRestart: true},
+		"the registered process runs":         {epoch: -1},
+		"it may have newer metadata":          {epoch: +1, highWatermark: withheld},
+		"it has stopped fetching":             {epoch: +1, silence: fetchWindow},
+		"another process fetches":             {epoch: +1, fetchesFrom: "10.0.0.2"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFixture()
+			epoch := f.register()
+			if test.record != nil {
+				edit := f.img.Edit()
+				edit.Replay(test.record, f.img.EndOffset())
+				f.img = edit.Image()
+			}
+
+			fetched := kmsg.FetchResponseTopic{Partitions: []kmsg.FetchResponseTopicPartition{{HighWatermark: test.highWatermark}}}
+			f.exchange(1, "raft-client-101", new(kmsg.FetchRequest), &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{fetched}})
+			if test.fetchesFrom != "" {
+				f.recordFetch(101, test.fetchesFrom, "")
+			}
+			time.Sleep(test.silence) // virtual
+			f.heartbeats(minRepeats, epoch+test.epoch, kerr.StaleBrokerEpoch.Code)
+
+			if got := f.RefusedBrokers(nil); len(got) != 1 || got[0].NeedsRestart != test.needsRestart {
+				t.Errorf("%s: the refused brokers are %+v, want one that needs a restart: %v", name, got, test.needsRestart)
+			}
+		})
+	}
+}
+
 func TestOnlyInternalTopicsOfBrokersAreListed(t *testing.T) {
 	for _, test := range []struct {
 		clientID, topic string

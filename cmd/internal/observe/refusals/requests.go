@@ -122,17 +122,18 @@ func (r *Recorder) recordErrorCode(from wire.Caller, key requestKey, code int16)
 		r.endRefusals(key)
 		return
 	}
-	reason := r.explain(from, key, code)
-	if reason == "" {
+	refused := r.explain(from, key, code)
+	if refused.reason == "" {
 		return
 	}
+	refused.offset = r.image().EndOffset()
 
 	r.mu.Lock()
-	shouldLog := r.requests.add(key, refusal{reason: reason, offset: r.image().EndOffset()})
+	shouldLog := r.requests.add(key, refused)
 	r.mu.Unlock()
 
 	if shouldLog {
-		r.logger.Warn("broker refused", "broker", key.broker, "host", key.host, "err", reason)
+		r.logger.Warn("broker refused", "broker", key.broker, "host", key.host, "err", refused.reason)
 	}
 }
 
@@ -143,28 +144,39 @@ func (r *Recorder) endRefusals(key requestKey) {
 	delete(r.requests.byKey, key)
 }
 
-// explain returns the reason for an error code, with what to do about it. It returns "" for errors that pass, or that
+// explain returns the reason for an error code, with what to do about it. The reason is empty for errors that pass, or that
 // another check reports.
-func (r *Recorder) explain(from wire.Caller, key requestKey, code int16) string {
-	b, registered := r.image().Broker(key.broker)
-	staleHeartbeat := code == kerr.StaleBrokerEpoch.Code && key.api == kmsg.BrokerHeartbeat
-
+func (r *Recorder) explain(from wire.Caller, key requestKey, code int16) refusal {
+	_, registered := r.image().Broker(key.broker)
 	switch {
 	case code == kerr.ClusterAuthorizationFailed.Code && registered:
-		return fmt.Sprintf("CLUSTER_AUTHORIZATION_FAILED: %.200s may not send %s; allow it ClusterAction on the cluster, "+
-			"or add it to super.users.", from.Principal, key.api.Name())
+		return refusal{reason: fmt.Sprintf("CLUSTER_AUTHORIZATION_FAILED: %.200s may not send %s; allow it ClusterAction on the cluster, "+
+			"or add it to super.users.", from.Principal, key.api.Name())}
 	case code == kerr.PrincipalDeserializationFailure.Code:
-		return "PRINCIPAL_DESERIALIZATION_FAILURE: The broker forwards client requests with a principal in an unknown format; " +
-			"its principal.builder.class must serialize principals as DefaultKafkaPrincipalBuilder does."
-	case staleHeartbeat && registered && key.epoch < b.Epoch:
-		return fmt.Sprintf("STALE_BROKER_EPOCH: Its heartbeats have epoch %d, but another process has registered this id "+
-			"with epoch %d; stop the duplicate process, and restart the real broker if it is fenced.",
-			key.epoch, b.Epoch)
-	case staleHeartbeat:
-		return "STALE_BROKER_EPOCH: It sends heartbeats, but its registration is gone. If you have unregistered it, a restart registers " +
-			"it again. If not, keep it running, because it may have the last copy of lost metadata; see docs/recover/disasters.md."
+		return refusal{reason: "PRINCIPAL_DESERIALIZATION_FAILURE: The broker forwards client requests with a principal in an unknown " +
+			"format; its principal.builder.class must serialize principals as DefaultKafkaPrincipalBuilder does."}
+	case code == kerr.StaleBrokerEpoch.Code && key.api == kmsg.BrokerHeartbeat:
+		return r.explainStaleHeartbeat(key)
 	}
-	return ""
+	return refusal{}
+}
+
+// explainStaleHeartbeat is explain for a process that is not the registered one. A process never registers a second time.
+func (r *Recorder) explainStaleHeartbeat(key requestKey) refusal {
+	b, registered := r.image().Broker(key.broker)
+	isReplaced := registered && key.epoch < b.Epoch
+
+	// A restore can also bring back the registration of a process that is long gone, and has a higher epoch. It is then fenced.
+	if r.followsLog(key.broker, key.host) && (!isReplaced || b.Fenced) {
+		return refusal{needsRestart: true, reason: "STALE_BROKER_EPOCH: The metadata lacks the registration of its process, as after " +
+			"a restore or `yakt unregister`. It has no newer metadata, and only a restart registers it again."}
+	}
+	if isReplaced {
+		return refusal{reason: fmt.Sprintf("STALE_BROKER_EPOCH: Its heartbeats have epoch %d, but another process has registered this id "+
+			"with epoch %d; stop the duplicate process, and restart the real broker if it is fenced.", key.epoch, b.Epoch)}
+	}
+	return refusal{reason: "STALE_BROKER_EPOCH: Its registration is gone, and it does not follow the metadata log yet. Until it does, " +
+		"keep it running, because it may have the last copy of lost metadata; see docs/recover/disasters.md."}
 }
 
 // RefusedBrokers returns the brokers whose requests this node keeps refusing, unless their id has registered since.
@@ -181,7 +193,9 @@ func (r *Recorder) RefusedBrokers(waiting []int32) []report.RefusedBroker {
 		if registeredSince || slices.Contains(waiting, s.key.broker) {
 			continue
 		}
-		all = append(all, report.RefusedBroker{ID: s.key.broker, Host: s.key.host, Reason: s.latest.reason, Time: s.lastAt})
+		all = append(all, report.RefusedBroker{
+			ID: s.key.broker, Host: s.key.host, Reason: s.latest.reason, NeedsRestart: s.latest.needsRestart, Time: s.lastAt,
+		})
 	}
 	return all
 }
