@@ -104,7 +104,7 @@ func drainSecured(t *testing.T) {
 		t.Fatal(created, err)
 	}
 	harness.Eventually(t, time.Minute, "the preview asks for the second permission", func() error {
-		if page := c.yakt(t, "drain", "103"); !strings.Contains(page, "allow Describe on all topics") {
+		if page := c.yakt(t, "drain", "103"); !strings.Contains(page, "allow Read on all topics") {
 			return errors.New(page)
 		}
 		return nil

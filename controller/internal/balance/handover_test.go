@@ -242,7 +242,7 @@ func TestHealthyDrainDoesNotWaitWithoutOffsets(t *testing.T) {
 		w.settings.MinISR, w.shy = 2, mute
 		w.topic("orders", 20*mib, striped(6, 2, 3)...)
 		began, notes := w.now, strings.Join(w.store(add(drain(1))).Notes, " ")
-		if warns := strings.Contains(notes, "acks=1") && strings.Contains(notes, "Describe"); warns != (mute != nil) {
+		if warns := strings.Contains(notes, "acks=1") && strings.Contains(notes, "allow Read"); warns != (mute != nil) {
 			t.Errorf("the notes are: %s", notes)
 		}
 		w.finish()

@@ -7,16 +7,28 @@ package brokerclient
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/controller/transport"
+	"yakt/records"
 )
 
-// metadataWithPermissions is the first version of Metadata that lists the permissions on topics (KIP-430).
-const metadataWithPermissions = 8
+const (
+	// metadataWithPermissions is the first version of Metadata that lists the permissions on topics (KIP-430).
+	metadataWithPermissions = 8
+	// noPartition is an id that no topic has. A broker authorizes a request for it, and then finds no log to touch.
+	noPartition = math.MaxInt32
+	// anyReplica is the replica id of an election's ListOffsets, and logEnd is its timestamp.
+	anyReplica, logEnd = -2, -1
+)
 
 // A Session is a new connection to a broker. Unlike a pooled one, it shows that the credentials and the firewall admit the
 // controller now. After an error it can only be closed.
@@ -81,4 +93,76 @@ func (s *Session) ReadableTopics(ctx context.Context, topics []string) (map[stri
 		}
 	}
 	return readable, nil
+}
+
+// DeniedLogs returns those of some topics whose logs an election could not read through this session. Beside the list of
+// permissions, it goes by the requests that an election sends, since a broker may demand more for those than that list suggests.
+func (s *Session) DeniedLogs(ctx context.Context, topics []*image.Topic) ([]*image.Topic, error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+
+	var names []string
+	for _, t := range topics {
+		names = append(names, t.Name)
+	}
+	readable, err := s.ReadableTopics(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+
+	// A denial of ListOffsets is no obstacle, because Fetch then finds the end of a log. Any other failure is one.
+	if _, err := s.send(ctx, offsetsOfNoPartition(topics[0]), listOffsetsWithMaxTimestamp); err != nil {
+		return nil, err
+	}
+	resp, err := s.send(ctx, fetchOfNoPartition(topics), fetchWithTopicIDs)
+	if err != nil {
+		return nil, err
+	}
+	fetched := resp.(*kmsg.FetchResponse)
+	if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
+		return nil, fmt.Errorf("its listener %s refuses Fetch: %w", s.c.listener, err)
+	}
+
+	deniesFetch := map[records.UUID]bool{}
+	for _, topic := range fetched.Topics {
+		for _, p := range topic.Partitions {
+			deniesFetch[topic.TopicID] = p.ErrorCode == kerr.TopicAuthorizationFailed.Code
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(topics), func(t *image.Topic) bool { return readable[t.Name] && !deniesFetch[t.ID] }), nil
+}
+
+// send sends a request, unless the broker lacks the version that an election needs.
+func (s *Session) send(ctx context.Context, req kmsg.Request, minVersion int16) (kmsg.Response, error) {
+	if !s.c.offers(kmsg.Key(req.Key()), minVersion) {
+		err := fmt.Errorf("its listener %s supports no version of %s that YAKt can use", s.c.listener, kmsg.NameForKey(req.Key()))
+		return nil, transport.RefusalError{Err: err}
+	}
+	resp, err := s.c.request(ctx, req)
+	if err != nil {
+		return nil, listenerError(s.c.listener, err)
+	}
+	return resp, nil
+}
+
+func offsetsOfNoPartition(t *image.Topic) *kmsg.ListOffsetsRequest {
+	p := kmsg.NewListOffsetsRequestTopicPartition()
+	p.Partition, p.Timestamp = noPartition, logEnd
+
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID, req.TimeoutMillis = anyReplica, listOffsetsTimeoutMillis
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+	return req
+}
+
+func fetchOfNoPartition(topics []*image.Topic) *kmsg.FetchRequest {
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition, p.LastFetchedEpoch, p.FetchOffset = noPartition, 0, math.MaxInt64
+
+	req := kmsg.NewPtrFetchRequest()
+	for _, t := range topics {
+		req.Topics = append(req.Topics, kmsg.FetchRequestTopic{TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}})
+	}
+	return req
 }

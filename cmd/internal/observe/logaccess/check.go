@@ -1,7 +1,7 @@
 package logaccess
 
 // This file has one check of a broker. It opens a new connection, learns as whom the broker knows it, and asks for its
-// permissions on one topic of each class and on a sample of others.
+// permissions on one topic of each class. For a sample of others, it also sends the requests of an election.
 
 import (
 	"context"
@@ -165,44 +165,42 @@ func (c *check) checkSample(ctx context.Context, session *brokerclient.Session, 
 	isExpected := func(name string) bool {
 		return r.access.Permission(r.access.Client.ClassOf(c.img, name)) == report.Allowed && c.isSettled(r.access.Client, name)
 	}
-	var names []string
-	names, r.cursor = c.sample(previous.DeniedTopics)
-	names = slices.DeleteFunc(names, func(name string) bool { return !isExpected(name) })
-	readable, err := session.ReadableTopics(ctx, names)
+	var topics []*image.Topic
+	topics, r.cursor = c.sample(previous.DeniedTopics)
+	topics = slices.DeleteFunc(topics, func(t *image.Topic) bool { return !isExpected(t.Name) })
+	denied, err := session.DeniedLogs(ctx, topics)
 	if err != nil {
 		return err
 	}
 
-	denied := slices.DeleteFunc(names, func(name string) bool { return readable[name] })
 	r.denials += len(denied)
 	if len(denied) > maxDeniedTopics {
 		denied = denied[:maxDeniedTopics]
 		r.access.Error = "its authorizer denies many topics that no ACL in the metadata denies; allow Read and Describe on all topics"
 	}
-	for _, name := range denied {
-		topic, _ := c.img.TopicByName(name)
+	for _, topic := range denied {
 		r.access.DeniedTopics = append(r.access.DeniedTopics, topic.ID)
 	}
 	return nil
 }
 
 // sample returns the topics that were denied last time, and the next ones by name. cursor is where the sample after it begins.
-func (c *check) sample(denied []records.UUID) (names []string, cursor string) {
+func (c *check) sample(denied []records.UUID) (topics []*image.Topic, cursor string) {
 	for _, id := range denied {
 		if topic, exists := c.img.Topic(id); exists {
-			names = append(names, topic.Name)
+			topics = append(topics, topic)
 		}
 	}
 
 	partitions := 0
 	for topic := range c.img.TopicsFrom(c.before.cursor) {
-		if len(names) == len(denied)+maxSampleTopics || partitions >= maxSamplePartitions {
-			return names, topic.Name
+		if len(topics) == len(denied)+maxSampleTopics || partitions >= maxSamplePartitions {
+			return topics, topic.Name
 		}
 		if !slices.Contains(denied, topic.ID) {
-			names = append(names, topic.Name)
+			topics = append(topics, topic)
 			partitions += topic.NumPartitions()
 		}
 	}
-	return names, ""
+	return topics, ""
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
@@ -51,6 +53,10 @@ type world struct {
 	alsoDenied string
 	// hasNoController makes the broker fail the requests that it would forward.
 	hasNoController bool
+	// deniedRequests has those that the broker denies whatever the permissions on the topic are.
+	deniedRequests []kmsg.Key
+	// droppedRequests has those to which it responds by closing the connection.
+	droppedRequests []kmsg.Key
 	requests        []kmsg.Key
 	denials         int
 }
@@ -151,7 +157,7 @@ func (w *world) takeRequests() (requests []kmsg.Key) {
 }
 
 func (w *world) Versions() (versions []wire.APIVersions) {
-	for key, highest := range map[kmsg.Key]int16{kmsg.ApiVersions: 4, kmsg.Metadata: 12, kmsg.DescribeQuorum: 2, kmsg.ListOffsets: 7} {
+	for key, highest := range map[kmsg.Key]int16{kmsg.ApiVersions: 4, kmsg.Metadata: 12, kmsg.DescribeQuorum: 2, kmsg.ListOffsets: 7, kmsg.Fetch: 13} {
 		versions = append(versions, wire.APIVersions{Key: key.Int16(), Max: highest})
 	}
 	return versions
@@ -162,8 +168,28 @@ func (w *world) Begin(_ context.Context, _ wire.Caller, req kmsg.Request) (func(
 	defer w.mu.Unlock()
 	w.requests = append(w.requests, kmsg.Key(req.Key()))
 
+	if slices.Contains(w.droppedRequests, kmsg.Key(req.Key())) {
+		return func() (kmsg.Response, error) { return nil, errors.New("dropped") }, true
+	}
+	code := kerr.UnknownTopicOrPartition.Code
+	if slices.Contains(w.deniedRequests, kmsg.Key(req.Key())) {
+		code = kerr.TopicAuthorizationFailed.Code
+	}
+
 	resp := req.ResponseKind()
 	switch resp := resp.(type) {
+	case *kmsg.ListOffsetsResponse:
+		for _, asked := range req.(*kmsg.ListOffsetsRequest).Topics {
+			w.wantNoLog(asked.Partitions[0].Partition)
+			answers := []kmsg.ListOffsetsResponseTopicPartition{{ErrorCode: code}}
+			resp.Topics = append(resp.Topics, kmsg.ListOffsetsResponseTopic{Topic: asked.Topic, Partitions: answers})
+		}
+	case *kmsg.FetchResponse:
+		for _, asked := range req.(*kmsg.FetchRequest).Topics {
+			w.wantNoLog(asked.Partitions[0].Partition)
+			answers := []kmsg.FetchResponseTopicPartition{{ErrorCode: code}}
+			resp.Topics = append(resp.Topics, kmsg.FetchResponseTopic{TopicID: asked.TopicID, Partitions: answers})
+		}
 	case *kmsg.ApiVersionsResponse:
 		for _, v := range w.Versions() {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: v.Key, MaxVersion: v.Max})
@@ -183,6 +209,13 @@ func (w *world) Begin(_ context.Context, _ wire.Caller, req kmsg.Request) (func(
 		}
 	}
 	return func() (kmsg.Response, error) { return resp, nil }, true
+}
+
+// wantNoLog checks that a request could not block on a hung disk.
+func (w *world) wantNoLog(partition int32) {
+	if partition != math.MaxInt32 {
+		w.t.Errorf("the check asks about partition %d, which may exist", partition)
+	}
 }
 
 func (w *world) describe(name string) kmsg.MetadataResponseTopic {
@@ -249,7 +282,7 @@ func TestHealthyBrokerGetsOneHarmlessCheckAMinuteAndLogsNoDenial(t *testing.T) {
 	w.allow("User:controller", "*")
 	w.createTopics("t", 3*maxSampleTopics)
 	w.pass(time.Second)
-	oneCheck := []kmsg.Key{kmsg.ApiVersions, kmsg.DescribeQuorum, kmsg.Metadata}
+	oneCheck := []kmsg.Key{kmsg.ApiVersions, kmsg.DescribeQuorum, kmsg.Metadata, kmsg.ListOffsets, kmsg.Fetch}
 	if got := w.takeRequests(); !slices.Equal(got, oneCheck) {
 		t.Errorf("a check sends %v", got)
 	}
@@ -388,5 +421,27 @@ func TestRefusalCountsAtOnceAndSilenceNever(t *testing.T) {
 	s.recordResult(result{err: transport.SilentError{Err: context.DeadlineExceeded}}, now.Add(reportAfter))
 	if s.access != nil {
 		t.Errorf("after a long silence, got %+v", s.access)
+	}
+}
+
+func TestCheckFailsExactlyIfTheRequestsOfAnElectionWould(t *testing.T) {
+	offsets, fetch := []kmsg.Key{kmsg.ListOffsets}, []kmsg.Key{kmsg.Fetch}
+	for name, tc := range map[string]struct {
+		denied, dropped []kmsg.Key
+		passes          bool
+	}{
+		"both work":                       {nil, nil, true},
+		"ListOffsets needs ClusterAction": {offsets, nil, true},
+		"Fetch is denied":                 {fetch, nil, false},
+		"ListOffsets fails":               {nil, offsets, false},
+		"Fetch fails":                     {nil, fetch, false},
+	} {
+		w := newWorld(t, nil, nil)
+		w.change(func() { w.deniedRequests, w.droppedRequests = tc.denied, tc.dropped })
+		w.createTopics("t", 1)
+		result, isChecked := w.pass(checkInterval)
+		if passes := result.Error == "" && len(result.DeniedTopics) == 0; !isChecked || passes != tc.passes {
+			t.Errorf("%s: the result is %+v", name, result)
+		}
 	}
 }

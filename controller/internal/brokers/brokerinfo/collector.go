@@ -18,6 +18,7 @@
 //	applied.go    whether a broker applies the configs that are stored for it
 //	configreader.go asks for all configs, for people
 //	offsets.go    asks where logs start and end; poller.go does so without waiting for slow brokers
+//	fetchedends.go finds the same with Fetch, if a broker denies ListOffsets
 //	logs.go       asks what an election must know about a log; epochs.go finds the epoch of its last record
 //	lostmoves.go  asks where partitions have moved in the metadata that a restore has lost
 //	disks.go      polls how full the disks are; forecast.go says when one will be full

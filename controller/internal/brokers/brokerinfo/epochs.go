@@ -84,6 +84,8 @@ func (q *inquiry) narrow(l *openLog, response *kmsg.FetchResponseTopicPartition)
 
 	switch {
 	case response.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+		// A range that the denial leaves open must not count as the last word, or the default candidate would truncate a better log.
+		l.failure = transport.RefusalError{Err: deniedError(q.Broker)}
 		l.search.abandoned = true
 	case response.ErrorCode == kerr.OffsetOutOfRange.Code:
 		// The broker knows no epoch this late. That is no evidence, since it may have lost its list of epochs.
@@ -147,12 +149,31 @@ func (q *inquiry) fetch(req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 
 // fetchEpochs sends the next probe for each of some logs, and returns the responses.
 func (q *inquiry) fetchEpochs(logs []*openLog) (map[image.PartitionKey]*kmsg.FetchResponseTopicPartition, error) {
-	resp, err := q.fetch(epochsRequest(logs))
+	probes := make([]fetchProbe, len(logs))
+	for i, l := range logs {
+		probes[i] = fetchProbe{Subject: l.Subject, lastEpoch: l.probe(), offset: beyondAnyEnd}
+	}
+	return q.sendProbes(probes)
+}
+
+// beyondAnyEnd is the offset of a Fetch that asks where an epoch ends.
+const beyondAnyEnd = math.MaxInt64
+
+// fetchProbe is the position that a Fetch claims to have reached in one log.
+type fetchProbe struct {
+	*Subject
+	lastEpoch int32
+	offset    int64
+}
+
+// sendProbes sends one Fetch, and returns the responses.
+func (q *inquiry) sendProbes(probes []fetchProbe) (map[image.PartitionKey]*kmsg.FetchResponseTopicPartition, error) {
+	resp, err := q.fetch(probesRequest(probes))
 	if err != nil {
 		return nil, err
 	}
 
-	all := make(map[image.PartitionKey]*kmsg.FetchResponseTopicPartition, len(logs))
+	all := make(map[image.PartitionKey]*kmsg.FetchResponseTopicPartition, len(probes))
 	for _, topic := range resp.Topics {
 		for i, p := range topic.Partitions {
 			all[image.PartitionKey{Topic: topic.TopicID, ID: p.Partition}] = &topic.Partitions[i]
@@ -161,26 +182,26 @@ func (q *inquiry) fetchEpochs(logs []*openLog) (map[image.PartitionKey]*kmsg.Fet
 	return all, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// epochsRequest returns the Fetch of a consumer that opens no session, does not wait, and is beyond the end of each log.
-func epochsRequest(logs []*openLog) *kmsg.FetchRequest {
+// probesRequest returns the Fetch of a consumer that opens no session, and does not wait.
+func probesRequest(probes []fetchProbe) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.Topics = make([]kmsg.FetchRequestTopic, 0, len(logs))
+	req.Topics = make([]kmsg.FetchRequestTopic, 0, len(probes))
 
-	indexOfTopic := make(map[records.UUID]int, len(logs))
-	for _, l := range logs {
-		if _, listed := indexOfTopic[l.at.Topic]; !listed {
-			indexOfTopic[l.at.Topic] = len(req.Topics)
-			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: l.topicName, TopicID: l.at.Topic})
+	indexOfTopic := make(map[records.UUID]int, len(probes))
+	for _, probe := range probes {
+		if _, listed := indexOfTopic[probe.at.Topic]; !listed {
+			indexOfTopic[probe.at.Topic] = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: probe.topicName, TopicID: probe.at.Topic})
 		}
 
-		probe := kmsg.NewFetchRequestTopicPartition()
-		probe.Partition = l.at.ID
-		probe.CurrentLeaderEpoch = l.leaderEpoch
-		probe.LastFetchedEpoch = l.probe()
-		probe.FetchOffset = math.MaxInt64
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition = probe.at.ID
+		p.CurrentLeaderEpoch = probe.leaderEpoch
+		p.LastFetchedEpoch = probe.lastEpoch
+		p.FetchOffset = probe.offset
 
-		topic := &req.Topics[indexOfTopic[l.at.Topic]]
-		topic.Partitions = append(topic.Partitions, probe)
+		topic := &req.Topics[indexOfTopic[probe.at.Topic]]
+		topic.Partitions = append(topic.Partitions, p)
 	}
 	return req
 }

@@ -36,8 +36,8 @@ type LogAnswer struct {
 	Refused bool
 	// NoLog is set if the broker has answered that it has no such log, or that its disk has failed.
 	NoLog bool
-	// OtherMetadata is that of Position.
-	OtherMetadata bool
+	// DiskFailed and OtherMetadata are those of Position.
+	DiskFailed, OtherMetadata bool
 	// Unfinished is set if Err has only interrupted the search for the epoch. Log is true, but another attempt may narrow it.
 	Unfinished bool
 }
@@ -67,6 +67,13 @@ func (c *Collector) Logs(query LogsQuery) ([]LogAnswer, error) {
 		return nil, err
 	}
 	q.searchEpochs()
+	for _, l := range q.open {
+		if l.answersOnlyFetch {
+			l.giveUp()
+		}
+	}
+	q.reportClosed()
+
 	q.askOpenLogs(LogStart, (*openLog).applyStart)
 	q.askOpenLogs(NewestRecord, (*openLog).applyNewestRecord)
 
@@ -88,8 +95,7 @@ func (c *Collector) CheckAccess(img *image.Image, broker int32, partition image.
 	answer := q.answers[0]
 	if answer.Err == nil && q.refusesFetch(q.Subjects[0]) {
 		answer.Refused = true
-		answer.Err = fmt.Errorf("broker %d refuses Fetch, so the leader epochs of its logs may remain unknown; allow Read on all topics "+
-			"for the user in yakt.broker.client.config", broker)
+		answer.Err = deniedError(broker)
 	}
 	return answer, nil
 }
@@ -113,6 +119,8 @@ type openLog struct {
 	index  int
 	answer *LogAnswer
 	search epochSearch
+	// answersOnlyFetch says that the broker has denied ListOffsets.
+	answersOnlyFetch bool
 	// failure is the error of a request that another attempt may get through, or nil.
 	failure error
 	// closed says that no further request is needed.
@@ -172,16 +180,23 @@ func (q *inquiry) askEnds() error {
 		return err
 	}
 
-	q.answers = make([]LogAnswer, len(ends))
-	q.open = make([]*openLog, len(ends))
+	answers := make([]LogAnswer, len(ends))
 	logs := make([]openLog, len(ends))
 	for i, end := range ends {
+		logs[i] = openLog{Subject: &q.Subjects[i], index: i, answer: &answers[i], answersOnlyFetch: end.isDenied()}
+	}
+	if err := q.fetchDenied(LogEnd, q.Subjects, ends); err != nil {
+		return err
+	}
+
+	q.answers = answers
+	q.open = make([]*openLog, len(ends))
+	for i, end := range ends {
 		l := &logs[i]
-		*l = openLog{Subject: &q.Subjects[i], index: i, answer: &q.answers[i]}
 		q.open[i] = l
 
 		switch {
-		case end.Err != nil:
+		case end.Err != nil && !end.NoRecords:
 			l.close(unknownLog(end))
 		case end.Offset == 0:
 			l.close(LogAnswer{Log: bestlog.Log{MinEpoch: bestlog.NoEpoch, MaxEpoch: bestlog.NoEpoch}})
@@ -269,7 +284,7 @@ func (q *inquiry) positions(what int64, subjects []Subject) ([]Position, error) 
 
 // unknownLog returns the answer for a log about which a response has an error.
 func unknownLog(p Position) LogAnswer {
-	return LogAnswer{Err: p.Err, Refused: p.Unreachable, NoLog: p.NoLog, OtherMetadata: p.OtherMetadata}
+	return LogAnswer{Err: p.Err, Refused: p.Unreachable, NoLog: p.NoLog, DiskFailed: p.DiskFailed, OtherMetadata: p.OtherMetadata}
 }
 
 // contradiction returns the answer for a log about which two responses disagree. A follower may still append what it

@@ -38,6 +38,8 @@ type logBroker struct {
 	Client
 	Runner
 	logs []storedLog
+	// deniesListOffsets makes it one that demands ClusterAction for that request.
+	deniesListOffsets bool
 	// spoil may change a response to Fetch, or make it fail.
 	spoil   func(*kmsg.FetchResponseTopicPartition) error
 	fetches int
@@ -64,7 +66,9 @@ func (b *logBroker) ListOffsets(_ context.Context, _ *image.Broker, req *kmsg.Li
 	for _, asked := range req.Topics[0].Partitions {
 		log := b.logs[asked.Partition]
 		p := kmsg.ListOffsetsResponseTopicPartition{Partition: asked.Partition, Offset: -1, LeaderEpoch: -1}
-		if asked.Timestamp == LogEnd {
+		if b.deniesListOffsets {
+			p.ErrorCode = kerr.TopicAuthorizationFailed.Code
+		} else if asked.Timestamp == LogEnd {
 			p.Offset, p.LeaderEpoch = int64(len(log.epochs)), offlineEpoch
 		} else if asked.Timestamp == LogStart {
 			p.Offset = int64(log.start)
@@ -84,6 +88,9 @@ func (b *logBroker) FetchEpochs(_ context.Context, _ *image.Broker, req *kmsg.Fe
 	topic := kmsg.FetchResponseTopic{TopicID: req.Topics[0].TopicID}
 	for _, asked := range req.Topics[0].Partitions {
 		p := b.logs[asked.Partition].endOfEpoch(asked.LastFetchedEpoch)
+		if asked.LastFetchedEpoch == bestlog.NoEpoch {
+			p = b.logs[asked.Partition].read(asked.FetchOffset)
+		}
 		p.Partition = asked.Partition
 		if b.spoil != nil {
 			if err := b.spoil(&p); err != nil {
@@ -93,6 +100,15 @@ func (b *logBroker) FetchEpochs(_ context.Context, _ *image.Broker, req *kmsg.Fe
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{topic}}, nil
+}
+
+func (l storedLog) read(offset int64) kmsg.FetchResponseTopicPartition {
+	p := kmsg.NewFetchResponseTopicPartition()
+	if offset < int64(l.start) || offset > int64(len(l.epochs)) {
+		p.ErrorCode = kerr.OffsetOutOfRange.Code
+	}
+	p.LogStartOffset = int64(l.start)
+	return p
 }
 
 func (l storedLog) endOfEpoch(epoch int32) kmsg.FetchResponseTopicPartition {
@@ -272,7 +288,7 @@ func TestWideRangeIsFinalOnlyIfAnotherAttemptCannotHelp(t *testing.T) {
 		final bool
 	}{
 		"no Fetch":             {err: fmt.Errorf("wrapped: %w", transport.ErrNotAsked), final: true},
-		"no permission":        {code: kerr.TopicAuthorizationFailed.Code, final: true},
+		"no permission":        {code: kerr.TopicAuthorizationFailed.Code},
 		"no list of epochs":    {code: kerr.OffsetOutOfRange.Code, final: true},
 		"a failed login":       {err: errFailedLogin},
 		"a broken connection":  {err: errors.New("connection reset by peer")},

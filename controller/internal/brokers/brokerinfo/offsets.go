@@ -2,7 +2,8 @@ package brokerinfo
 
 // This file asks brokers where their logs start and end, with Kafka's ListOffsets. Elections rest on these answers, so
 // a log that a broker has not described always has an error, and never looks empty. The error also says whether the
-// broker cannot be asked at all, since only then may a caller fall back on weaker evidence.
+// broker cannot be asked at all, since only then may a caller fall back on weaker evidence. fetchedends.go takes over if a
+// broker denies that request.
 
 import (
 	"context"
@@ -54,6 +55,10 @@ type Position struct {
 	Responded bool
 	// NoLog is set if the broker has answered that it has no such log, or that its disk has failed.
 	NoLog bool
+	// DiskFailed is set if it is the latter.
+	DiskFailed bool
+	// NoRecords is set with Err if the log has no records, and the broker does not reveal where it ends (fetchedends.go).
+	NoRecords bool
 	// OtherMetadata is set if the broker has the replica in another leader epoch, or does not know the partition at all.
 	OtherMetadata bool
 }
@@ -180,8 +185,7 @@ func positionOf(broker int32, what int64, p kmsg.ListOffsetsResponseTopicPartiti
 	switch {
 	case p.ErrorCode == kerr.TopicAuthorizationFailed.Code:
 		answer.Unreachable = true
-		answer.Err = fmt.Errorf("broker %d refuses ListOffsets; allow Describe on all topics for the user in "+
-			"yakt.broker.client.config", broker)
+		answer.Err = deniedError(broker)
 	case p.ErrorCode != 0:
 		return failedPosition(broker, p.ErrorCode)
 	case p.Offset < 0 && what != NewestRecord:
@@ -200,10 +204,19 @@ func failedPosition(broker int32, code int16) Position {
 	return Position{
 		Responded:     true,
 		NoLog:         code == kerr.KafkaStorageError.Code || code == kerr.NotLeaderForPartition.Code,
+		DiskFailed:    code == kerr.KafkaStorageError.Code,
 		OtherMetadata: hasOtherEpoch || code == kerr.UnknownTopicOrPartition.Code,
 		Err:           fmt.Errorf("broker %d answers %s", broker, kerr.TypedErrorForCode(code).Message),
 	}
 }
+
+// deniedError returns the error for a topic that a broker denies. Read implies Describe, and is enough for a broker of any version.
+func deniedError(broker int32) error {
+	return fmt.Errorf("broker %d denies the topic's logs; allow Read on all topics for the user in yakt.broker.client.config", broker)
+}
+
+// isDenied reports whether the broker has answered that the controller lacks a permission.
+func (p Position) isDenied() bool { return p.Responded && p.Unreachable }
 
 // leftOutError returns the error for a log that a response lacks.
 func leftOutError(broker int32) error {
@@ -222,7 +235,12 @@ func (c *Collector) listOffsets(ctx context.Context, call offsetsCall, now time.
 	if err != nil {
 		return slices.Repeat([]Position{c.unanswered(call, err)}, len(subjects))
 	}
-	return readResponse(call.broker, what, subjects, resp, Position{Responded: true, Err: leftOutError(call.broker)})
+	positions := readResponse(call.broker, what, subjects, resp, Position{Responded: true, Err: leftOutError(call.broker)})
+	if what != NewestRecord {
+		q := inquiry{LogsQuery: LogsQuery{Image: call.img, Broker: call.broker, Timeout: call.timeout}, ctx: ctx, tasks: c.Tasks(), client: call.client}
+		_ = q.fetchDenied(what, subjects, positions) // After an error, the denials stand.
+	}
+	return positions
 }
 
 // unanswered returns the position of each log after a request has ended with an error.
