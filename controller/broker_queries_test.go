@@ -275,7 +275,7 @@ func TestRecoveryWaitsForTheLateAnswersAboutARequiredLog(t *testing.T) {
 	})
 }
 
-func TestSlowBrokerThatAlwaysFailsDoesNotKeepAPartitionOffline(t *testing.T) {
+func TestSlowBrokerThatAlwaysFailsGetsOneTimeoutIfItIsNotRequired(t *testing.T) {
 	alwaysFails := func(cfg *Config) {
 		ask := brokersOf(cfg).Offsets
 		brokersOf(cfg).Offsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
@@ -288,7 +288,7 @@ func TestSlowBrokerThatAlwaysFailsDoesNotKeepAPartitionOffline(t *testing.T) {
 	}
 	inPooledSite(t, false, alwaysFails, func(s pooledSite) {
 		s.pools[12].Set(handlerpool.Faults{Latency: 2 * time.Second})
-		s.kill(13, 12, 11)
+		s.kill(12, 13, 11)
 		s.boot(12, 100)
 		s.wait(60)
 		s.boot(13, 70)

@@ -35,10 +35,8 @@ type blackout struct {
 	ends map[int32]int64
 	// starts has the offsets below which retention has deleted the records.
 	starts map[int32]int64
-	// failures has the brokers that do not answer.
+	// failures has the brokers that do not describe their logs. A Kafka error is their answer about the partition.
 	failures map[int32]error
-	// denied says that the controller lacks the permission for the topic.
-	denied bool
 }
 
 func inBlackout(t *testing.T, change func(*Config), test func(*blackout)) {
@@ -47,6 +45,7 @@ func inBlackout(t *testing.T, change func(*Config), test func(*blackout)) {
 		cfg.Settings.MinISR = 2
 		cfg.RecoveryTimeout = time.Minute
 		brokersOf(cfg).Offsets = o.listOffsets
+		brokersOf(cfg).Refusal = o.canAsk
 		if change != nil {
 			change(cfg)
 		}
@@ -87,11 +86,12 @@ func (o *blackout) listOffsets(_ context.Context, b *image.Broker, req *kmsg.Lis
 	case what == brokerinfo.NewestRecord:
 		answer.Offset--
 	}
-	if o.denied {
-		answer.ErrorCode = kerr.TopicAuthorizationFailed.Code
+	failure := o.failures[b.ID]
+	if refusal, isAnswer := failure.(*kerr.Error); isAnswer {
+		answer.ErrorCode, failure = refusal.Code, nil
 	}
 	topic := kmsg.ListOffsetsResponseTopic{Topic: "orders", Partitions: []kmsg.ListOffsetsResponseTopicPartition{answer}}
-	return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{topic}}, o.failures[b.ID]
+	return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{topic}}, failure
 }
 
 // change changes what the brokers answer.
@@ -370,8 +370,7 @@ func TestSilentLastLeaderIsNotTakenForEmpty(t *testing.T) {
 		o.fail(context.DeadlineExceeded, 11)
 		o.beginWait()
 		o.boot(13, 100)
-		o.wantLeaderAfter(59, records.NoLeader)
-		o.wantLeaderAfter(2, 11)
+		o.wantWaitWithoutLimit(11)
 	})
 }
 
@@ -441,6 +440,84 @@ func TestKafkasToolElectsByTheLogs(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// crashLastBrokerBesideAStaleOne leaves broker 12 running out of sync, and broker 11 fenced early.
+func (o *blackout) crashLastBrokerBesideAStaleOne() {
+	o.kill(13, 12)
+	o.wait(20)
+	o.crash(11)
+	o.wait(1)
+	o.boot(12, 50)
+	o.wantLeader(records.NoLeader)
+}
+
+func TestKafkasToolWaitsForTheSessionOfACrashedBroker(t *testing.T) {
+	inBlackout(t, withMinISR1, func(o *blackout) {
+		o.crashLastBrokerBesideAStaleOne()
+		result := o.electAsKafkasTool()
+		o.wantLeaderAfter(6, records.NoLeader)
+		o.wantLeaderAfter(4, 12)
+		if err := <-result; err != nil {
+			t.Errorf("the response has %v", err)
+		}
+	})
+}
+
+func TestSessionDoesNotShortenTheWaitOfKafkasToolForALog(t *testing.T) {
+	inBlackout(t, withMinISR1, func(o *blackout) {
+		o.crashLastBrokerBesideAStaleOne()
+		o.fail(context.DeadlineExceeded, 13)
+		o.boot(13, 70)
+		result := o.electAsKafkasTool()
+		o.wantLeaderAfter(17, records.NoLeader)
+		if err := <-result; err != kerr.EligibleLeadersNotAvailable {
+			t.Errorf("the response has %v", err)
+		}
+	})
+}
+
+// The last leader stays down, and each other replica returns in one of these states.
+func TestYaktElectAndKafkasToolChooseTheSameLeader(t *testing.T) {
+	tier.Gate(t)
+	states := map[string]func(o *blackout, id int32){
+		"down":           func(*blackout, int32) {},
+		"empty":          func(o *blackout, id int32) { o.boot(id, 0) },
+		"short":          func(o *blackout, id int32) { o.boot(id, 80) },
+		"complete":       func(o *blackout, id int32) { o.boot(id, 100) },
+		"all deleted":    func(o *blackout, id int32) { o.change(func() { o.starts[id] = 100 }); o.boot(id, 100) },
+		"silent":         func(o *blackout, id int32) { o.fail(syscall.ECONNREFUSED, id); o.boot(id, 100) },
+		"empty new disk": func(o *blackout, id int32) { o.bootOnNewDisk(id, 0) },
+		"moved":          func(o *blackout, id int32) { o.bootOnNewDisk(id, 100) },
+	}
+	objections := 0
+	for name12, return12 := range states {
+		for name13, return13 := range states {
+			leaderAfter := func(elect func(*blackout)) (leader int32) {
+				inBlackout(t, nil, func(o *blackout) {
+					o.kill(13, 12, 11)
+					return12(o, 12)
+					return13(o, 13)
+					o.wait(3)
+					elect(o)
+					o.wait(20)
+					leader = o.partition().Leader
+				})
+				return leader
+			}
+			byCommand, byTool := leaderAfter((*blackout).electUncleanly), leaderAfter(func(o *blackout) { o.electAsKafkasTool() })
+
+			mayObject := name12 == "silent" || name13 == "silent" || name12 == "empty new disk" || name13 == "empty new disk"
+			if byCommand == records.NoLeader && byTool != records.NoLeader && mayObject {
+				objections++
+			} else if byCommand != byTool {
+				t.Errorf("broker 12 %s, broker 13 %s: the command elects %d, and the tool %d", name12, name13, byCommand, byTool)
+			}
+		}
+	}
+	if objections == 0 {
+		t.Error("the command has never objected")
 	}
 }
 

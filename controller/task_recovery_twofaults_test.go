@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
@@ -155,7 +156,7 @@ func TestFailoverWithinTheReturnOfAnUnregisteredReplicaElectsNobody(t *testing.T
 	})
 }
 
-func TestTimeoutCoversAnUnfencedBrokerWithAFailedDisk(t *testing.T) {
+func TestBrokerWithoutItsDiskIsAwaitedUntilItSaysThatTheLogIsGone(t *testing.T) {
 	inBlackout(t, nil, func(o *blackout) {
 		o.fail(context.DeadlineExceeded, 11, 12, 13) // A firewall has always been in the way.
 		o.kill(13, 12, 11)
@@ -164,8 +165,10 @@ func TestTimeoutCoversAnUnfencedBrokerWithAFailedDisk(t *testing.T) {
 		o.boot(12, 0)
 		o.boot(13, 50)
 		o.boot(11, 100)
-		o.wait(longOutage)
-		o.wantLeader(11)
+		o.wantLeaderAfter(longOutage, records.NoLeader) // Its files may be on the other disk.
+		o.fail(kerr.NotLeaderForPartition, 12)
+		o.fail(nil, 11, 13)
+		o.wantLeaderAfter(31, 11)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
@@ -44,40 +45,6 @@ func TestCleanRestartOfAllBrokersDoesNotWait(t *testing.T) {
 	}
 }
 
-func TestClusterWithoutCredentialsDoesNotWait(t *testing.T) {
-	noCredentials := func(cfg *Config) {
-		brokersOf(cfg).Refusal = func(*image.Broker) error { return errors.New("no such listener") }
-	}
-	inBlackout(t, noCredentials, func(o *blackout) {
-		o.kill(13, 12, 11)
-		o.failOver()
-		o.wantAccessError("no such listener")
-		o.boot(12, 90)
-		o.boot(11, 80)
-		o.wantLeader(11)
-	})
-}
-
-func TestBrokersThatWereAlwaysBehindAFirewallCostNoWait(t *testing.T) {
-	for _, failure := range []error{syscall.ECONNREFUSED, context.DeadlineExceeded} {
-		inBlackout(t, nil, func(o *blackout) {
-			o.fail(failure, 11, 12, 13)
-			o.wait(65)
-			o.kill(13, 12, 11)
-			o.wantAccessError(failure.Error())
-			o.boot(12, 90)
-			o.boot(11, 80)
-			o.wantLeader(11)
-
-			o.fail(nil, 11)
-			o.wait(65)
-			if shown := o.c.Recoveries().Unaskable[11]; shown != "" {
-				t.Errorf("the report still says: %s", shown)
-			}
-		})
-	}
-}
-
 func TestSilenceEndsNoWaitWithoutAFullCalmMinuteOfThisTerm(t *testing.T) {
 	tier.Gate(t)
 	block := func(o *blackout) { o.fail(syscall.EHOSTUNREACH, 11, 12, 13) }
@@ -103,20 +70,21 @@ func TestSilenceEndsNoWaitWithoutAFullCalmMinuteOfThisTerm(t *testing.T) {
 	}
 }
 
-func TestWrongCredentialsCostTenSeconds(t *testing.T) {
-	for reason, obstruct := range map[string]func(*blackout){
-		"wrong password": func(o *blackout) { o.fail(errFailedLogin, 11, 12, 13) },
-		"allow Describe": func(o *blackout) { o.change(func() { o.denied = true }) },
+func TestReportSaysWhyLogsCannotBeReadUntilAccessReturns(t *testing.T) {
+	for reason, failure := range map[string]error{
+		"no such listener": errNoListener, "wrong password": errFailedLogin, "allow Read": kerr.TopicAuthorizationFailed,
+		"connection refused": syscall.ECONNREFUSED,
 	} {
 		inBlackout(t, nil, func(o *blackout) {
-			obstruct(o)
-			o.wait(90)
-			o.kill(13, 12, 11)
+			o.fail(failure, 11, 12, 13)
+			o.wait(15)
 			o.wantAccessError(reason)
-			o.boot(12, 90)
-			o.boot(11, 80)
-			o.wantLeaderAfter(9, records.NoLeader)
-			o.wantLeaderAfter(3, 11)
+
+			o.fail(nil, 11)
+			o.wait(65)
+			if shown := o.c.Recoveries().Unaskable[11]; shown != "" {
+				t.Errorf("the report still says: %s", shown)
+			}
 		})
 	}
 }

@@ -48,21 +48,33 @@ func (c *partitionChange) newLogElection(candidate int32) *bestlog.Election {
 
 	mayWin := c.uncleanCandidates()
 	isLastMember := c.hasCleanClaim(candidate)
+	hasRequiredRival := slices.ContainsFunc(c.replicas, func(id int32) bool { return id != candidate && c.mayHaveOnlyCopy(id) })
 	for _, id := range c.replicas {
-		required := !e.Unclean && (id == candidate || c.mayHaveOnlyCopy(id))
+		// The default candidate's log is needed for the comparison with a required one. Without such a rival, its election
+		// truncates no required log, whether the controller has read it or not.
+		isCandidate := id == candidate
+		required := !e.Unclean && hasRequiredRival && (isCandidate || c.mayHaveOnlyCopy(id))
 
 		// An unregistered broker may return with its logs, so it stays required, just as it would stay in the ELR.
-		r := bestlog.Replica{Broker: id, Expected: required}
+		r := bestlog.Replica{Broker: id, Required: required, Expected: required}
+		diskFailed := false
 		if b, registered := c.view.Image.Broker(id); registered {
 			r = c.describeReplica(b, required, &evidence)
-			if required {
+			diskFailed = evidence.AnswerOf(b, c.old.PartitionEpoch).DiskFailed
+			if !e.Unclean && (required || isCandidate) {
 				e.Epochs.Broker = max(e.Epochs.Broker, b.Epoch)
 			}
 		}
-		r.Required = required
 
-		// The crash of a last member alone must not cost a wait for replicas that have been down for long.
-		if isLastMember && !required && !r.Runs {
+		switch {
+		case isCandidate:
+			// A candidate that is not expected wins at once. Its answer that the log is gone must not have that effect.
+			r.Expected = r.Expected || r.Required
+		case diskFailed:
+			// The metadata may name no directory for the replica, and then never shows that its log is gone.
+			r.Expected = false
+		case isLastMember && !required && !r.Runs:
+			// The crash of a last member alone must not cost a wait for replicas that have been down for long.
 			r.Expected = false
 		}
 
@@ -82,7 +94,7 @@ func (c *partitionChange) mayHaveOnlyCopy(broker int32) bool {
 	hasRestarted := c.view.isMarked(broker) || broker == c.transition.lost
 	inLastKnownELR := hasRestarted && c.rules.needsLastKnownELR(c.isr)
 
-	// A departure counts in any topic, so that neither enabling ELR nor raising the minimum ends a wait.
+	// A departure counts in any topic, so that neither enabling ELR nor changing the minimum ends a wait.
 	return inLastKnownELR || c.view.hasMark(lastknown.Left, broker)
 }
 
@@ -92,23 +104,21 @@ func (c *partitionChange) describeReplica(b *image.Broker, required bool, eviden
 	answer := evidence.AnswerOf(b, c.old.PartitionEpoch)
 	moved := c.lostDirectory(b.ID)
 	canLeadAsNew := moved && c.canLeadAsNew(b.ID) // Only a moved replica can be new, so this check just saves lookups.
-	diskFailed := moved && answer.NoLog
+	logIsGone := moved && answer.NoLog
 
-	// A broker that the controllers have read before can be read again, however the requests to it fail now. Doing without it
-	// could cost the only copy. That does not hold if an ACL hides the topic, which then is outside the guarantee.
-	wasRead := required && !b.Manual() && !answer.Denied && c.view.hasMark(lastknown.Read, b.ID)
-	mayAnswer := wasRead || (status.Askable && !answer.Refused)
+	// A required log is awaited however the requests for it fail. Doing without it could cost the only copy. A dummy has no log.
+	required = required && !b.Manual()
+	mayAnswer := status.Askable && !answer.Refused
 	return bestlog.Replica{
 		Broker:     b.ID,
 		Log:        answer.Log(),
 		TailStart:  answer.TailStart,
 		Unfinished: answer.Unfinished,
-		Withheld:   answer.Withheld,
 		CanLead:    c.canLead(b.ID) || canLeadAsNew,
 		Unfenced:   !b.Fenced,
 		Runs:       status.Runs && b.ID != c.transition.leaving,
-		Expected:   mayAnswer && !diskFailed,
-		WasRead:    wasRead,
+		Required:   required,
+		Expected:   (required || mayAnswer) && !logIsGone,
 		Moved:      moved,
 	}
 }
@@ -145,6 +155,40 @@ func EachContest(v *View, requested func(image.Place) bool, yield func(bestlog.P
 		}
 		return true
 	})
+}
+
+// EachAwaitingSession calls yield for each partition that requested accepts, and whose unclean election would have a candidate
+// but for a broker that seems to have crashed (broker_crashes.go). Only the controller calls it.
+func EachAwaitingSession(v *View, requested func(image.Place) bool, yield func(image.PartitionKey)) {
+	v.eachChange(noTransition, v.eachLeaderlessWithActiveReplica, func(t *image.Topic, c *partitionChange) bool {
+		if !requested(image.Place{Topic: t.Name, Partition: c.partition}) || c.awaitedReplica() == records.NoLeader {
+			return true
+		}
+		c.requestUnclean()
+		if c.defaultCandidate() == records.NoLeader && c.uncleanLeader() != records.NoLeader {
+			yield(c.key())
+		}
+		return true
+	})
+}
+
+// UncleanLeader returns the broker that an operator's unclean election gives a partition once it waits for no further answers,
+// or NoLeader. It does not depend on the view's Inquiry, so `yakt elect` compares the logs even if unclean recovery is off.
+func UncleanLeader(v *View, at image.PartitionKey, answers []bestlog.Answer) int32 {
+	t, p := at.Lookup(v.Image)
+	evidence := bestlog.Evidence{Answers: answers, Stage: bestlog.LimitReached, Epochs: bestlog.Epochs{Partition: p.PartitionEpoch}}
+	informed := *v
+	informed.Inquiry = &bestlog.Inquiry{
+		Status:   func(*image.Broker) bestlog.BrokerStatus { return bestlog.BrokerStatus{Runs: true} },
+		Evidence: func(image.PartitionKey, *image.Partition) bestlog.Evidence { return evidence },
+	}
+
+	c := informed.newPartitionChange(t, at.ID, p, informed.topicRules(t))
+	c.requestUnclean()
+	c.completeReassignment()
+	c.updateELR()
+	leader, _ := c.elect()
+	return leader
 }
 
 // pendingElection returns the election of a partition without a leader, or nil if the logs have no say in it.

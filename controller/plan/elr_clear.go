@@ -7,6 +7,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/stored/lastknown"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -18,7 +19,28 @@ func (v *View) withEffectsOnELR(configRecs []records.Record) ([]records.Record, 
 	if refused != nil {
 		return nil, refused
 	}
+	recs = v.appendDepartures(recs, v.requiredInOutages(recs))
 	return v.appendMarks(recs, v.clearedClaims(recs)), nil
+}
+
+// requiredInOutages returns the brokers in the last known ELRs of the offline partitions whose minimum some records change.
+// A minimum of 1 has no last known ELR, so it would end the wait for the only copy of records that are acknowledged already.
+func (v *View) requiredInOutages(recs []records.Record) (required departures) {
+	cleared := topicsClearedBy(recs)
+	if len(cleared) == 0 {
+		return nil
+	}
+
+	for _, id := range v.marks.get(v.Image, lastknown.In).Brokers(lastknown.Restarted) {
+		v.Image.EachLeaderlessOfBroker(id, func(t *image.Topic, _ int32, p *image.Partition) bool {
+			isRequired := cleared.has(t) && !hasAnyClaim(p, id) && v.topicRules(t).needsLastKnownELR(p.ISR)
+			if isRequired {
+				required = append(required, id)
+			}
+			return !isRequired
+		})
+	}
+	return required
 }
 
 // clearELR returns the records that must follow some config records if those change min.insync.replicas. They clear

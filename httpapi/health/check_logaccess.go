@@ -11,9 +11,85 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/httpapi/health/guarantee"
 	"yakt/records"
+	"yakt/records/text/printed"
 	"yakt/records/text/shell"
 )
+
+// WithoutRecoveryHint is the remedy for an operator who gives the controllers no access to the brokers.
+const WithoutRecoveryHint = "Or set yakt.unclean.recovery.enable=false on each controller, to elect as Apache's controller does: " +
+	"without comparing the logs, at the risk of acknowledged messages."
+
+// accessWaits collects the topics that an outage could leave offline, because a voter cannot read their logs.
+type accessWaits struct {
+	// exist says that there is such a topic, whether the caller may see it or not.
+	exist bool
+	// denied has those for which a permission is missing, and firstDenied the first of them.
+	denied      finding
+	firstDenied []namedAnswer
+}
+
+func (w *accessWaits) add(topic string, answer *guarantee.Answer, sight Sight) {
+	if !answer.MayWaitForAccess() {
+		return
+	}
+	w.exist = true
+
+	switch {
+	case !answer.Lacks.Has(guarantee.ReadPermission):
+	case sight.ClusterConfigs && sight.seesGuarantee(topic) && len(w.denied.objects) < MaxListed:
+		w.denied.add("topic", topic, "a controller lacks the permission to read its logs")
+		w.firstDenied = append(w.firstDenied, namedAnswer{topic, *answer})
+	default:
+		w.denied.total++
+	}
+}
+
+// checkLogsUnchecked reports that the active controller does not compare logs, or what some voter cannot read. It warns if a
+// partition could come to wait for that, so that nobody learns of it in an outage.
+func (c *cluster) checkLogsUnchecked(checks *checkList) {
+	const code = "BROKER_LOGS_UNCHECKED"
+	const effect = ", so if all replicas crash, the election could skip the most complete one."
+
+	var found finding
+	if c.active.RecoveryOff && c.hasRealReplicas() {
+		found.add("setting", "yakt.unclean.recovery.enable", "it is false")
+		checks.add(code, Note, found, "Unclean recovery is off"+effect, newRemedy(EnableRecovery, noNode))
+	}
+	if c.active.Recoveries == nil {
+		return
+	}
+
+	for id, reason := range byNode(c.unaskableBrokers()) {
+		found.addNode(kindBroker, id, fmt.Sprintf("%.500s", reason))
+	}
+	waits := &c.accessWaits
+	fix := newRemedy(AllowSizes, noNode)
+	subject := "The logs of " + printed.Amount(found.total, "broker")
+	if !waits.exist {
+		checks.add(code, Note, found, subject+" cannot be compared"+effect, fix)
+		return
+	}
+
+	// The permissions on topics come second, because a test shows them only once it can connect.
+	if found.total == 0 {
+		found, fix = waits.denied, remedy{}
+		subject = "The logs of " + printed.Amount(found.total, "topic")
+		if len(waits.firstDenied) == 0 {
+			fix.add(GrantRead, noNode)
+		}
+	}
+	c.addStepsToGrantRead(&fix, waits.firstDenied)
+	summary := subject + " cannot be read by a controller, so if all replicas of a partition crash, it stays offline until an operator acts."
+	checks.add(code, Warning, found, summary, fix.withHint(WithoutRecoveryHint))
+}
+
+// deniesTopic reports whether a broker denies the active controller the logs of a topic.
+func (c *cluster) deniesTopic(broker int32, t *image.Topic) bool {
+	result, isChecked := c.active.LogAccess[broker]
+	return isChecked && result.Error == "" && result.Denies(c.img, t)
+}
 
 // mayBecomeActive reports whether the member is a voter that runs. One that has not answered this node counts too, if the leader
 // still hears from it.

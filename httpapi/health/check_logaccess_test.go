@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -174,6 +175,47 @@ func TestVerdictsAndRemedyAgreeWithTheBrokersAuthorizer(t *testing.T) {
 					t.Fatalf("the remedy changes whether %s may read %s", user, topic.Name)
 				}
 			}
+		}
+	}
+}
+
+func TestStatusWarnsExactlyIfAPartitionCouldWaitForAccess(t *testing.T) {
+	refuse := func(w *world) { w.Members[2].Node.LogAccess[102] = report.LogAccess{Error: "wrong password"} }
+	denyTopics := func(w *world) {
+		w.checkAccess(report.LogAccess{Client: report.BrokerClient{Principal: "User:c"}, Open: report.Denied})
+	}
+	allowUnclean := func(w *world) {
+		w.replay(&records.Config{ResourceType: image.ConfigTopic, ResourceName: "t", Name: guarantee.UncleanKey, Value: new("true")})
+	}
+	turnOff := func(w *world) { w.Members[0].Node.Recoveries, w.Members[0].Node.RecoveryOff = nil, true }
+	for name, tc := range map[string]struct {
+		replicas []int32
+		changes  []func(*world)
+		// advice is the first remedy, or "" if there must be no warning.
+		advice Action
+	}{
+		"healthy":                     {allThree, nil, ""},
+		"a standby's login fails":     {allThree, []func(*world){refuse}, AllowSizes},
+		"the topic is denied":         {allThree, []func(*world){denyTopics}, GrantRead},
+		"one unreadable replica":      {[]int32{102}, []func(*world){refuse}, ""},
+		"one denied replica":          {[]int32{102}, []func(*world){denyTopics}, ""},
+		"replicas on other brokers":   {[]int32{101, 103}, []func(*world){refuse}, ""},
+		"unclean elections":           {allThree, []func(*world){refuse, allowUnclean}, ""},
+		"Apache's behavior is chosen": {allThree, []func(*world){refuse, turnOff}, ""},
+	} {
+		w := newWorld(true)
+		w.confirm()
+		w.add(tc.replicas, tc.replicas)
+		for _, change := range tc.changes {
+			change(w)
+		}
+
+		warnings := slices.DeleteFunc(w.Status(w.img).Checks, func(c Check) bool {
+			return c.Code != "BROKER_LOGS_UNCHECKED" || c.Severity != Warning
+		})
+		hasBothRemedies := len(warnings) == 1 && advises(warnings, tc.advice) && strings.Contains(warnings[0].Remedy, "recovery.enable=false")
+		if (tc.advice == "" && len(warnings) > 0) || (tc.advice != "" && !hasBothRemedies) {
+			t.Errorf("%s: the warnings are %+v", name, warnings)
 		}
 	}
 }

@@ -72,7 +72,9 @@ func (c *cluster) recoveryOf(p *partition) recovery {
 	}
 
 	var r recovery
-	mayBeSilent := func(broker int32) bool { return !runs(broker) || c.isUnaskable(broker) }
+	mayBeSilent := func(broker int32) bool {
+		return !runs(broker) || c.isUnaskable(broker) || c.deniesTopic(broker, p.topic)
+	}
 	r.Awaited = filter(p.Replicas, func(broker int32) bool { return c.recoveries.awaited[broker] && mayBeSilent(broker) })
 	r.Required = filter(r.Awaited, func(broker int32) bool { return c.active.Recoveries.Required[broker] > 0 })
 	r.ForStartup = len(r.Required) > 0 && c.active.Recoveries.Limited
@@ -107,7 +109,7 @@ func (c *cluster) explainRecovery(p *partition, r recovery) string {
 			state = "is starting"
 		} else if !c.brokerConditions[broker].Serves() {
 			state = c.describeReplica(p, broker)
-		} else if c.isUnaskable(broker) {
+		} else if c.isUnaskable(broker) || c.deniesTopic(broker, p.topic) {
 			state = "runs, but the controller cannot query it (BROKER_LOGS_UNCHECKED)"
 		}
 		clauses = append(clauses, fmt.Sprintf("broker %d %s", broker, state))
@@ -219,7 +221,7 @@ func (c *cluster) announceRecovery(p *partition, candidates []int32) string {
 		return risk + " Unclean recovery is off, so the election compares no logs (BROKER_LOGS_UNCHECKED)." + advice
 	case len(unaskable) > 0:
 		return risk + " The controller cannot check the logs of " + nameAll(kindBroker, unaskable) +
-			", so the election may skip the most complete replica (BROKER_LOGS_UNCHECKED)." + advice
+			", so the election may wait until it can, or skip the most complete replica (BROKER_LOGS_UNCHECKED)." + advice
 	}
 	return risk + " Unclean recovery then compares the logs of all replicas, so start all of them."
 }
@@ -251,6 +253,8 @@ func (c *cluster) addStepsToRecover(fix *remedy, p *partition, r recovery) {
 		switch {
 		case serves && c.isUnaskable(broker):
 			fix.add(AllowSizes, noNode)
+		case serves && c.deniesTopic(broker, p.topic):
+			c.addStepsToGrantRead(fix, []namedAnswer{{topic: p.topic.Name}})
 		case serves || (c.isStarting(broker) && !getsNoMetadata):
 			fix.add(Wait, kindBroker, broker)
 		default:
@@ -298,23 +302,4 @@ func (c *cluster) checkELROff(checks *checkList) {
 	checks.add("ELR_OFF", Note, found, "Eligible leader replicas (ELR) are off, so YAKt's durability guarantee does not apply: "+
 		"if the last in-sync replica loses records, its election does not wait for a replica that left the ISR long before.",
 		c.remedyForELR())
-}
-
-// checkLogsUnchecked reports that the active controller does not compare logs, or the brokers that some voter cannot ask for them.
-func (c *cluster) checkLogsUnchecked(checks *checkList) {
-	const code = "BROKER_LOGS_UNCHECKED"
-	const effect = ", so if all replicas crash, the election could skip the most complete one."
-
-	var found finding
-	switch {
-	case c.active.RecoveryOff && c.hasRealReplicas():
-		found.add("setting", "yakt.unclean.recovery.enable", "it is false")
-		checks.add(code, Note, found, "Unclean recovery is off"+effect, newRemedy(EnableRecovery, noNode))
-	case c.active.Recoveries != nil:
-		for id, reason := range byNode(c.unaskableBrokers()) {
-			found.addNode(kindBroker, id, fmt.Sprintf("%.500s", reason))
-		}
-		summary := "The logs of " + printed.Amount(found.total, "broker") + " cannot be compared" + effect
-		checks.add(code, Note, found, summary, newRemedy(AllowSizes, noNode))
-	}
 }

@@ -111,7 +111,7 @@ func TestNoComparisonIsPromisedThatCannotHappen(t *testing.T) {
 		if test.note != "" {
 			outside = " TOPICS_OUTSIDE_GUARANTEE"
 		}
-		if report := w.Status(w.img); report.Verdict != OK || codes(report.Checks) != test.note+outside {
+		if report := w.Status(w.img); (report.Verdict == OK) == (test.node.Recoveries == unaskable) || codes(report.Checks) != test.note+outside {
 			t.Errorf("%s: the status is %s [%s]", name, report.Verdict, codes(report.Checks))
 		}
 

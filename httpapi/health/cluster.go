@@ -64,6 +64,8 @@ type cluster struct {
 	scansAll bool
 	// lostDirs has for each broker the failed log directories in which it has replicas.
 	lostDirs map[int32][]records.UUID
+	// accessWaits has the topics whose elections could wait for access to their logs. Only scanAll fills it.
+	accessWaits accessWaits
 
 	// The following fields are caches, which are filled on demand.
 

@@ -33,7 +33,10 @@ type cohort struct {
 // scanAll gives the result of a scan of all partitions. It takes those beyond limit cohorts one by one.
 func (c *cluster) scanAll(limit int) *scanResult {
 	result := &scanResult{guarantee: guaranteeCensus{sight: c.sight}}
-	topics := guarantee.NewScan(guarantee.NewJudge(c.img, GuaranteeFacts(c.facts)), result.guarantee.add)
+	topics := guarantee.NewScan(guarantee.NewJudge(c.img, GuaranteeFacts(c.facts)), func(topic *image.Topic, answer guarantee.Answer) {
+		result.guarantee.add(topic, answer)
+		c.accessWaits.add(topic.Name, &answer, c.sight)
+	})
 	cohorts, rest := c.findCohorts(limit, topics)
 	c.scansAll = true
 

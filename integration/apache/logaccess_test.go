@@ -98,10 +98,10 @@ func (c *mutualTLSCluster) check(t *testing.T, code string) string {
 	return ""
 }
 
-// followRemedy runs the commands with which `yakt status` wants to cover the topics.
+// followRemedy runs the commands with which `yakt status` wants to let the controllers read the topics.
 func (c *mutualTLSCluster) followRemedy(t *testing.T) {
 	t.Helper()
-	remedy := c.check(t, "TOPICS_OUTSIDE_GUARANTEE")
+	remedy := c.check(t, "BROKER_LOGS_UNCHECKED")
 	t.Log(remedy)
 	for _, match := range regexp.MustCompile("`(yakt [^`]*)`").FindAllStringSubmatch(remedy, -1) {
 		c.run(t, match[1])

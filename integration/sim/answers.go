@@ -90,7 +90,12 @@ func (n *node) brokerClient() transport.Brokers {
 }
 
 // CanAsk implements transport.Brokers.
-func (brokerClient) CanAsk(*image.Broker) error { return nil }
+func (w brokerClient) CanAsk(b *image.Broker) error {
+	if w.lockouts[b.ID] == noListener {
+		return errNoListener
+	}
+	return nil
+}
 
 // AskVersions implements transport.Brokers.
 func (w brokerClient) AskVersions(ctx context.Context, asked *image.Broker) error {
@@ -194,6 +199,11 @@ func readsLogs(req *kmsg.ListOffsetsRequest) bool {
 
 // listOffset answers ListOffsets for one log.
 func (b *broker) listOffset(key partitionKey, asked kmsg.ListOffsetsRequestTopicPartition) kmsg.ListOffsetsResponseTopicPartition {
+	if b.lockout() == needsClusterAction {
+		b.w.count("ListOffsets denied")
+		return kmsg.ListOffsetsResponseTopicPartition{Partition: key.id, ErrorCode: kerr.TopicAuthorizationFailed.Code}
+	}
+
 	r, code := b.askedReplica(key, asked.CurrentLeaderEpoch)
 	answer := kmsg.ListOffsetsResponseTopicPartition{Partition: key.id, ErrorCode: code, Offset: -1, LeaderEpoch: -1}
 	switch {
@@ -256,7 +266,13 @@ func (w brokerClient) AskEpochs(ctx context.Context, asked *image.Broker, req *k
 // endOfEpoch answers a Fetch beyond the end of a log, with the offset at which the sender's last epoch ends.
 func (b *broker) endOfEpoch(key partitionKey, asked kmsg.FetchRequestTopicPartition) kmsg.FetchResponseTopicPartition {
 	r, code := b.askedReplica(key, asked.CurrentLeaderEpoch)
-	if code == 0 && (asked.LastFetchedEpoch > r.lastEpoch() || r.openedEmpty && !r.retainsRecords()) {
+	switch {
+	case code != 0:
+	case asked.LastFetchedEpoch < 0: // This is an ordinary read.
+		if asked.FetchOffset < int64(r.start) || asked.FetchOffset > int64(len(r.log)) {
+			code = kerr.OffsetOutOfRange.Code
+		}
+	case asked.LastFetchedEpoch > r.lastEpoch() || r.openedEmpty && !r.retainsRecords():
 		code = kerr.OffsetOutOfRange.Code
 	}
 	answer := kmsg.NewFetchResponseTopicPartition()
@@ -283,7 +299,7 @@ func (b *broker) askedReplica(key partitionKey, leaderEpoch int32) (*replica, in
 		r = b.inventReplica(key)
 	}
 	switch {
-	case b.w.refusesQueries():
+	case b.w.refusesQueries(), b.lockout() == deniedTopics:
 		return nil, kerr.TopicAuthorizationFailed.Code
 	case r == nil && b.follower.stranded != 0: // Its metadata has the partition, on other brokers.
 		return nil, kerr.NotLeaderForPartition.Code

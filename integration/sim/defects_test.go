@@ -285,8 +285,8 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "skip-silent-replicas", // a required replica whose route is late gets only the timeout
 		File: "controller/internal/rules/bestlog/election.go",
-		Old:  "(r.WasRead && ",
-		New:  "(false && ",
+		Old:  "isRead := r.Log != nil && !r.Unfinished",
+		New:  "isRead := true",
 	}, "recent-replicas-are-awaited"},
 	{harness.Defect{
 		Name: "forget-departures", // with a minimum of 1, a replica that has crashed with the leader gets only the timeout

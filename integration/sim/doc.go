@@ -191,11 +191,9 @@
 // The timeout is one minute, or 15 seconds in half of the seeds of TestElections. These are the exceptions to
 // surviving-records-are-found:
 //
-//   - A broker was unfenced for the whole timeout, and sent no response about the log.
 //   - The seed sets the optional startup timeout, as one in ten does, and that has expired. It is twice the timeout.
-//   - The brokers refuse to answer, or no answer shows the last epoch of a log.
-//
-// The first two do not apply if the broker has been able to answer for long enough.
+//     This does not apply if the broker has been able to answer for long enough.
+//   - No answer shows the last epoch of a log.
 //
 // # Hardships
 //
@@ -220,6 +218,9 @@
 //
 // In a quarter of the seeds of TestElections, only one broker still has the latest records, and it restarts while the
 // election waits for others.
+//
+// TestLockouts runs that scenario in clusters whose controllers cannot read random brokers, for lack of a listener, a password, a
+// permission or a route. Access returns three minutes after the brokers. Some brokers deny only ListOffsets, and do so for good.
 //
 // In all scenarios, the controller's own code sends the requests, limits them and sets their timeouts. The simulator runs that
 // code in coroutines, and suspends them until a response or a timeout is due in simulated time.

@@ -42,6 +42,7 @@ func (w *world) runElections() {
 	}
 
 	w.runFor(w.pace.session + w.pace.heartbeat) // The latest fault has shown by then.
+	w.outlastLockouts()
 	w.outlastHardTimes()
 	w.within(longestAbsence, w.missingBroker) // A broker that is cut off begins its shutdown only afterwards.
 	w.await("brokers are unfenced", w.missingBroker)

@@ -33,7 +33,6 @@ const (
 	operatorElected    lossCause = "the operator elected"
 	moveCancelled      lossCause = "a cancelled reassignment took the ISR below the minimum"
 	startupTimedOut    lossCause = "the optional startup timeout expired"
-	stayedSilent       lossCause = "a broker that was never read stayed silent"
 	answersUndecided   lossCause = "the answers did not show the best log"
 )
 
@@ -158,14 +157,12 @@ func (c *changeCheck) doubtAboutLogs() (doubt lossCause) {
 }
 
 // whyLogIsUnknown returns the reason why an election may go ahead now without the broker's log, or "". That a broker is
-// down, starting or late is no such reason, and neither is the silence of one that has answered before.
+// down, starting or late is no such reason, and neither is its silence or a refusal.
 func (b *broker) whyLogIsUnknown(key partitionKey) lossCause {
 	w := b.w
 	switch {
 	case b.couldHaveAnswered(key):
 		return ""
-	case b.stayedSilent(key) && !wasRead(w.oracle.head, b.id):
-		return stayedSilent
 	case w.startupTimeout > 0 && w.hasWaited(key, w.startupTimeout):
 		return startupTimedOut
 	}
@@ -214,7 +211,7 @@ func (b *broker) checkGuarantee(key partitionKey, leaderEpoch int32) {
 	case cause == operatorElected || cause == moveCancelled:
 	case past.damaged(stoppedUncleanly) < past.minISR && !past.elrCleared:
 		fail("few-crashes-lose-nothing")
-	case w.recoveryTimeout == 0 || w.refusesQueries():
+	case w.recoveryTimeout == 0:
 		cause = logsNotAsked
 	case cause == "":
 		fail("surviving-records-are-found")

@@ -23,9 +23,6 @@ func hasCrashedMember(img *image.Image, p *image.Partition) bool {
 	return slices.ContainsFunc(cleanCandidates(p), func(id int32) bool { return hasMark(img, "crashed", id) })
 }
 
-// wasRead reports whether a controller has stored that it has read the broker.
-func wasRead(img *image.Image, id int32) bool { return hasMark(img, "read", id) }
-
 func hasMark(img *image.Image, kind string, id int32) bool {
 	_, marked := markOf(img, kind, id)
 	return marked

@@ -36,9 +36,17 @@ type moves struct {
 	stalled time.Duration           // until when a fault of the controllers may delay a commit
 }
 
+// beginMoves chooses whether the brokers are shy. The operator of such brokers turns unclean recovery off, as the status advises.
+func (w *world) beginMoves() {
+	w.moves = &moves{shy: w.seed%4 == 0, absent: map[int32]time.Duration{}}
+	if w.moves.shy {
+		w.recoveryTimeout, w.startupTimeout = 0, 0
+	}
+}
+
 // runMoves runs the scenario.
 func (w *world) runMoves() {
-	w.moves = &moves{shy: w.seed%4 == 0, absent: map[int32]time.Duration{}}
+	w.beginMoves()
 	w.settings.MaxIdleInterval = noOpInterval
 	w.startWithRecords(0)
 	w.operator = &operator{w: w, foreign: map[partitionKey]bool{}}

@@ -127,7 +127,7 @@ func (w *world) startWithPolicies() {
 		facts:     newPolicyFacts(),
 	}
 	w.policies = p
-	w.moves = &moves{shy: w.seed%4 == 0, absent: map[int32]time.Duration{}}
+	w.beginMoves()
 	w.settings.MaxIdleInterval = noOpInterval
 	w.settings.LeaderImbalanceInterval = 0
 	w.minISRInFiles = 2

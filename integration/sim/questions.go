@@ -73,6 +73,10 @@ var (
 
 // answerVersions returns once the broker has answered ApiVersions.
 func (b *broker) answerVersions(ctx context.Context) error {
+	if err := b.refuseConnection(ctx); err != nil {
+		return err
+	}
+
 	w := b.w
 	switch {
 	case b.powerless || b.frozen || b.lacksRoute() && w.obstacles.silentRoutes:

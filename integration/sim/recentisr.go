@@ -40,7 +40,7 @@ func (c *changeCheck) recordDepartures(now *image.Image) {
 // replica still has, unless the election had a reason not to know that.
 func (c *changeCheck) checkRecentReplicasAreAwaited() {
 	w, key := c.o.w, c.key()
-	if c.rules.unclean || c.uncleanRequested() || w.recoveryTimeout == 0 || w.refusesQueries() {
+	if c.rules.unclean || c.uncleanRequested() || w.recoveryTimeout == 0 {
 		return
 	}
 

@@ -23,6 +23,7 @@ type Options struct {
 	LateFencing bool // only the end of its session fences a broker, as with Apache's controller
 	IgnoreLogs  bool // elections go by the metadata alone, as with Apache's controller
 	StepRecords int  // partitions in one step of a mass change; with 0, even seeds have 1 to 3 and odd seeds the default
+	Lockouts    bool // for Elections: the controllers cannot read the logs of random brokers; see lockouts.go
 
 	// For Chaos.
 	Steps int           // events before the faults stop, at the fast pace
@@ -131,7 +132,8 @@ type world struct {
 	recoveryTimeout time.Duration // see controller.Config
 	startupTimeout  time.Duration // its RecoveryStartupTimeout; 0: no limit
 	obstacles       obstacles
-	hardTimes       bool // brokers that start get handicaps
+	lockouts        map[int32]lockout // by broker; nil without Options.Lockouts
+	hardTimes       bool              // brokers that start get handicaps
 	tasks           tasks
 
 	// Only where brokers store records.
@@ -272,6 +274,9 @@ func newWorld(o Options) *world {
 		w.pace = recordsPace
 	}
 	w.chooseElections(o)
+	if o.Lockouts {
+		w.chooseLockouts()
+	}
 	w.settings = plan.Settings{
 		ClusterID:                clusterID,
 		SessionTimeout:           w.pace.session,

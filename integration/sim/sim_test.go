@@ -248,6 +248,9 @@ func (o Options) command() string {
 	if o.LateFencing && o.Scenario == Outages {
 		return fmt.Sprintf("%s=soak go test -v ./integration/sim -run TestEarlyFencingAgainstSessions -seed %d", tier.Variable, o.Seed)
 	}
+	if o.Lockouts {
+		return fmt.Sprintf("go test ./integration/sim -run TestLockouts -seed %d", o.Seed)
+	}
 	if o.Scenario != Chaos {
 		return fmt.Sprintf("go test ./integration/sim -run %s -seed %d", tests[o.Scenario], o.Seed)
 	}

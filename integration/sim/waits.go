@@ -13,8 +13,8 @@ import (
 // An election by the logs must wait long enough, and no longer. This file has the facts about each wait, from which
 // guarantee.go judges a loss. It also checks the limits that the manual promises:
 //
-//   - A required replica is awaited until it can lead, unless the operator has set a startup timeout. If its broker has
-//     been read before, it is also awaited until it answers.
+//   - A required replica is awaited until it has answered and can lead, unless the operator has set a startup timeout.
+//     The default candidate is required if another replica is.
 //   - All others get one timeout, which starts when the default candidate and the required replicas are back.
 //   - An unclean election gives that timeout to each broker that sends heartbeats, and a failover starts it again.
 
@@ -43,7 +43,7 @@ type electionWait struct {
 
 // recordAvailability records whether the broker could tell a controller about its logs. It runs in each round.
 func (b *broker) recordAvailability() {
-	if !b.listens() || b.rejectsLogins() || b.fenced || b.starved || b.w.now < b.cutUntil {
+	if !b.listens() || b.rejectsLogins() || b.isLockedOut() || b.fenced || b.starved || b.w.now < b.cutUntil {
 		b.lastUnavailable = b.w.now
 	}
 }
@@ -93,13 +93,16 @@ func (w *world) checkWait(img *image.Image, key partitionKey, p *image.Partition
 	}
 	wait.timeoutStart = max(wait.timeoutStart, wait.dueSince)
 	withinStartupTimeout := w.startupTimeout == 0 || w.now-wait.dueSince <= w.startupTimeout
+	isRequiredRival := func(id int32) bool {
+		return id != candidate && (hasLastKnownELR && isMarked(img, id) || hasLeft(img, id))
+	}
 	for _, id := range p.Replicas {
 		b := w.broker(id)
 		wait.timeoutStart = max(wait.timeoutStart, b.unfencedAt, b.answers.latest())
 		isBackWithDisk := b.isBack(img) && !lacksDirectory(img, p, id)
 		hasAnswered := b.answers.latestAbout(key) >= max(wait.dueSince-round, b.unfencedAt)
-		owesAnswer := wasRead(img, id) && !hasAnswered && !b.couldHaveAnswered(key)
-		isRequired := (hasLastKnownELR && isMarked(img, id)) || hasLeft(img, id) || id == candidate
+		owesAnswer := !hasAnswered && !b.couldHaveAnswered(key)
+		isRequired := isRequiredRival(id) || id == candidate && slices.ContainsFunc(p.Replicas, isRequiredRival)
 		if requiresReplicas && withinStartupTimeout && isRequired && (!isBackWithDisk || owesAnswer) {
 			wait.timeoutStart = w.now
 		}
@@ -122,14 +125,6 @@ func (b *broker) isBack(img *image.Image) bool {
 func (w *world) hasWaited(key partitionKey, limit time.Duration) bool {
 	firstDue := w.pastOf(key).wait.firstDue
 	return firstDue > 0 && w.now-firstDue >= limit-time.Second // The simulator looks only once in a round.
-}
-
-// stayedSilent reports whether the broker has been unfenced for the whole timeout, and has told nothing about a log.
-func (b *broker) stayedSilent(key partitionKey) bool {
-	w := b.w
-	timeoutStart := w.now - w.recoveryTimeout + time.Second
-	stayedUnfenced := b.unfencedAt > 0 && b.unfencedAt <= timeoutStart
-	return w.hasWaited(key, w.recoveryTimeout) && stayedUnfenced && b.answers.latestAbout(key) <= timeoutStart
 }
 
 // couldHaveAnswered reports whether the controller has had the time to learn about the broker's log. It is then to

@@ -1,12 +1,10 @@
 package recovery
 
-// This file says what an election may expect of each broker. By default it waits for an answer. It does without one only on
-// evidence, and nothing that an earlier term has believed counts:
+// This file says what an election may expect of each broker. A required replica is always awaited. Any other gets the timeout,
+// unless it is known that no answer will come, so that a topic with unclean elections does not stay offline for nothing:
 //   - The broker is a dummy, or the controller has no credentials for it.
-//   - The controller has never reached it, although it has served for a minute (reachability.go).
+//   - This term has never reached it, although it has served for a minute (reachability.go).
 //   - It keeps refusing the requests of this outage (logrequests.go).
-//
-// A required replica on a broker that has been read before (readbrokers.go) is awaited even then, unless an ACL hides its topic.
 
 import (
 	"maps"

@@ -1,7 +1,7 @@
 package recovery
 
 // This file decides when a broker is checked, and about which partition. A denial of that one topic must not make the broker
-// count as unreadable, or the elections of its other topics would not wait for it.
+// count as unreadable, or its other topics would be reported as outside the guarantee.
 
 import (
 	"time"

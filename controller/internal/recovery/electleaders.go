@@ -1,7 +1,8 @@
 package recovery
 
 // This file lets an unclean ElectLeaders request, as from kafka-leader-election.sh, go by the logs too. The request stays
-// out of the writer's queue until the running replicas have answered.
+// out of the writer's queue until the running replicas have answered, and until the session of a replica's broker that seems to
+// have crashed has ended. Apache's controller shows such an outage only after that session, so its clients expect no refusal.
 
 import (
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/plan"
+	"yakt/records/collections"
 )
 
 const (
@@ -30,11 +32,13 @@ type heldRequest struct {
 	// covers reports whether the request is for a partition.
 	covers  func(image.Place) bool
 	arrived time.Time
+	// delayed has the partitions that have waited for a session. Only Round uses it.
+	delayed map[image.PartitionKey]bool
 	// release passes the request on to the writer, with its plan.
 	release func(func(*plan.View) plan.Result)
 }
 
-// Hold keeps a request if one of its elections depends on the logs, and reports whether it does. It then calls release
+// Hold keeps a request if one of its elections depends on the logs or on a session, and reports whether it does. It then calls release
 // exactly once, with the plan for the request. The plan of a request that is not held refuses such elections.
 func (r *Recovery) Hold(published *plan.View, req *kmsg.ElectLeadersRequest, release func(func(*plan.View) plan.Result)) bool {
 	if req.ElectionType != uncleanElection || published.Image.NumLeaderless() == 0 {
@@ -43,6 +47,7 @@ func (r *Recovery) Hold(published *plan.View, req *kmsg.ElectLeadersRequest, rel
 
 	held := &heldRequest{ElectLeadersRequest: req, covers: coverageOf(req), arrived: published.Now, release: release}
 	waits := false
+	plan.EachAwaitingSession(published, held.covers, func(image.PartitionKey) { waits = true })
 	plan.EachContest(published, held.covers, func(p bestlog.PendingElection) {
 		waits = waits || awaitsAnswer(p.Election)
 	})
@@ -89,6 +94,10 @@ func (r *Recovery) judgeHeld(v *plan.View, due dueRequests) {
 	for _, held := range requests {
 		evidence := evidenceCopy{}
 		waits := false
+		plan.EachAwaitingSession(v, held.covers, func(at image.PartitionKey) {
+			waits = true
+			collections.Put(&held.delayed, at, true)
+		})
 		r.eachElection(v, held.covers, func(w *wait, p bestlog.PendingElection) {
 			known := w.evidence
 			known.Epochs = p.Election.Epochs
@@ -120,6 +129,10 @@ func (r *Recovery) release(held *heldRequest, evidence evidenceCopy, stage bestl
 
 	for at, known := range evidence {
 		known.Stage = stage
+		if held.delayed[at] {
+			// The session has used up time that was meant for the answers, so a timeout could truncate a log that is about to be read.
+			known.Stage = bestlog.Waiting
+		}
 		evidence[at] = known
 	}
 	held.release(informed(held.plan, evidence))

@@ -124,15 +124,22 @@ func TestReportCountsAllElectionsAndListsTheFirst(t *testing.T) {
 	}
 }
 
-// While broker 2 may only seem to have crashed, no answer can give the request a leader. The operator is told so at once.
-func TestRequestIsNotHeldForAWaitWithoutAnEnd(t *testing.T) {
+// While broker 2 may only seem to have crashed, no answer can give the request a leader.
+func TestRequestIsHeldForASessionButNotBeyondItsOwnLimit(t *testing.T) {
 	edit := new(image.Image).Edit()
 	v := withMovedLastLeader(edit)
 	v.Image = viewAfter(edit, []records.Record{&records.BrokerRegistrationChange{BrokerID: 2, BrokerEpoch: 2, Fenced: 1}}).Image
 	v.Awaited = func(broker int32) bool { return broker == 2 }
 	o := &operator{Recovery: newWithSilentBrokers(v), view: v}
-	if o.send(uncleanRequest("orders", 0)) {
-		t.Error("the request is held")
+	if o.send(uncleanRequest("payments", 0)) || !o.send(uncleanRequest("orders", 0)) {
+		t.Fatal("expected that only the request for the topic orders is held")
+	}
+
+	runUntilPlan(o.Recovery, v, int(maxHold/time.Second)-1)
+	early := len(o.released)
+	runUntilPlan(o.Recovery, v, 1)
+	if early != 0 || len(o.released) != 1 || len(o.released[0](v).Records) > 0 {
+		t.Errorf("%d releases before the limit and %d at it, expected one there that elects nobody", early, len(o.released))
 	}
 }
 

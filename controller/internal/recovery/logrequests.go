@@ -36,7 +36,7 @@ const (
 	// maxRequestTimeout is the longest time that a request gets, apart from the allowance for a broker that is known to be slow.
 	maxRequestTimeout = 20 * time.Second
 
-	// refusalPeriod is how long a broker must keep refusing a request before the election does without its answer.
+	// refusalPeriod is how long a broker must keep refusing a request before an election does without a log that is not required.
 	// A single login can fail while the broker loads its credentials.
 	refusalPeriod = 10 * time.Second
 )
@@ -127,13 +127,6 @@ func (r *Recovery) ask(v *plan.View, due dueRequests) {
 	img := v.Image
 	for _, id := range slices.Sorted(maps.Keys(due)) { // A simulation must be repeatable.
 		b, _ := img.Broker(id)
-		allowance := r.cfg.Collector.ReachabilityIn(img, id).Allowance()
-		for _, s := range due[id] {
-			// Later attempts do not count, or a slow broker that always fails would keep its partitions offline for ever.
-			if allowance > 0 && s.failingFor < 2*(brokerinfo.LogsTimeout+allowance) {
-				s.awaitSlowAnswer(b)
-			}
-		}
 		r.inBackground(b, func() { r.askForLogs(img, b, due[id]) })
 	}
 
@@ -290,13 +283,13 @@ func (s *subject) read(b *image.Broker, response *brokerinfo.LogAnswer, now time
 		return // A later process of the broker has been asked meanwhile.
 	}
 	keepsRefusing := w.logRequests[i].recordRefusal(response.Refused, now)
-	denied := keepsRefusing && !transport.IsRefusal(response.Err)
-	withheld := brokerinfo.IsWithheld(response.Err)
+	refusesTheRest := response.Refused && response.Unfinished // A broker that has begun to answer has its credentials.
+	refused := keepsRefusing || refusesTheRest
 	if response.Err == nil {
 		w.forgetRequest(b.ID)
 	}
 
-	answer := bestlog.Answer{NoLog: response.NoLog}
+	answer := bestlog.Answer{NoLog: response.NoLog, DiskFailed: response.DiskFailed}
 	switch {
 	case response.Err == nil || response.Unfinished:
 		answer.SetLog(response.Log)
@@ -305,26 +298,14 @@ func (s *subject) read(b *image.Broker, response *brokerinfo.LogAnswer, now time
 	case !response.NoLog:
 		// A failed attempt must not cost an unfinished answer, which an election at the end of the wait would use.
 		answer = *w.evidence.AnswerOf(b, s.partitionEpoch)
-		if answer.Refused == keepsRefusing && answer.Denied == denied && answer.Withheld == withheld {
+		if answer.Refused == refused {
 			return
 		}
 	}
 
-	answer.Refused = keepsRefusing
-	answer.Denied = denied
-	answer.Withheld = withheld
-	answer.Unfinished = answer.Unfinished && !keepsRefusing
+	answer.Refused = refused
 	answer.Broker, answer.BrokerEpoch, answer.PartitionEpoch = b.ID, b.Epoch, s.partitionEpoch
 	w.setAnswer(answer)
-}
-
-// awaitSlowAnswer counts a request to a slow broker as withheld until it ends. Its timeout can be longer than the election's,
-// which would otherwise pass over a required log whose answer is on its way.
-func (s *subject) awaitSlowAnswer(b *image.Broker) {
-	answer := *s.wait.evidence.AnswerOf(b, s.partitionEpoch)
-	answer.Withheld = true
-	answer.Broker, answer.BrokerEpoch, answer.PartitionEpoch = b.ID, b.Epoch, s.partitionEpoch
-	s.wait.setAnswer(answer)
 }
 
 // recordRefusal records whether the latest attempt was refused, and reports whether that has lasted for the refusalPeriod.

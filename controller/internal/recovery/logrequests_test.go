@@ -19,7 +19,7 @@ import (
 	"yakt/records"
 )
 
-// askedBroker is broker 2 of a crashedTopic. The test answers the requests for its log, and broker 1 never answers.
+// askedBroker is broker 2 of withOptionalRival. The test answers the requests for its log, and broker 1 never answers.
 type askedBroker struct {
 	*Recovery
 	edit *image.Edit
@@ -30,7 +30,7 @@ var askedPartition = image.PartitionKey{Topic: records.UUID{1}}
 
 func newAskedBroker() *askedBroker {
 	a := &askedBroker{edit: new(image.Image).Edit()}
-	a.view = crashedTopic(a.edit, askedPartition.Topic, 1)
+	a.view = withOptionalRival(a.edit, askedPartition.Topic, 1)
 	a.Recovery = New(withoutRequests, a.view.Now)
 	return a
 }
@@ -92,6 +92,15 @@ func TestTimeInWhichNobodyAsksIsNoPartOfARefusal(t *testing.T) {
 	}
 }
 
+// A topic with unclean elections would otherwise wait at each outage, if the controller has Describe but not Read.
+func TestRefusalOfTheRestOfAnAnswerCountsAtOnce(t *testing.T) {
+	a := newAskedBroker()
+	a.reply(minBackoff, brokerinfo.LogAnswer{Log: bestlog.Log{End: 9}, Err: errRefused, Refused: true, Unfinished: true})
+	if a.isAwaited() {
+		t.Error("the election still waits for the broker")
+	}
+}
+
 func TestOtherFailureInterruptsARefusal(t *testing.T) {
 	a := newAskedBroker()
 	a.reply(refusalPeriod*3/4, refusal)
@@ -122,12 +131,12 @@ func TestBrokerIsAskedLessAndLessOftenUntilItHasAnswered(t *testing.T) {
 	}
 }
 
-func TestRefusalsFinishAnAnswerAndALostLogVoidsIt(t *testing.T) {
+func TestRefusalsKeepAPartialAnswerAndALostLogVoidsIt(t *testing.T) {
 	a := newAskedBroker()
 	a.reply(time.Second, partialAnswer)
 	a.reply(2*refusalPeriod, refusal)
-	if got := a.answer(); got.Log() == nil || got.Unfinished {
-		t.Errorf("the answer is %+v, expected that the partial one is final", got)
+	if got := a.answer(); got.Log() == nil || !got.Unfinished || !got.Refused {
+		t.Errorf("the answer is %+v, expected the partial one", got)
 	}
 
 	a = newAskedBroker()
@@ -222,7 +231,7 @@ func failsWith(err error) behavior { return func(context.Context, int64) error {
 
 func newFakeBrokers(t *testing.T, partitions int32, b behavior) *fakeBrokers {
 	f := &fakeBrokers{ctx: t.Context(), edit: new(image.Image).Edit(), behavior: b}
-	f.view = crashedTopic(f.edit, askedPartition.Topic, partitions)
+	f.view = withOptionalRival(f.edit, askedPartition.Topic, partitions)
 
 	cfg := withoutRequests
 	cfg.CanAsk = func(*image.Broker) error { return nil }
@@ -279,7 +288,7 @@ func (f *fakeBrokers) run(rounds int) {
 }
 
 // Broker 1 was the last leader, and broker 2 has more records. Those are lost if the wait ends too soon, and the partition
-// stays offline if it never ends. No controller has read broker 2 before.
+// stays offline if it never ends. Broker 2 is not required.
 func TestWaitForABrokerLastsAsLongAsItMayStillAnswer(t *testing.T) {
 	neverFinishes := func(_ context.Context, timestamp int64) error {
 		if timestamp == brokerinfo.NewestRecord {
@@ -298,7 +307,7 @@ func TestWaitForABrokerLastsAsLongAsItMayStillAnswer(t *testing.T) {
 		"it is slower than the timeout":     {answersAfter(17500 * time.Millisecond), 61, 90, 2},
 		"it refuses":                        {failsWith(errRefused), 10, 12, 1},
 		"its port is closed":                {failsWith(errTimeout), 60, 61, 1},
-		"it never finishes an answer":       {neverFinishes, 200, 200, records.NoLeader},
+		"it never finishes an answer":       {neverFinishes, 60, 70, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakeBrokers(t, 1, test.behavior)

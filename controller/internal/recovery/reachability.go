@@ -1,7 +1,7 @@
 package recovery
 
-// This file decides when a broker that the gate cannot reach is no longer worth waiting for. In an outage, a firewall looks
-// like DNS that is late, or a port that is about to open. So only the failures in calm times are evidence.
+// This file decides when a broker that the gate cannot reach is reported, and when its replicas that are not required get no timeout.
+// In an outage, a firewall looks like late DNS, or a port that is about to open. So only the failures in calm times count for that.
 
 import (
 	"cmp"
@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// unreachableAfter is how long a broker must serve, while all attempts to reach it fail, before elections do without it.
+	// unreachableAfter is how long a broker must serve, while all attempts to reach it fail, before it is excused.
 	unreachableAfter = time.Minute
 	// reportAfter is how long the requests to a broker must fail before an operator is told.
 	reportAfter = 10 * time.Second
@@ -33,7 +33,7 @@ const (
 
 // reachability is what this term concludes from the reachability of one broker, and when it checks that again.
 type reachability struct {
-	// excusedAt is since when elections do not wait for the broker, or zero.
+	// excusedAt is since when elections wait only for the required replicas of the broker, or zero.
 	excusedAt time.Time
 	// lastErr is the connection or login error that status reports, or nil. It has no effect on elections.
 	lastErr error
@@ -104,7 +104,7 @@ func (a *reachability) observe(img *image.Image, b *image.Broker, status report.
 	}
 }
 
-// isExcused reports whether elections do without the broker's log.
+// isExcused reports whether elections do without those logs of the broker that are not required.
 func (a *reachability) isExcused() bool { return !a.excusedAt.IsZero() }
 
 // reportedErr returns what an operator has to mend, or nil.

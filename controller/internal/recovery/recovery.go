@@ -7,11 +7,10 @@
 //
 //	recovery.go      the rounds
 //	brokers.go       whether an election waits for a broker; reachability.go gathers the evidence
-//	readbrokers.go   stores which brokers have been read
 //	departures.go    how long a broker counts as having just left an ISR
 //	timeout.go       how long an election waits
 //	logrequests.go   asks the brokers, and asks again
-//	electleaders.go  holds an unclean ElectLeaders request until the replicas have answered
+//	electleaders.go  holds an unclean ElectLeaders request until the replicas have answered, and crashed brokers' sessions have ended
 //	restored.go      what is added for the partitions that wait after a restore
 //	report.go        tells operators what the elections wait for
 //	obsolete.go      deletes what older releases have stored
@@ -34,9 +33,9 @@ import (
 
 // Config has what a Recovery needs of the controller. Any goroutine may call its functions.
 type Config struct {
-	// Timeout is how long an election waits for a silent broker, and for a replica that is not required.
+	// Timeout is how long an election waits for a replica that is not required.
 	Timeout time.Duration
-	// Limit is how long it waits for a required replica that is down or starting. With 0 there is no limit.
+	// Limit is how long it waits for a required replica that is down, starting or unread. With 0 there is no limit.
 	Limit time.Duration
 	// ChecksOnce ends the periodic checks of access to a broker once it has been reached.
 	ChecksOnce bool
@@ -157,14 +156,12 @@ func (r *Recovery) Round(v *plan.View) func(*plan.View) plan.Result {
 	r.obsoleteGone = r.obsoleteGone || len(deleteObsolete(v.Image)) == 0
 	expired := r.expiredDepartures(v)
 	needsCleanUp := !r.obsoleteGone || len(pruneMarks(v, expired)) > 0
-	readMarks := r.changesOfReadMarks(v.Image)
-	if len(winners) == 0 && !needsCleanUp && len(readMarks) == 0 {
+	if len(winners) == 0 && !needsCleanUp {
 		return nil
 	}
 
 	elections := func(head *plan.View) plan.Result {
 		result := plan.ElectByLogs(head, winners)
-		result.Records = append(result.Records, readMarks...)
 		if needsCleanUp {
 			// A partition may have fallen below its minimum since this round, so only the head shows which marks can go.
 			result.Records = slices.Concat(result.Records, pruneMarks(head, expired), deleteObsolete(head.Image))

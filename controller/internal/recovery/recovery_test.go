@@ -98,7 +98,7 @@ func answerWithBrokerIDs(r *Recovery, img *image.Image, at image.PartitionKey) {
 }
 
 // These keys and values are as 826f6e6c and 80a4d7ec have stored them: the start of a wait, a last call, and a starting broker.
-// All their times are long past.
+// All their times are long past. b27433c3 has stored which brokers it has read.
 func TestStoredWaitsOfEarlierReleasesEndNoWaitAndAreDeleted(t *testing.T) {
 	topic := records.UUID{1}
 	stored := func(key, value string) records.Record {
@@ -110,6 +110,7 @@ func TestStoredWaitsOfEarlierReleasesEndNoWaitAndAreDeleted(t *testing.T) {
 		stored("yakt.balance.policy.recovery.1700000000000.0", topic.String()+":0/1,1/1"),
 		stored("yakt.balance.policy.recovery.1700000900000.1", topic.String()+":0/1"),
 		stored("yakt.balance.policy.recovery.starting", "3/7/0 2/2/1700000010000"),
+		stored("yakt.balance.policy.recovery.read.2", "true"),
 		stored(ofLaterRelease, "true"),
 	))
 
@@ -176,24 +177,30 @@ func crashedTopic(edit *image.Edit, topic records.UUID, partitions int32) *plan.
 	return withCleanElections(viewAfter(edit, recs))
 }
 
+// withOptionalRival is crashedTopic, but broker 2 was out of sync, so only the timeout waits for it.
+func withOptionalRival(edit *image.Edit, topic records.UUID, partitions int32) *plan.View {
+	crashedTopic(edit, topic, partitions)
+	return withCleanElections(viewAfter(edit, []records.Record{lastknown.Restarted.Clear(2)}))
+}
+
 func withCleanElections(v *plan.View) *plan.View {
 	v.Settings = &plan.Settings{MinISR: 2}
 	return v
 }
 
 // A broker can restart and be unfenced without any round seeing it fenced.
-func TestEachProcessOfARequiredBrokerGetsTheWholeTimeout(t *testing.T) {
+func TestEachProcessOfTheDefaultCandidateGetsTheWholeTimeout(t *testing.T) {
 	edit := new(image.Image).Edit()
-	v := crashedTopic(edit, records.UUID{1}, 1)
+	v := withOptionalRival(edit, records.UUID{1}, 1)
 	r := newWithSilentBrokers(v)
 	elections := runUntilPlan(r, v, 62)
 	if elections == nil || len(elections(v).Records) != 1 {
 		t.Fatal("the timeout has elected nobody")
 	}
 
-	restarted := withCleanElections(viewAfter(edit, []records.Record{registration(2, 99)}))
+	restarted := withCleanElections(viewAfter(edit, []records.Record{registration(1, 99)}))
 	restarted.Now = v.Now
-	r.asking[process{2, 99}] = true
+	r.asking[process{1, 99}] = true
 	if recs := elections(restarted).Records; len(recs) > 0 {
 		t.Errorf("the plan from before the restart writes %+v, expected nothing", recs[0])
 	}
@@ -236,7 +243,7 @@ func TestLimitStartsAgainAfterABreak(t *testing.T) {
 
 func TestBrokerThatKeepsDescribingLogsIsNotSilent(t *testing.T) {
 	topic := records.UUID{1}
-	v := crashedTopic(new(image.Image).Edit(), topic, 2)
+	v := withOptionalRival(new(image.Image).Edit(), topic, 2)
 	r := newWithSilentBrokers(v)
 	r.Round(v)
 
@@ -322,7 +329,9 @@ func TestMovedReplicaWaitsForTheOtherLogsWithoutADeadline(t *testing.T) {
 }
 
 func TestReportNamesTheReplicasWhoseLogsWillStayUnknown(t *testing.T) {
-	v := withMovedLastLeader(new(image.Image).Edit())
+	edit := new(image.Image).Edit()
+	v := withMovedLastLeader(edit)
+	v.Image = viewAfter(edit, []records.Record{lastknown.Restarted.Clear(1), lastknown.Restarted.Clear(2)}).Image
 	v.Inquiry.Status = func(*image.Broker) bestlog.BrokerStatus { return bestlog.BrokerStatus{Runs: true} }
 	r := newWithSilentBrokers(v)
 	r.Round(v)
@@ -341,23 +350,21 @@ func fenceChange(broker int32, fenced int8) []records.Record {
 	return []records.Record{&records.BrokerRegistrationChange{BrokerID: broker, BrokerEpoch: int64(broker), Fenced: fenced}}
 }
 
-// Nobody could ask the broker while it was fenced, and it may have the only copy of some records.
-func TestTimeoutStartsOnlyWhenBothBrokersAreBack(t *testing.T) {
-	for _, broker := range []int32{1, 2} {
-		edit := new(image.Image).Edit()
-		v := crashedTopic(edit, records.UUID{1}, 1)
-		r := newWithSilentBrokers(v)
-		r.Round(v)
+// Nobody could ask the broker while it was fenced.
+func TestTimeoutStartsOnlyWhenTheDefaultCandidateIsBack(t *testing.T) {
+	edit := new(image.Image).Edit()
+	v := withOptionalRival(edit, records.UUID{1}, 1)
+	r := newWithSilentBrokers(v)
+	r.Round(v)
 
-		v.Image = viewAfter(edit, fenceChange(broker, 1)).Image
-		whileFenced := runUntilPlan(r, v, 100)
-		v.Image = viewAfter(edit, fenceChange(broker, -1)).Image
-		if whileFenced != nil || runUntilPlan(r, v, 58) != nil {
-			t.Errorf("the time in which broker %d was fenced has counted", broker)
-		}
-		if runUntilPlan(r, v, 3) == nil {
-			t.Errorf("the timeout does not end the wait after the return of broker %d", broker)
-		}
+	v.Image = viewAfter(edit, fenceChange(1, 1)).Image
+	whileFenced := runUntilPlan(r, v, 100)
+	v.Image = viewAfter(edit, fenceChange(1, -1)).Image
+	if whileFenced != nil || runUntilPlan(r, v, 58) != nil {
+		t.Error("the time in which the broker was fenced has counted")
+	}
+	if runUntilPlan(r, v, 3) == nil {
+		t.Error("the timeout does not end the wait after the return of the broker")
 	}
 }
 

@@ -1,7 +1,7 @@
 package recovery
 
-// This file keeps the time of each wait. No timer runs while a required replica is down, starting or silent, unless the operator
-// has set a limit. The timeout is for the rest: unfenced brokers that have never been read, and replicas that are not required.
+// This file keeps the time of each wait. No timer runs while a required replica is down, starting or unread, unless the operator
+// has set a limit. The timeout is for the replicas that are not required.
 //
 // The timers live in memory. A new active controller starts them again, which can prolong a wait, but never cuts one short.
 

@@ -173,7 +173,7 @@ func (f Facts) controllers(img *image.Image) (ids []int32) {
 	return ids
 }
 
-// judgeQueries says whether an election could compare the log of a broker. Otherwise it could skip the only complete one.
+// judgeQueries says whether an election could compare the log of a broker. Otherwise only an operator could end its wait, at a risk.
 func (f Facts) judgeQueries(b *image.Broker) Verdict {
 	if b.Manual() {
 		return Verdict{Lacks: BrokerQueries}
@@ -233,6 +233,8 @@ type Placement struct {
 	FewestInSync int32
 	// ofBrokers has the findings against their brokers, and against the permission to read their logs there.
 	ofBrokers Verdict
+	// hasUnreadableReplica says that a partition with several real replicas has one on a broker that a voter cannot query.
+	hasUnreadableReplica bool
 }
 
 // nowhere is the Placement of no partitions.
@@ -251,6 +253,7 @@ func (p *Placement) add(other Placement) {
 	p.MostReplicas = max(p.MostReplicas, other.MostReplicas)
 	p.FewestInSync = min(p.FewestInSync, other.FewestInSync)
 	p.ofBrokers = p.ofBrokers.plus(other.ofBrokers)
+	p.hasUnreadableReplica = p.hasUnreadableReplica || other.hasUnreadableReplica
 }
 
 // PlacementOf returns the placement of one partition. A replica that is being added lacks older messages, and one that is being
@@ -264,7 +267,20 @@ func (j *Judge) PlacementOf(p *image.Partition) Placement {
 			placement.ofBrokers = placement.ofBrokers.plus(j.ofBroker(id))
 		}
 	}
+	placement.hasUnreadableReplica = placement.ofBrokers.Lacks.Has(BrokerQueries) && j.hasUnreadableReplica(p)
 	return placement
+}
+
+// hasUnreadableReplica reports whether an election may have to compare a log that a voter cannot query. A dummy has no log.
+func (j *Judge) hasUnreadableReplica(p *image.Partition) bool {
+	logs, unreadable := 0, false
+	for _, id := range p.Replicas {
+		if b, registered := j.img.Broker(id); !registered || !b.Manual() {
+			logs++
+			unreadable = unreadable || j.ofBroker(id).Lacks.Has(BrokerQueries)
+		}
+	}
+	return logs > 1 && unreadable
 }
 
 func (j *Judge) ofBroker(id int32) Verdict {
@@ -282,6 +298,13 @@ type Answer struct {
 	Placement Placement
 	// MinISR is the topic's min.insync.replicas, or 0 if that is unknown.
 	MinISR int
+}
+
+// MayWaitForAccess reports whether a crash of all replicas could leave a partition offline, because a voter cannot read a log
+// that its election requires. That also needs unclean recovery to be on.
+func (a Answer) MayWaitForAccess() bool {
+	isDenied := a.Lacks.Has(ReadPermission) && a.Placement.MostReplicas > 1
+	return (a.Placement.hasUnreadableReplica || isDenied) && !a.Lacks.Has(CleanElections)
 }
 
 // Topic says whether a topic is within the guarantee.

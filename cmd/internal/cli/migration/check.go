@@ -55,6 +55,7 @@ func (c *Check) Run(ctx context.Context, screen io.Writer) (_ cli.Result, err er
 	if err != nil {
 		return nil, err
 	}
+	report.CheckLogAccess(ctx)
 	if !report.Ready() {
 		return report, errors.New("this cluster cannot migrate to YAKt yet; see above")
 	}

@@ -136,15 +136,11 @@ func (r *Report) askBrokersForAuthorizer(ctx context.Context) []nodeAuthorizer {
 	if r.settings != nil {
 		settings = r.settings.applied
 	}
-	brokerClient, err := brokerclient.New(settings)
+	brokerClient, err := r.newBrokerClient(settings)
 	if err != nil {
 		return nil // Such settings have been refused.
 	}
 	defer brokerClient.Close()
-	brokerClient.Cluster = rehearsedCluster{r}
-	if node, err := security.Load(settings); err == nil {
-		brokerClient.UseOwnTLS(node)
-	}
 
 	var brokers []*image.Broker
 	for b := range r.image.Brokers() {
@@ -163,6 +159,19 @@ func (r *Report) askBrokersForAuthorizer(ctx context.Context) []nodeAuthorizer {
 
 func existing(all []nodeAuthorizer) []nodeAuthorizer {
 	return slices.DeleteFunc(all, func(a nodeAuthorizer) bool { return !a.exists })
+}
+
+// newBrokerClient returns the client with which a controller with some settings would query the brokers.
+func (r *Report) newBrokerClient(settings config.Settings) (*brokerclient.Client, error) {
+	brokerClient, err := brokerclient.New(settings)
+	if err != nil {
+		return nil, err
+	}
+	brokerClient.Cluster = rehearsedCluster{r}
+	if node, err := security.Load(settings); err == nil {
+		brokerClient.UseOwnTLS(node)
+	}
+	return brokerClient, nil
 }
 
 // rehearsedCluster implements brokerclient.Cluster for the copy of the log.

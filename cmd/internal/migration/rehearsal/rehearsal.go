@@ -11,6 +11,7 @@
 //	authorizer.go whether the controllers would lose their authorizer
 //	kafka39.go    what the operator of a Kafka 3.9 cluster should know
 //	guarantee.go  how many topics will be outside the guarantee
+//	logaccess.go  whether elections could read the brokers' logs
 //	report.go     the result as text and as JSON
 package rehearsal
 

@@ -61,8 +61,6 @@ type Replica struct {
 	TailStart int64
 	// Unfinished says that Log is true, but that another attempt may narrow its epochs.
 	Unfinished bool
-	// Withheld says that the controller holds back its request about this log, because earlier ones are unanswered.
-	Withheld bool
 	// CanLead says that the replica could be elected now.
 	CanLead bool
 	// Unfenced says that its broker has finished its start, and has not been fenced since.
@@ -71,11 +69,9 @@ type Replica struct {
 	Runs bool
 	// Expected says that it may yet describe its log, or become able to lead. There is no point in waiting for any other.
 	Expected bool
-	// Required says that it may have the only copy of acknowledged records, for example as a member of the last known ELR.
+	// Required says that the election could truncate the only copy of acknowledged records if it went ahead without this log.
 	// That has no effect unless it is Expected.
 	Required bool
-	// WasRead says that the controllers have read its broker before, so its silence is not that of a permanent firewall.
-	WasRead bool
 	// Copying says that the balancer is still filling the replica, so it displaces nobody.
 	Copying bool
 	// Moved says that its broker lacks the log directory in which it was. It may have all its files, some or none.
@@ -93,15 +89,11 @@ func (r Replica) beats(other Replica) bool {
 	return r.Log != nil && other.Log != nil && r.Log.Beats(*other.Log)
 }
 
-// waitEndsAt returns the first stage in which an election goes ahead without the replica. A timeout says nothing about the
-// log of a required one, and could cost acknowledged records. The exception is a broker that runs and has never been read:
-// a permanent firewall would keep its partitions offline for ever.
+// waitEndsAt returns the first stage in which an election goes ahead without the replica. Neither a timeout nor a refused request
+// says anything about a required log, and an election without it could cost acknowledged records.
 func (r Replica) waitEndsAt() WaitStage {
-	owesAnswer := r.Withheld || (r.WasRead && (r.Log == nil || r.Unfinished))
-	// This includes a replica on a failed disk whose broker the controller cannot query.
-	isOnlySilent := r.Unfenced && r.Runs && r.Log == nil
-	isAway := !r.isAvailable() && !isOnlySilent
-	if r.Required && (owesAnswer || isAway) {
+	isRead := r.Log != nil && !r.Unfinished
+	if r.Required && !(isRead && r.isAvailable()) {
 		return LimitReached
 	}
 	return TimedOut
@@ -154,7 +146,7 @@ func (e *Election) replica(broker int32) (_ Replica, found bool) {
 // mayTellMore reports whether there is time for a replica to finish its answer. Until then, a wide range of epochs must not
 // settle the election in favor of a worse log.
 func (e *Election) mayTellMore(r Replica) bool {
-	return r.Unfinished && !e.hasWon(r) && (e.DefaultCandidate == records.NoLeader || e.waitsFor(r))
+	return r.Unfinished && r.Expected && !e.hasWon(r) && (e.DefaultCandidate == records.NoLeader || e.waitsFor(r))
 }
 
 // hasWon reports whether a replica is the default candidate, and provably better than all others. No further answer of it can

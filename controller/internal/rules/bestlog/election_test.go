@@ -77,16 +77,16 @@ func TestComparisonIsCompleteOnlyIfNoBetterLogLost(t *testing.T) {
 }
 
 // Broker 1 is the default candidate, with three records, and broker 2 is required.
-func TestOnlyASilentRequiredReplicaThatWasNeverReadIsTimedOut(t *testing.T) {
+func TestNoTimeoutPassesOverARequiredLogThatMayBeBetter(t *testing.T) {
 	better := replicaWith(2, 3, 3, 3, 3).Log
 	for name, c := range map[string]struct {
 		rival Replica
 		waits bool
 	}{
-		"silent":                       {Replica{Unfenced: true, Runs: true, CanLead: true}, false},
-		"silent, with a failed disk":   {Replica{Unfenced: true, Runs: true, Moved: true}, false},
-		"silent, but read before":      {Replica{Unfenced: true, Runs: true, CanLead: true, WasRead: true}, true},
-		"unfinished, and read before":  {Replica{Unfenced: true, Runs: true, CanLead: true, WasRead: true, Log: better, Unfinished: true}, true},
+		"silent":                       {Replica{Unfenced: true, Runs: true, CanLead: true}, true},
+		"silent, with a failed disk":   {Replica{Unfenced: true, Runs: true, Moved: true}, true},
+		"unfinished":                   {Replica{Unfenced: true, Runs: true, CanLead: true, Log: better, Unfinished: true}, true},
+		"worse":                        {replicaWith(2, 3), false},
 		"starting":                     {Replica{Runs: true}, true},
 		"crashed, but not fenced yet":  {Replica{Unfenced: true, CanLead: true}, true},
 		"better, but its disk is gone": {Replica{Unfenced: true, Runs: true, Moved: true, Log: better}, true},
@@ -186,6 +186,7 @@ func TestElectionWaitsForEachReplicaThatCouldChangeTheWinner(t *testing.T) {
 		"it is silent and alone":        {[]Replica{like(first, silent)}, Waiting, elects(1)},
 		"both are silent":               {[]Replica{like(first, silent), like(best, silent)}, Waiting, awaits(TimedOut, 3)},
 		"a worse log is unfinished":     {[]Replica{first, like(replicaWith(2, 3), unfinished)}, Waiting, awaits(TimedOut, 2)},
+		"its rest is refused":           {[]Replica{first, like(better, unfinished, notExpected)}, Waiting, elects(2)},
 		"a better log stays unfinished": {[]Replica{first, like(better, unfinished)}, TimedOut, elects(2)},
 
 		"a worse required replica is down": {[]Replica{first, like(replicaWith(2, 3), required, down)}, Waiting, elects(1)},
@@ -203,7 +204,7 @@ func TestElectionWaitsForEachReplicaThatCouldChangeTheWinner(t *testing.T) {
 }
 
 func TestUnfinishedCandidateIsAwaitedOnlyIfItsAnswerMatters(t *testing.T) {
-	owesAnswer := func(r *Replica) { r.Unfinished, r.Required, r.WasRead = true, true, true }
+	owesAnswer := func(r *Replica) { r.Unfinished, r.Required = true, true }
 	candidate := like(replicaWith(1, 3, 3), owesAnswer)
 	worse, better := replicaWith(2, 3), replicaWith(3, 3, 3, 3)
 	checkDecisions(t, Election{DefaultCandidate: 1}, map[string]decision{

@@ -36,7 +36,8 @@ type PendingElection struct {
 
 // BrokerStatus is what an election may expect of a broker.
 type BrokerStatus struct {
-	// Askable says that nothing is known to keep the controller from asking the broker, once that serves.
+	// Askable says that nothing is known to keep the controller from asking the broker, once that serves. It has no effect
+	// on a required replica.
 	Askable bool
 	// Runs says that the broker sends heartbeats, and is not about to stop.
 	Runs bool
@@ -66,14 +67,12 @@ type Answer struct {
 	TailStart int64
 	// Unfinished says that Log is true, but that another attempt may narrow its epochs.
 	Unfinished bool
-	// Refused says that the broker has kept refusing the request, so that no better answer is to be expected.
+	// Refused says that the broker keeps refusing the request, so that no better answer is to be expected until an operator acts.
 	Refused bool
-	// Denied says that those refusals are for lack of a permission for the topic, and not about the controller's login.
-	Denied bool
-	// Withheld says that the broker is not being asked, because its earlier requests are unanswered.
-	Withheld bool
 	// NoLog says that the broker has no such log, or that its disk has failed.
 	NoLog bool
+	// DiskFailed says that it is the latter. A broker may also lack a log for a moment, while it applies the metadata.
+	DiskFailed bool
 }
 
 // SetLog records that the broker has described its log.

@@ -10,7 +10,6 @@
 // goals, which brokers and other controllers keep and ignore:
 //
 //	yakt.balance.policy.recovery.restarted.BROKER   true
-//	yakt.balance.policy.recovery.read.BROKER        true
 //	yakt.balance.policy.recovery.left.BROKER        the offset of the operation that has last renewed the mark
 //	yakt.balance.policy.recovery.crashed.BROKER     true
 package lastknown
@@ -32,8 +31,6 @@ type Kind int32
 const (
 	// Restarted says that the broker may be in the last known ELR of a partition.
 	Restarted Kind = iota
-	// Read says that a controller has read a log of the broker, so no permanent firewall is in the way.
-	Read
 	// Left says that the broker has lately left an ISR for which no last known ELR is kept, or did so just before an outage.
 	Left
 	// Crashed says that the broker has restarted uncleanly as the last member of an ISR, and has kept its place there.
@@ -41,7 +38,7 @@ const (
 )
 
 // names has the part of a key that stands for each Kind.
-var names = []string{Restarted: "restarted", Read: "read", Left: "left", Crashed: "crashed"}
+var names = []string{Restarted: "restarted", Left: "left", Crashed: "crashed"}
 
 // Set returns the record that marks a broker.
 func (k Kind) Set(broker int32) *records.Config { return ownstate.Record(k.key(broker), new("true")) }
