@@ -205,7 +205,7 @@ func (w *world) missingDirectory() (missing string) {
 // says, the election comes last, so the operator asks again after any other step.
 func (w *world) bringBackLeaders() {
 	const maxRemedies = 10
-	remedy := ""
+	remedy, hasElected := "", false
 	for range maxRemedies {
 		w.runFor(2 * w.pace.session)
 		checks := w.status().Checks
@@ -226,14 +226,18 @@ func (w *world) bringBackLeaders() {
 			case step.Action != "elect-unclean":
 				w.do(string(step.Action), step.IDs)
 			case len(steps) == 1:
+				if hasElected {
+					w.nameBestLogsInDoubt()
+				}
 				w.electBestLogs()
+				hasElected = true
 			}
 		}
 	}
 	violate("remedies-end-their-checks", "after %d remedies, partitions are still offline: %s", maxRemedies, remedy)
 }
 
-// electCommand is the client id of electBestLogs.
+// electCommand is the client id of runElectCommand.
 const electCommand = "yakt-elect" + uncleanClient
 
 // electBestLogs does what `yakt elect --unclean --yes` does.
@@ -253,10 +257,35 @@ func (w *world) electBestLogs() {
 	})
 
 	w.count("elections of the best logs")
+	n.runElectCommand(req, nil)
+}
+
+// nameBestLogsInDoubt adds --broker for the offline partitions whose answers hide an epoch, as the command's objection advises.
+func (w *world) nameBestLogsInDoubt() {
+	n := w.leader()
+	if n == nil {
+		return
+	}
+	n.ctl.Image().EachLeaderless(func(t *image.Topic, id int32, p *image.Partition) bool {
+		key := partitionKey{t.ID, id}
+		withLog := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return w.broker(id).storage.replica(key) == nil })
+		if slices.ContainsFunc(withLog, func(id int32) bool { return w.broker(id).hidesLastEpoch(key) }) {
+			best := slices.MaxFunc(withLog, func(a, b int32) int {
+				return compareLogs(w.broker(a).storage.replica(key), w.broker(b).storage.replica(key))
+			})
+			topics := []kmsg.ElectLeadersRequestTopic{{Topic: t.Name, Partitions: []int32{id}}}
+			n.runElectCommand(&kmsg.ElectLeadersRequest{ElectionType: 1, Topics: topics}, &best)
+		}
+		return true
+	})
+}
+
+// runElectCommand does what `yakt elect` does. broker is the value of --broker, or nil.
+func (n *node) runElectCommand(req *kmsg.ElectLeadersRequest, broker *int32) {
 	caller := operatorCaller
 	caller.ClientID = electCommand
 	n.tasks.Go(func() {
-		_, _ = n.ctl.HoldElections(impatient{context.Background()}, caller, req, nil, false) // The next status has the result.
+		_, _ = n.ctl.HoldElections(impatient{context.Background()}, caller, req, broker, false) // The next status has the result.
 		n.stepSoon()
 	})
 }

@@ -1,13 +1,13 @@
 package balance
 
 // This file chooses the leader of an operator's unclean election, for a partition that is offline. It asks the replicas
-// that run about their logs, and prefers the one that keeps most records.
+// that run about their logs. The controller's one rule for unclean elections ranks those (plan.UncleanLeader), and this file
+// objects where that could lose records which the operator can still save.
 //
 // The other replicas then cut their logs to the winner's, which cannot be undone. So a log that is unknown never counts
 // as empty or short: it may have everything.
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -24,6 +24,7 @@ import (
 	"yakt/controller/internal/brokers/scheduler"
 	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/internal/stored/goals"
+	"yakt/controller/plan"
 	"yakt/controller/report"
 )
 
@@ -68,6 +69,11 @@ func (c candidate) mayBeat(other candidate) bool {
 	return c.broker != other.broker && bestlog.Compare(atBest, other.answer.Log) > 0
 }
 
+// beats reports whether both logs are known, and that of c is provably better.
+func (c candidate) beats(other candidate) bool {
+	return c.known() && other.known() && c.answer.Log.Beats(other.answer.Log)
+}
+
 func (c candidate) canLead() bool { return c.blocker == noBlocker }
 
 // offlinePartition is a partition without a leader, with what its running replicas have told.
@@ -77,6 +83,8 @@ type offlinePartition struct {
 	candidates []candidate
 	// outOfReach lists the brokers of the other replicas. They do not run, or their disks have failed.
 	outOfReach []int32
+	// winner is the broker that the controller's rule elects with the known logs, or goals.None.
+	winner int32
 }
 
 // chooseUnclean adds a choice for each partition of a request. named is the operator's choice, or nil.
@@ -125,6 +133,10 @@ func askReplicas(c Cluster, collector *brokerinfo.Collector, req *kmsg.ElectLead
 	withRecords := slices.DeleteFunc(logs, unknownOrEmpty)
 	answers := askLogs(c.Image, collector, withRecords)
 
+	view := &plan.View{
+		Image: c.Image, Now: c.Now, Settings: &plan.Settings{MinISR: int32(c.MinISR)},
+		Impaired: func(broker int32) bool { return c.Statuses[broker].Impaired() },
+	}
 	for i := range partitions {
 		p := &partitions[i]
 		for _, id := range p.Replicas {
@@ -136,8 +148,22 @@ func askReplicas(c Cluster, collector *brokerinfo.Collector, req *kmsg.ElectLead
 				p.outOfReach = append(p.outOfReach, id)
 			}
 		}
+		p.winner = plan.UncleanLeader(view, p.at, p.knownLogs(c.Image))
 	}
 	return partitions
+}
+
+// knownLogs returns the answers of the candidates as evidence for the election.
+func (p offlinePartition) knownLogs(img *image.Image) (answers []bestlog.Answer) {
+	for _, c := range p.candidates {
+		if c.known() {
+			b, _ := img.Broker(c.broker)
+			answer := bestlog.Answer{Broker: b.ID, BrokerEpoch: b.Epoch, PartitionEpoch: p.PartitionEpoch, TailStart: c.answer.TailStart}
+			answer.SetLog(c.answer.Log)
+			answers = append(answers, answer)
+		}
+	}
+	return answers
 }
 
 // askLogs asks brokers to describe some of their logs, all at once, and waits for them.
@@ -176,7 +202,13 @@ func newCandidate(
 	if !registered {
 		return candidate{}, false
 	}
-	if answer.Err != nil && !answer.Unfinished {
+	if end.NoRecords {
+		end = brokerinfo.Position{Responded: true}
+	}
+	switch {
+	case end.Err == nil && end.Offset == 0:
+		answer.Log = bestlog.Log{MinEpoch: bestlog.NoEpoch, MaxEpoch: bestlog.NoEpoch}
+	case end.Err != nil, answer.Err != nil && !answer.Unfinished:
 		answer.Log = bestlog.Log{End: end.Offset, MinEpoch: bestlog.NoEpoch, MaxEpoch: bestlog.LastLedEpoch(p)}
 	}
 	dir, _ := p.Directory(broker)
@@ -209,7 +241,7 @@ func (p offlinePartition) contested() bool {
 
 // lacksAnswers reports whether further answers could change the choice.
 func (p offlinePartition) lacksAnswers() bool {
-	incomplete := func(c candidate) bool { return !c.known() || c.answer.Err != nil }
+	incomplete := func(c candidate) bool { return !c.known() || (c.answer.Err != nil && !c.answer.Refused) }
 	return p.contested() && slices.ContainsFunc(p.candidates, incomplete)
 }
 
@@ -221,7 +253,8 @@ func (p offlinePartition) choose(named *int32) (choice goals.Choice, why string)
 	if p.contested() {
 		choice.Objection = p.whyIncomparable()
 		if choice.Objection == "" {
-			choice.Leader, why = bestLog(p.Partition, p.candidates)
+			choice.Leader = p.winner
+			choice.Objection, why = p.judgeWinner()
 		}
 	}
 
@@ -233,13 +266,6 @@ func (p offlinePartition) choose(named *int32) (choice goals.Choice, why string)
 	if p.hasOnlyEmptyNewDisks() && len(p.outOfReach) > 0 {
 		choice.Objection = fmt.Sprintf("The only running replicas are empty ones on new disks, so all records would be lost; bring back "+
 			"broker %d, or add --broker %d to accept the loss.", p.outOfReach[0], p.candidates[0].broker)
-	}
-
-	// The second best log does not win just because the best one cannot lead yet.
-	best, found := p.candidateOn(choice.Leader)
-	if found && !best.canLead() {
-		choice.Objection = fmt.Sprintf("Broker %d has the most complete log, but it %s; "+
-			"try again once it is healthy, or choose another broker with --broker.", best.broker, best.blocker)
 	}
 	return choice, why
 }
@@ -263,11 +289,12 @@ func (p offlinePartition) overrule(choice goals.Choice, named int32) (_ goals.Ch
 	}
 
 	why = p.describeBetterLog(chosen)
+	choice.AllCompared = choice.AllCompared && why == ""
 	if choice.Leader != goals.None && choice.Leader != named {
 		// If a better log loses, the history must not report a complete comparison: that says that no surviving record was lost.
 		best, _ := p.candidateOn(choice.Leader)
 		choice.AllCompared = choice.AllCompared && bestlog.Compare(best.answer.Log, chosen.answer.Log) == 0
-		if why == "" && best.canLead() {
+		if why == "" && choice.Objection == "" {
 			why = fmt.Sprintf("Without --broker, broker %d would lead.", choice.Leader)
 		}
 	}
@@ -277,22 +304,19 @@ func (p offlinePartition) overrule(choice goals.Choice, named int32) (_ goals.Ch
 	return choice, why
 }
 
-// describeBetterLog says what the election of a candidate loses if the best known log beats its own, or returns "". The
+// describeBetterLog says what the election of a candidate loses if a known log may beat its own, or returns "". The
 // operator may read that before or after the election.
 func (p offlinePartition) describeBetterLog(chosen candidate) string {
-	known := slices.DeleteFunc(slices.Clone(p.candidates), func(c candidate) bool { return !c.known() })
-	if len(known) == 0 {
-		return ""
-	}
-	leader, doubt := bestLog(p.Partition, known)
-	best, found := p.candidateOn(leader)
-	if !found || best.broker == chosen.broker || (chosen.known() && bestlog.Compare(best.answer.Log, chosen.answer.Log) == 0) {
+	best, found := p.bestRival(chosen, func(c candidate) bool {
+		return c.known() && !c.empty() && (!chosen.known() || c.mayBeat(chosen) || c.beats(chosen) || p.hasForked(chosen, c))
+	})
+	if !found {
 		return ""
 	}
 
-	has := "has"
-	if doubt != "" || !chosen.known() {
-		has = "may have"
+	has := "may have"
+	if best.beats(chosen) {
+		has = "has"
 	}
 	text := fmt.Sprintf("Warning: broker %d %s a more complete log than broker %d", best.broker, has, chosen.broker)
 	if best.canLead() {
@@ -329,102 +353,63 @@ func (p offlinePartition) whyIncomparable() string {
 	return ""
 }
 
-// bestLog returns the candidate that keeps the most records, or None if all are empty, and says on what that
-// rests. Either all logs are known, or none.
-func bestLog(p *image.Partition, all []candidate) (broker int32, why string) {
-	if !slices.ContainsFunc(all, candidate.known) {
-		return bestGuess(p, all)
+// judgeWinner objects to the winner if a running replica may have records that it lacks. Otherwise why says on what the choice
+// rests, unless the logs show it. Either all logs are known, or none.
+func (p offlinePartition) judgeWinner() (objection, why string) {
+	winner, found := p.candidateOn(p.winner)
+	if !found {
+		return "", ""
 	}
 
-	// Among equal logs the first one wins, so those that can lead come first.
-	var ready, others []candidate
-	for _, c := range all {
-		switch {
-		case c.empty(), isOutlasted(c, all), hasForked(p, c, all):
-		case c.canLead():
-			ready = append(ready, c)
-		default:
-			others = append(others, c)
-		}
+	// The second best log does not win just because the best one cannot lead yet.
+	if best, found := p.bestRival(winner, func(c candidate) bool { return !c.canLead() && c.beats(winner) }); found {
+		return fmt.Sprintf("Broker %d has the most complete log, but it %s; "+
+			"try again once it is healthy, or choose another broker with --broker.", best.broker, best.blocker), ""
 	}
-	all = slices.Concat(ready, others)
 
-	if len(all) == 0 {
-		return goals.None, ""
+	// The controller's rule needs proof to pass over its default candidate. An operator can act on a strong sign.
+	hasSignOfMore := func(c candidate) bool {
+		isLonger := c.end.Offset > winner.end.Offset && !winner.beats(c)
+		// The last leader has probably written in its own epoch. But if the winner goes further in that of c, c has rather lost its tail.
+		isOvertaken := c.known() && c.answer.Log.MinEpoch == winner.answer.Log.MinEpoch && winner.answer.Newest >= c.end.Offset
+		mayHaveLaterEpoch := hasLedLast(p.Partition, c) && !c.isNew && c.mayBeat(winner) && !isOvertaken
+		return !c.answer.Log.AllDeleted && (isLonger || mayHaveLaterEpoch || p.hasForked(winner, c))
 	}
-	best := slices.MaxFunc(all, func(a, b candidate) int { return bestlog.Compare(a.answer.Log, b.answer.Log) })
-	contenders := slices.DeleteFunc(all, func(c candidate) bool { return c.broker != best.broker && !c.mayBeat(best) })
-	if len(contenders) == 1 {
-		return best.broker, ""
+	if rival, found := p.bestRival(winner, hasSignOfMore); found {
+		return fmt.Sprintf("Broker %d would lead, but broker %d may have acknowledged records that it lacks; "+
+			"keep those with --broker %[2]d, or accept their loss with --broker %[1]d.", winner.broker, rival.broker), ""
 	}
-	return likeliestLog(p, contenders, best)
+
+	cause := "The logs' leader epochs are unknown"
+	if !winner.known() {
+		cause = "No replica's log could be inspected"
+	} else if _, inDoubt := p.bestRival(winner, func(c candidate) bool { return c.mayBeat(winner) && !winner.beats(c) }); !inDoubt {
+		return "", ""
+	}
+	switch {
+	case hasLedLast(p.Partition, winner):
+		return "", cause + ", so the last known leader is preferred; use --broker to choose another leader."
+	case winner.known():
+		return "", cause + ", so the longest log is preferred; use --broker to choose another leader."
+	}
+	return "", cause + ", so the order of the replicas decides; use --broker to choose another leader."
 }
 
-// isOutlasted reports whether all records of c are deleted, and the log of another candidate ends later.
-func isOutlasted(c candidate, all []candidate) bool {
-	return slices.ContainsFunc(all, func(other candidate) bool { return other.answer.Log.Outlasts(c.answer.Log) })
-}
-
-// hasForked reports whether the last leader is among some candidates with its old log, and c has forked from that.
-func hasForked(p *image.Partition, c candidate, all []candidate) bool {
-	return slices.ContainsFunc(all, func(last candidate) bool {
-		return hasLedLast(p, last) && !last.isNew && c.answer.Log.ForksFrom(last.answer.Log, c.answer.TailStart, bestlog.LastLedEpoch(p))
+// bestRival returns the best of the other candidates that meet a condition. One that has forked from the leader's log does not count.
+func (p offlinePartition) bestRival(leader candidate, meets func(candidate) bool) (_ candidate, found bool) {
+	rivals := slices.DeleteFunc(slices.Clone(p.candidates), func(c candidate) bool {
+		return c.broker == leader.broker || p.hasForked(c, leader) || !meets(c)
 	})
+	if len(rivals) == 0 {
+		return candidate{}, false
+	}
+	return slices.MaxFunc(rivals, func(a, b candidate) int { return bestlog.Compare(a.answer.Log, b.answer.Log) }), true
 }
 
-// likeliestLog chooses among logs of which each may be the best, as when the controller may not read the topic. best is
-// the one for which most is proved.
-func likeliestLog(p *image.Partition, all []candidate, best candidate) (broker int32, why string) {
-	const cause = "The logs' leader epochs are unknown"
-	if !slices.ContainsFunc(all, func(c candidate) bool { return suggestsLaterEpoch(p, c, best) }) {
-		return best.broker, cause + ", so the longest log with the latest known epoch is preferred; use --broker to choose another leader."
-	}
-	if last, found := lastKnownLeader(p, all); found {
-		return last, cause + ", so the last known leader is preferred; use --broker to choose another leader."
-	}
-	longest := slices.MaxFunc(all, func(a, b candidate) int { return cmp.Compare(a.end.Offset, b.end.Offset) })
-	return longest.broker, cause + ", so the longest log is preferred; use --broker to choose another leader."
-}
-
-// suggestsLaterEpoch reports whether there is a sign that a log goes on in a later epoch than its newest record has.
-func suggestsLaterEpoch(p *image.Partition, c, best candidate) bool {
-	own, other := c.answer, best.answer
-	if hasLedLast(p, c) {
-		// It has probably written as the leader. But if the best log goes further in the same epoch, it has rather lost its tail.
-		overtaken := other.Log.MinEpoch == own.Log.MinEpoch && other.Newest >= own.Log.End
-		return !overtaken
-	}
-	// A timestamp from the future hides all that follows it.
-	return own.Log.End > other.Log.End && own.Newest <= other.Newest
-}
-
-// bestGuess chooses among logs of which none is known. A replica in a new directory comes last.
-func bestGuess(p *image.Partition, all []candidate) (broker int32, why string) {
-	const cause = "No replica's log could be inspected"
-	all = slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return c.isNew })
-	if len(all) == 0 {
-		return goals.None, cause + "; use --broker to choose the leader."
-	}
-
-	if last, found := lastKnownLeader(p, all); found {
-		return last, cause + ", so the last known leader is preferred; use --broker to choose another leader."
-	}
-	for _, c := range all {
-		if !slices.Contains(p.Adding, c.broker) {
-			return c.broker, cause + ", so the order of the replicas decides; use --broker to choose another leader."
-		}
-	}
-	return all[0].broker, cause + "; use --broker to choose another leader."
-}
-
-// lastKnownLeader returns the broker that has led last, if it is among some candidates.
-func lastKnownLeader(p *image.Partition, all []candidate) (broker int32, found bool) {
-	for _, c := range all {
-		if hasLedLast(p, c) {
-			return c.broker, true
-		}
-	}
-	return goals.None, false
+// hasForked reports whether last is the last leader with its old log, and c has forked from that.
+func (p offlinePartition) hasForked(c, last candidate) bool {
+	isLastLeadersLog := hasLedLast(p.Partition, last) && !last.isNew && last.known()
+	return isLastLeadersLog && c.answer.Log.ForksFrom(last.answer.Log, c.answer.TailStart, bestlog.LastLedEpoch(p.Partition))
 }
 
 // hasLedLast reports whether a candidate is the last known leader, which the partition keeps as its last known ELR

@@ -173,28 +173,28 @@ func TestUncleanElectionKeepsTheMostRecords(t *testing.T) {
 			logs: logs{logOf(5000, 4999, 0), staleLog, logOf(20, 19, 4)}, want: 3, says: "offset 5000 in epoch 0",
 		},
 		"a deposed leader does not beat the last one": {
-			logs: logs{logOf(61, 60, 4), logOf(100, 99, 3), staleLog}, want: 2,
+			logs: logs{logOf(61, 60, 4), logOf(100, 99, 3), staleLog}, want: -1, says: "keep those with --broker 2",
 		},
 		"a timestamp from the future": {
-			logs: logs{logOf(5000, 5, 0), logOf(1000, 5, 0), logOf(10, 5, 0)}, want: 2, says: "epochs are unknown",
+			logs: logs{logOf(5000, 5, 0), logOf(1000, 5, 0), logOf(10, 5, 0)}, want: -1, says: "keep those with --broker 2",
 		},
 		"that, and an empty leader": {
-			logs: logs{logOf(10, 5, 0), emptyLog, logOf(1000, 5, 0)}, want: 3, says: "longest",
+			logs: logs{logOf(10, 5, 0), emptyLog, logOf(1000, 5, 0)}, want: -1, says: "keep those with --broker 3",
 		},
 		"the last leader's rest is unknown": {
-			logs: logs{logOf(5000, 4999, 4), logOf(1000, 500, 2), emptyLog}, want: 2, says: "epochs are unknown",
+			logs: logs{logOf(5000, 4999, 4), logOf(1000, 500, 2), emptyLog}, want: -1, says: "keep those with --broker 2",
 		},
 		"the last leader has probably lost its tail": {
 			logs: logs{staleLog, logOf(900, 890, 6), logOf(1000, 990, 6)}, want: 3, says: "offset 900 in epoch 6 or later",
 		},
-		"a later epoch probably beats length": {
-			logs: logs{logOf(5000, 4990, 0), emptyLog, logOf(20, 15, 4)}, want: 3, says: "epochs are unknown",
+		"a later epoch needs proof to beat length": {
+			logs: logs{logOf(5000, 4990, 0), emptyLog, logOf(20, 15, 4)}, want: 1, says: "epochs are unknown",
 		},
 		"a timestamp from the future hides the epoch of the longest": {
 			logs: logs{logOf(5000, 15, 2), emptyLog, logOf(20, 19, 4)}, want: 1, says: "longest",
 		},
-		"doubt does not help a last leader that is provably behind": {
-			logs: logs{logOf(500, 50, 2), staleLog, logOf(1000, 50, 2)}, want: 3, says: "longest",
+		"a longer log in doubt": {
+			logs: logs{logOf(500, 50, 2), staleLog, logOf(1000, 50, 2)}, want: -1, says: "keep those with --broker 3",
 		},
 		"retention has emptied the last leader": {
 			logs: logs{logOf(300, 250, 6), {start: 200, end: 200, newest: -1}, staleLog}, want: 1, says: "has no records",
@@ -294,7 +294,10 @@ func TestUncleanElectionWaitsForNothingThatCannotHelp(t *testing.T) {
 			logs: logs{emptyLog, {refusal: kerr.KafkaStorageError}, staleLog}, prepare: loseDirectory, want: 3,
 		},
 		"no broker can be asked": {
-			logs: logs{silentLog, silentLog, silentLog}, want: 2, says: "last known leader",
+			logs: logs{silentLog, silentLog, silentLog}, prepare: func(w *world) { w.kill(1) }, want: 2, says: "last known leader",
+		},
+		"that, and the last leader is not the first": {
+			logs: logs{silentLog, silentLog, silentLog}, want: -1, says: "keep those with --broker 2",
 		},
 		"that, and a new directory": {
 			logs: logs{silentLog, silentLog, silentLog}, prepare: replaceDirectory, want: 1, says: "order",
