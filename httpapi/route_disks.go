@@ -203,6 +203,9 @@ func (s *shownSizes) replicaDisks(img *image.Image, at image.PartitionKey, p *im
 		if b, registered := img.Broker(id); registered {
 			disk.State = stateInMetadata(b, dir)
 		}
+		if disk.State == api.DiskFailed && report.BrokersWithNewReplicas(img)[id] && s.onlyFailedPath(id) == nil {
+			disk.Path, disk.State = nil, api.DiskUnknown // The metadata still names the disk that the replica has left.
+		}
 
 		// The broker's answer may be older than a failure, but it has the path even then.
 		if s.Replica != nil {

@@ -118,6 +118,11 @@ func TestReplacedDiskIsNotReportedAsFailed(t *testing.T) {
 	if read[api.BrokerPage](t, s, "/v1/brokers").Brokers[0].DiskFailed {
 		t.Error("the broker is marked with a failed disk")
 	}
+	for _, p := range read[api.TopicDetail](t, s, "/v1/topics/t?include=disks").Partitions {
+		if p.Disks[0].State == api.DiskFailed {
+			t.Errorf("a replica is on a failed disk: %+v", p.Disks[0])
+		}
+	}
 }
 
 func TestDisksOfOneBroker(t *testing.T) {

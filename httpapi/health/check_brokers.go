@@ -249,13 +249,25 @@ func (c *cluster) checkRefusedBrokers(checks *checkList) {
 	})
 
 	var found finding
+	var fix remedy
 	for _, refusal := range refusals {
 		detail := fmt.Sprintf("from %s, last rejected at %s with %s", refusal.Host, timeText(refusal.Time), refusal.Reason)
 		found.addNode(kindBroker, refusal.ID, detail)
+
+		action := FixBroker
+		if refusal.NeedsRestart {
+			action = RestartBroker
+		}
+		fix.add(action, kindBroker, refusal.ID)
 	}
 
 	summary := found.subjectWith("is", "are") + " being rejected by the controllers."
-	checks.add("BROKER_REFUSED", Warning, found, summary, found.remedyForAll(FixBroker))
+	checks.add("BROKER_REFUSED", Warning, found, summary, fix)
+}
+
+// needsRestart reports whether a broker runs, but cannot register without a restart.
+func (c *cluster) needsRestart(broker int32) bool {
+	return slices.ContainsFunc(c.active.Refused, func(r report.RefusedBroker) bool { return r.ID == broker && r.NeedsRestart })
 }
 
 // findBrokers returns the registered brokers that a function selects, in the order of their ids.

@@ -101,7 +101,7 @@ func (c *cluster) checkLostMetadata(checks *checkList) {
 
 // stoppingActions are the actions whose sentences ask to stop or restart a broker.
 var stoppingActions = []Action{
-	FixBroker, FixLogin, AlignListeners, Uncordon, ReturnDisk, RepairDisk, FixAddress, SetRack, EndGoals,
+	FixBroker, RestartBroker, FixLogin, AlignListeners, Uncordon, ReturnDisk, RepairDisk, FixAddress, SetRack, EndGoals,
 	ForgetAddress, AuthorizeBrokers,
 }
 

@@ -71,3 +71,28 @@ func TestWaitAfterARestoreAsksForAccessOnlyIfThatCanEndIt(t *testing.T) {
 		}
 	}
 }
+
+// Such a broker runs, so no check may ask to start it, or to wait for it.
+func TestEachBrokerWithoutARegistrationIsToldToRestart(t *testing.T) {
+	w, _ := worldAfterRestore(101, 102, 103)
+	w.fence(true, 101, 102)
+	w.seen(report.Fenced, 101)
+	w.seen(report.Starting, 102)
+	w.replay(&records.UnregisterBroker{BrokerID: 103})
+	for _, id := range allThree {
+		w.Members[0].Node.Refused = append(w.Members[0].Node.Refused, report.RefusedBroker{ID: id, NeedsRestart: true, Time: now})
+	}
+
+	checks := append(w.Status(w.img).Checks, Check{Code: "why", Steps: w.why().Steps})
+	for _, check := range checks {
+		for _, step := range check.Steps {
+			if step.Kind == kindBroker && slices.Contains([]Action{Start, Reconnect, Wait, FixBroker}, step.Action) {
+				t.Errorf("%s has the step %+v", check.Code, step)
+			}
+		}
+		restartsAll := func(s Step) bool { return s.Action == RestartBroker && slices.Equal(s.IDs, allThree) }
+		if slices.Contains([]string{"BROKER_REFUSED", "RESTORE_AWAITS_LOGS", "why"}, check.Code) && !slices.ContainsFunc(check.Steps, restartsAll) {
+			t.Errorf("%s has the steps %+v, want a restart of all three", check.Code, check.Steps)
+		}
+	}
+}

@@ -410,6 +410,10 @@ func (c *cluster) addBrokerStep(fix *remedy, action Action, broker int32) {
 	if lockedOut && (action == Start || action == Reconnect || waitsForStart) {
 		action = FixLogin
 	}
+	// Nor do they help a process whose registration is gone.
+	if (action == Start || action == Reconnect || action == Wait) && c.needsRestart(broker) {
+		action = RestartBroker
+	}
 	if c.endangersLastCopy(action, broker) {
 		fix.add(KeepBrokers, noNode)
 		return

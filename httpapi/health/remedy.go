@@ -43,6 +43,7 @@ const (
 	ResumeQueries    Action = "resume-queries"
 	FixTask          Action = "fix-task"
 	FixBroker        Action = "fix-broker"
+	RestartBroker    Action = "restart-broker"
 	FixLogin         Action = "fix-login"
 	FixLoginAtHost   Action = "fix-login-at-host"
 	AllowTopic       Action = "allow-topic"
@@ -198,6 +199,7 @@ var sentences = []struct {
 		`see "Change the brokers' password" in docs/operate/security.md.`},
 	{FixLoginAtHost, "Correct the password, certificate or security protocol of the process at that address, or stop it."},
 	{FixBroker, "Fix the reported cause on NODES, or stop the process."},
+	{RestartBroker, "Restart NODES, because only a new process can register. If you have unregistered a broker for good, stop it instead."},
 	{AllowTopic, "Fix the reported cause. The brokers then create the topic automatically."},
 	{SaveOffsets, "Export the offsets of all consumer groups before you restart a broker; " +
 		"see INTERNAL_TOPIC_EXPANDED in docs/health.md."},
