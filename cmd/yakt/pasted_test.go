@@ -161,6 +161,9 @@ func TestCommandsAreCompletedWhereverTheyStand(t *testing.T) {
 		}
 	}
 
+	if local := "yakt backup FILE --dir DIR"; flags.CompleteCommand(local) != local {
+		t.Errorf("a backup of local files refuses --server, but gets it: %s", flags.CompleteCommand(local))
+	}
 	if got := flags.CompleteCommand("yakt backup FILE --server a:1"); got != "yakt backup FILE --server a:1 --command-config f" {
 		t.Errorf("a command with a server of its own becomes %s", got)
 	}

@@ -15,8 +15,8 @@ import (
 
 // These sections of the runbook have all steps of a recovery.
 const (
-	restoreGuide = "docs/recover/disasters.md"
-	acceptGuide  = "docs/recover/disasters.md"
+	restoreGuide = `"Restore the metadata" in docs/recover/disasters.md`
+	acceptGuide  = `"Accept the loss" in docs/recover/disasters.md`
 )
 
 // checkedSources is the result of Restore with --check.
