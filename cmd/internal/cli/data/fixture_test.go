@@ -99,8 +99,9 @@ func (l testLog) topic(name string, partitions int32) testLog {
 }
 
 // restored continues the log as a restore has done an hour ago.
-func (l testLog) restored() testLog {
-	r := l.img.AfterLoss(time.Now().Add(-time.Hour))
+func (l testLog) restored() testLog { return l.continued(l.img.AfterLoss(time.Now().Add(-time.Hour))) }
+
+func (l testLog) continued(r records.Restoration) testLog {
 	r.LastEpoch = l.img.Epoch()
 	batches, err := r.Batches(l.img.EndOffset(), r.Epoch(l.img.Epoch()), 1)
 	l.must(err)
@@ -112,6 +113,20 @@ func (l testLog) followed() testLog {
 	loss := l.img.Loss()
 	loss.Followed = true
 	return l.add(loss.Record())
+}
+
+// observed stores what a controller on an old volume does when a broker shows records after the end of another log.
+func (l testLog) observed(volume testLog) testLog {
+	loss := l.img.NewLoss()
+	loss.Limit = &records.SnapshotID{EndOffset: volume.img.EndOffset(), Epoch: volume.img.Epoch()}
+	return l.add(loss.Record(), image.Lineage{ObservedIn: l.img.Epoch(), MinLeaderEpoch: 1}.Record())
+}
+
+// withVoter makes controller 1 in a directory the only voter.
+func (l testLog) withVoter(dir string) testLog {
+	builder := records.NewBatchBuilder(l.img.EndOffset(), l.img.Epoch(), l.img.Timestamp()+1)
+	l.must(builder.AddControl(&records.KRaftVoters{Voters: []records.Voter{{ID: 1, DirectoryID: topicID(dir)}}}))
+	return l.append(builder.Batch())
 }
 
 // compacted replaces all batches by a snapshot.

@@ -125,7 +125,6 @@ func laterRefusal(t *testing.T, restore *Restore) string {
 	return refusal(t, restore)
 }
 
-// TestWhichOfTwoLogsIsRestored gives each pair in both orders.
 func TestWhichOfTwoLogsIsRestored(t *testing.T) {
 	old := newTestLog(t).idle()
 	ahead := old.topic("lost", 1).idle()
@@ -133,66 +132,90 @@ func TestWhichOfTwoLogsIsRestored(t *testing.T) {
 	jumped := old.restored().idle()
 	producerIDs := &records.ProducerIDs{BrokerID: 101, NextProducerID: 1000}
 
-	const asks = ""
 	for name, test := range map[string]struct {
 		controller, broker testLog
 		want               string
 	}{
-		"the controller is ahead":           {ahead, old, "controller"},
-		"its snapshot is ahead":             {ahead.elect(2).compacted(), old, "controller"},
-		"the broker is ahead":               {old, ahead.compacted().idle(), "broker"},
-		"a restore of all that it has":      {ahead.restored().topic("later", 1), old, "controller"},
-		"a restore":                         {jumped, ahead, "broker"},
-		"a restore, and idle records":       {jumped, onlyIdle, "broker"},
-		"a restore in a snapshot":           {jumped.compacted(), ahead.compacted(), "broker"},
-		"a restore of a snapshot":           {old.compacted().restored(), ahead, "broker"},
-		"a restore with a longer log":       {jumped.idle().idle().idle().compacted(), ahead, "broker"},
-		"two restores":                      {jumped.restored(), ahead, "broker"},
-		"a restore and a change":            {jumped.topic("later", 1), ahead, asks},
-		"a change in the snapshot":          {jumped.topic("later", 1).compacted(), ahead, asks},
-		"a change that no broker has":       {jumped.topic("later", 1), onlyIdle, asks},
-		"a change that brokers have":        {jumped.followed().topic("later", 1), onlyIdle, "controller"},
-		"a restore that brokers follow":     {jumped.followed(), onlyIdle, "controller"},
-		"the same, and a lost change":       {jumped.followed(), ahead, "broker"},
-		"a restore of a diverged log":       {old.elect(2).topic("later", 1).restored().compacted(), ahead, asks},
-		"an old volume":                     {old.elect(2).idle(), ahead, "broker"},
-		"an old volume, and idle records":   {old.elect(2).idle().idle(), onlyIdle, "broker"},
-		"an old volume, and a snapshot":     {old.elect(2).idle(), ahead.compacted(), "broker"},
-		"an old volume and a change":        {old.elect(2).topic("later", 1), ahead, asks},
-		"an epoch that is used twice":       {old.topic("other", 1).idle().idle(), ahead, asks},
-		"the same, behind a snapshot":       {old.topic("other", 1).compacted().add(producerIDs), ahead.idle(), asks},
-		"an uncommitted idle record":        {onlyIdle, old.elect(2).topic("later", 1), "broker"},
-		"a snapshot without producer ids":   {old.topic("other", 9).elect(2).compacted(), ahead.add(producerIDs), asks},
-		"a snapshot without a partition":    {old.topic("other", 9).elect(2).compacted(), old.add(partitionOf("old", 1, 0)), asks},
-		"a snapshot with an earlier broker": {old.topic("other", 9).compacted(), ahead.add(&records.RegisterBroker{BrokerID: 101, BrokerEpoch: 13}), asks},
+		"the controller is ahead":             {ahead, old, "controller"},
+		"its snapshot is ahead":               {ahead.elect(2).compacted(), old, "controller"},
+		"the broker is ahead":                 {old, ahead.compacted().idle(), "broker"},
+		"a restore of all that it has":        {ahead.restored().topic("later", 1), old, "controller"},
+		"a restore":                           {jumped, ahead, "broker"},
+		"a restore, and idle records":         {jumped, onlyIdle, "broker"},
+		"a restore in a snapshot":             {jumped.compacted(), ahead.compacted(), "broker"},
+		"a restore of a snapshot":             {old.compacted().restored(), ahead, "broker"},
+		"a restore with a longer log":         {jumped.idle().idle().idle().compacted(), ahead, "broker"},
+		"two restores":                        {jumped.restored(), ahead, "broker"},
+		"a restore and a change":              {jumped.topic("later", 1), ahead, asks},
+		"a change in the snapshot":            {jumped.topic("later", 1).compacted(), ahead, asks},
+		"a change that no broker has":         {jumped.topic("later", 1), onlyIdle, asks},
+		"a change that brokers have":          {jumped.followed().topic("later", 1), onlyIdle, "controller"},
+		"a restore that brokers follow":       {jumped.followed(), onlyIdle, "controller"},
+		"the same, and a lost change":         {jumped.followed(), ahead, "broker"},
+		"a restore of a diverged log":         {old.elect(2).topic("later", 1).restored().compacted(), ahead, asks},
+		"an old volume":                       {old.elect(2).idle(), ahead, "broker"},
+		"an old volume, and idle records":     {old.elect(2).idle().idle(), onlyIdle, "broker"},
+		"an old volume, and a snapshot":       {old.elect(2).idle(), ahead.compacted(), "broker"},
+		"an old volume and a change":          {old.elect(2).topic("later", 1), ahead, asks},
+		"an epoch that is used twice":         {old.topic("other", 1).idle().idle(), ahead, asks},
+		"the same, behind a snapshot":         {old.topic("other", 1).compacted().add(producerIDs), ahead.idle(), asks},
+		"an uncommitted idle record":          {onlyIdle, old.elect(2).topic("later", 1), "broker"},
+		"an epoch that a restore has skipped": {ahead.restored().compacted(), old.elect(2).topic("later", 1), asks},
+		"an epoch that a snapshot lacks":      {ahead.compacted().elect(3), old.elect(2).topic("later", 1), asks},
+		"a loss that a broker has revealed":   {old.elect(2).idle().idle().observed(old).compacted(), ahead, "broker"},
+		"equal metadata in two snapshots":     {old.elect(2).compacted(), onlyIdle.compacted(), "broker"},
+		"a partition epoch that goes back":    {old.add(partitionOf("old", 0, 5)), old.topic("other", 9).elect(2).compacted(), asks},
+		"a snapshot without producer ids":     {old.topic("other", 9).elect(2).compacted(), ahead.add(producerIDs), asks},
+		"a snapshot without a partition":      {old.topic("other", 9).elect(2).compacted(), old.add(partitionOf("old", 1, 0)), asks},
+		"a snapshot with an earlier broker":   {old.topic("other", 9).compacted(), ahead.add(&records.RegisterBroker{BrokerID: 101, BrokerEpoch: 13}), asks},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
-			sources := []string{test.controller.onController("controller"), test.broker.onBroker("broker", 101)}
-			for range 2 {
-				result, err := (&Restore{Sources: sources, Check: true}).Run(t.Context(), io.Discard)
-				got := asks
-				if err == nil {
-					got = result.(checkedSources).chosen.Name
-				} else if !strings.Contains(err.Error(), "diverged") {
-					t.Fatal(err)
-				}
-				if got != test.want {
-					t.Errorf("of %v the restore takes %q, expected %q", sources, got, test.want)
-				}
-				slices.Reverse(sources)
-			}
+			checkChoice(t, test.want, test.controller.onController("controller"), test.broker.onBroker("broker", 101))
 		})
 	}
 }
 
-func TestJumpOfARestoreYieldsToALaterBackup(t *testing.T) {
-	t.Chdir(t.TempDir())
-	old := newTestLog(t)
-	sources := []string{old.restored().onController("jumped"), backUp(t, old.idle().onController("later"))}
-	result, err := (&Restore{Sources: sources, Check: true}).Run(t.Context(), io.Discard)
-	if err != nil || result.(checkedSources).chosen.Name != "later.backup" {
-		t.Errorf("got %+v, %v", result, err)
+// TestWhichOfTwoControllersIsRestored also gives the log of a broker that both contain, which must decide nothing.
+func TestWhichOfTwoControllersIsRestored(t *testing.T) {
+	old := newTestLog(t).withVoter("a")
+	for name, test := range map[string]struct {
+		a, b testLog
+		want string
+	}{
+		"a restore":                     {old.idle(), old.restored(), "a"},
+		"a restore that stores no loss": {old.idle(), old.continued(records.Restoration{}), "a"},
+		"a complete migration":          {old.idle(), old.continued(records.Restoration{Proven: 1}), "b"},
+		"a removal that a has missed":   {old.topic("later", 1), old.elect(2).withVoter("b"), asks},
+		"the same, without a change":    {old.idle().idle(), old.elect(2).withVoter("b"), "b"},
+		"a restore is no removal":       {old.topic("later", 1), old.restored().withVoter("b"), "a"},
+		"a has joined later":            {old.withVoter("b").withVoter("a").topic("later", 1), old.withVoter("b"), "a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			checkChoice(t, test.want, test.a.onController("a"), test.b.onController("b"), old.onBroker("behind", 101))
+		})
+	}
+}
+
+// asks stands for a restore that lets the operator choose.
+const asks = ""
+
+// checkChoice checks which source a restore takes, in both orders of the arguments.
+func checkChoice(t *testing.T, want string, sources ...string) {
+	t.Helper()
+	for range 2 {
+		result, err := (&Restore{Sources: sources, Check: true}).Run(t.Context(), io.Discard)
+		got := asks
+		if err == nil {
+			got = result.(checkedSources).chosen.Name
+		} else if !strings.Contains(err.Error(), "--choose") {
+			t.Fatal(err)
+		}
+		if got != want {
+			t.Errorf("of %v the restore takes %q, expected %q", sources, got, want)
+		}
+		slices.Reverse(sources)
 	}
 }
 
@@ -328,11 +351,7 @@ func TestSealedDirectoryIsNotPreferred(t *testing.T) {
 	old.must(migrate.Seal(old.topic("later", 1).onController("sealed")))
 	old.must(migrate.Seal(old.idle().onController("idle")))
 	checkHas(t, refusal(t, restoreOf("sealed", old.onBroker("broker", 101))), "sealed has changes", "--choose")
-
-	result, err := (&Restore{Sources: []string{"idle", "broker"}, Check: true}).Run(t.Context(), io.Discard)
-	if err != nil || result.(checkedSources).chosen.Name != "broker" {
-		t.Errorf("got %+v, %v", result, err)
-	}
+	checkChoice(t, "broker", "idle", "broker")
 }
 
 func TestRestoreFromControllers(t *testing.T) {

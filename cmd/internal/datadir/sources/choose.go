@@ -79,7 +79,8 @@ func markRemoved(all []*Source) {
 			isLater := other.Log.LastEpoch >= s.Log.LastEpoch && !s.Contains(other)
 			return isLater && other.members != nil && !slices.Contains(other.members, s.self) && !other.hasJumpedFrom(s)
 		}
-		if s.self != (records.ReplicaKey{}) && slices.ContainsFunc(all, hasRemoved) {
+		isKnownController := s.Kind == Controller && s.self != records.ReplicaKey{}
+		if isKnownController && s.Retired == "" && slices.ContainsFunc(all, hasRemoved) {
 			s.Retired = removedController
 		}
 	}

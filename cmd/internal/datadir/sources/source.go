@@ -58,7 +58,7 @@ type Source struct {
 	// Retired says why the cluster is known to have gone on without this log. It is empty otherwise.
 	Retired string
 
-	// self is the identity of a controller, and members has those of its quorum. Both are zero if they are unknown.
+	// self is the identity of the node, and members has those of the quorum. Both are zero if they are unknown.
 	self    records.ReplicaKey
 	members []records.ReplicaKey
 	history history
@@ -196,6 +196,7 @@ func (s *Source) captureApache(dir, work string) error {
 		return fmt.Errorf("%s: %w", s.Name, err)
 	}
 	s.Log, s.Damage, s.Node = capture.Log, capture.Damage, &capture.Of.Node
+	s.self = records.ReplicaKey{ID: capture.Of.Node, DirectoryID: capture.Of.Directory}
 	if capture.Sealed {
 		s.Retired = "a migration has sealed it"
 	}
