@@ -77,7 +77,7 @@ type reply func(now time.Time)
 // collectRequests adds a partition to the requests for each unfenced broker whose log is not fully known.
 func (r *Recovery) collectRequests(v *plan.View, w *wait, p bestlog.PendingElection, maxBackoff time.Duration, due dueRequests) {
 	for _, replica := range p.Election.Replicas {
-		if replica.Log != nil && !replica.Unfinished {
+		if replica.Log != nil && !replica.Unfinished && !p.Election.NeedsEpochOf(replica) {
 			continue
 		}
 		b, registered := v.Image.Broker(replica.Broker)
@@ -285,7 +285,7 @@ func (s *subject) read(b *image.Broker, response *brokerinfo.LogAnswer, now time
 	keepsRefusing := w.logRequests[i].recordRefusal(response.Refused, now)
 	refusesTheRest := response.Refused && response.Unfinished // A broker that has begun to answer has its credentials.
 	refused := keepsRefusing || refusesTheRest
-	if response.Err == nil {
+	if response.Err == nil && !response.Log.InDoubt() { // A log without its epoch may be asked for again, after the backoff.
 		w.forgetRequest(b.ID)
 	}
 

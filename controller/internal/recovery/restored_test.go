@@ -51,6 +51,24 @@ func (o restoredOrders) answer(d time.Duration, logs map[int32]bestlog.Log) (req
 
 func (o restoredOrders) waits() report.RestoreWaits { return o.Report(o.view.Image).Restored }
 
+// Without Read, a broker tells only where its logs end.
+func TestAccessThatIsGrantedLaterEndsTheWaitAfterARestore(t *testing.T) {
+	o := newRestoredOrders()
+	vague := map[int32]bestlog.Log{1: {End: 400, MaxEpoch: 9}, 2: {End: 300, MaxEpoch: 9}}
+	o.answer(10*time.Minute, vague)
+	if requests, hasWinner := o.answer(10*time.Minute, vague); hasWinner || requests > 2*int(10*time.Minute/maxIdleBackoff) {
+		t.Fatalf("%d requests in ten minutes, and a winner: %v; expected the longest backoff, and none", requests, hasWinner)
+	}
+	if waits := o.waits(); waits.Incomparable != 1 || len(waits.Awaited) > 0 {
+		t.Errorf("the report is %+v, expected unknown epochs", waits)
+	}
+
+	exact := map[int32]bestlog.Log{1: {End: 400, MinEpoch: 1, MaxEpoch: 1}, 2: {End: 300, MinEpoch: 2, MaxEpoch: 2}}
+	if _, hasWinner := o.answer(2*maxIdleBackoff, exact); !hasWinner {
+		t.Error("the partition still waits")
+	}
+}
+
 func TestWaitAfterARestoreNamesItsObstacle(t *testing.T) {
 	purged := bestlog.Log{End: 200, MinEpoch: bestlog.NoEpoch, MaxEpoch: 9, AllDeleted: true}
 	empty := bestlog.Log{MinEpoch: bestlog.NoEpoch, MaxEpoch: bestlog.NoEpoch}
