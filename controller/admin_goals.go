@@ -51,7 +51,9 @@ func (c *Controller) SubmitGoals(
 		return
 	}
 
-	decide := func(v *plan.View) plan.Result { return plan.StoreGoals(v, proposal.Before, proposal.After) }
+	decide := func(v *plan.View) plan.Result {
+		return plan.StoreGoals(v, proposal.Before, proposal.After, proposal.Growth)
+	}
 	c.storeOperatorChange(ctx, from, "ChangeGoals", decide, func(refusal *plan.Refusal, end int64) {
 		proposal.Preview.Stored = refusal == nil
 		proposal.Preview.Offset = end

@@ -138,7 +138,7 @@ func (b *balancing) watchIsDue(img *image.Image, now time.Time) bool {
 	if !due(b.lastWatch, balance.WatchInterval, now) {
 		return false
 	}
-	return b.collector.Client.CanDescribeDisks() || goals.Stored(img)
+	return b.collector.Client.CanDescribeDisks() || goals.Stored(img) || goals.GrowthStored(img)
 }
 
 // writeStep queues the step of a round, which may be nil. The next round may begin once the step has ended. It runs

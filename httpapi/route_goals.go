@@ -120,6 +120,8 @@ func toGoalChange(body api.GoalsRequest) (report.GoalChange, *rest.Problem) {
 		Pause:        body.Pause,
 		ListMoves:    isTrue(body.ListMoves),
 		Store:        !body.IsPreview(),
+
+		LowerReplicas: isTrue(body.LowerReplicas),
 	}, nil
 }
 

@@ -258,6 +258,7 @@ var remediesNotRun = map[string]string{
 	"CONTROLLER_FILES_LOST":    typedElsewhere + "TestOnlyVoterOutlivesItsFiles",
 	"CONTROLLER_MOVED":         typedElsewhere + "TestStatusSaysHowToAdmitAMove",
 	"NO_QUORUM":                typedElsewhere + "TestLastNodeRecoversTheQuorum",
+	"REPLICAS_PENDING":         typedElsewhere + "TestTopicOfASmallClusterWaitsUntilSomebodyChooses",
 	"RESTORE_AWAITS_LOGS":      typedElsewhere + "TestOperatorEndsTheWaitAfterARestoreWithoutAccess",
 
 	"BROKER_CONFIGS_NOT_APPLIED": "its command has a placeholder for a key that only the broker's log names",

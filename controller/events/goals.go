@@ -57,6 +57,9 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 	if goal != nil && goal.Kind == report.GoalDrainDir && request == balancerRequest && r.Value != nil {
 		return diskEmptiedEvent(before, r, *goal), true
 	}
+	if goal != nil && r.Value == nil && request == balancerRequest && withdrawsGrowth(before, *goal, later) {
+		return goalEvent(GoalEnded, *goal), true
+	}
 	if goal != nil {
 		return goalEvent(typeOfGoalChange(goal, r, request), *goal), true
 	}
@@ -91,6 +94,20 @@ func typeOfGoalChange(goal *report.Goal, r *records.Config, request string) Type
 		return GoalReached
 	}
 	return GoalEnded
+}
+
+// withdrawsGrowth reports whether the balancer deletes a goal because its topic cannot grow for now. It then also stores how far
+// the topic has got.
+func withdrawsGrowth(before *image.Image, goal report.Goal, later []records.Record) bool {
+	t, exists := before.TopicByName(goal.Topic)
+	if !exists {
+		return false
+	}
+	key := goals.AutoFactorKey(t.ID)
+	return slices.ContainsFunc(later, func(record records.Record) bool {
+		config, isConfig := record.(*records.Config)
+		return isConfig && config.Name == key
+	})
 }
 
 // diskEmptiedEvent returns the event that the drain of a disk is reached, if the balancer's update of that goal says so, or else nil.

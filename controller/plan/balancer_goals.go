@@ -27,15 +27,16 @@ var errGoalsID = refuse(kerr.InvalidRegistration,
 
 // StoreGoals replaces the goals of the balancer, unless they have changed since the operator's
 // preview. Only the controller calls it.
-func StoreGoals(v *View, before, after goals.State) Result {
+func StoreGoals(v *View, before, after goals.State, growth goals.GrowthChange) Result {
 	stored := goals.Read(v.Image)
-	if !stored.SameGoals(before) {
+	if !stored.SameGoals(before) || !growth.Holds(v.Image) {
 		return Result{Refusal: refuse(kerr.ConcurrentTransactions,
 			"The balancer's goals changed while this request was being planned; look at `yakt goals`, and repeat the command.")}
 	}
 
 	// The balancer has gone on since the preview, so its moves and its throttle stay as they are now.
-	return Result{Records: after.WithMovesOf(stored).Records(v.Image)}
+	recs := after.WithMovesOf(stored).Records(v.Image)
+	return Result{Records: append(recs, growth.Records(v.Image)...)}
 }
 
 // Balance writes one step of the balancer: its throttles, its stored state, and its changes of partitions. It writes
@@ -43,7 +44,7 @@ func StoreGoals(v *View, before, after goals.State) Result {
 func Balance(v *View, step goals.Step) Result {
 	stored := goals.Read(v.Image)
 	upToDate := stored.SameGoals(step.Before) && maps.EqualFunc(stored.Moves, step.Before.Moves, goals.Move.Equal)
-	if !upToDate || !maps.Equal(stored.LocalMoves, step.Before.LocalMoves) {
+	if !upToDate || !maps.Equal(stored.LocalMoves, step.Before.LocalMoves) || !step.Growth.Holds(v.Image) {
 		return Result{}
 	}
 
@@ -56,6 +57,7 @@ func Balance(v *View, step goals.Step) Result {
 	after.Cordons = v.withoutOutdatedCordons(after.Cordons)
 	recs = v.appendCordons(recs, stored.Cordons, after.Cordons)
 	recs = append(recs, after.Records(v.Image)...)
+	recs = append(recs, step.Growth.Records(v.Image)...)
 	recs = v.appendBalancerChanges(recs, step.Changes)
 	return Result{Records: v.appendHoldsOfMoves(recs, stored.Moves, after.Moves)}
 }

@@ -1,10 +1,11 @@
 package plan
 
-// This file has the defaults that put a new topic within the guarantee. They apply only where the user has set
-// nothing. config_minisrholds.go keeps the default min.insync.replicas from stopping the writes to a partition that moves.
+// This file has the default min.insync.replicas, which puts a new topic within the guarantee together with the factor of
+// topic_defaultfactor.go. It applies only where the user has set nothing. config_minisrholds.go keeps it from stopping the writes to
+// a partition that moves.
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -17,30 +18,8 @@ import (
 	"yakt/records"
 )
 
-const (
-	// safeMinISR is the lowest min.insync.replicas with which a second replica has each acknowledged message.
-	safeMinISR = 2
-	// SafeReplicationFactor is the lowest one with which a partition still has safeMinISR while a broker is down.
-	SafeReplicationFactor = safeMinISR + 1
-)
-
-// chooseDefaultFactor returns the factor of a topic whose request names none, and gives the view a pool that can place it.
-func (v *View) chooseDefaultFactor() int {
-	if configured := v.Settings.DefaultReplicationFactor; configured > 0 {
-		return int(configured)
-	}
-
-	// A topic that is created during a restart must not have too few replicas for good. Fenced brokers are in any pool.
-	if len(v.currentPool().brokers) < SafeReplicationFactor {
-		v.pool = newPlacementPool(v.Image, withStopping)
-	}
-	return v.currentPool().automaticFactor()
-}
-
-// automaticFactor returns the default factor if the user has set none.
-func (pool *placementPool) automaticFactor() int {
-	return max(min(SafeReplicationFactor, len(pool.brokers)), 1) // Without any broker, the placement refuses the topic.
-}
+// safeMinISR is the lowest min.insync.replicas with which a second replica has each acknowledged message.
+const safeMinISR = 2
 
 // FirstMinISR returns the min.insync.replicas that a new cluster with eligible leader replicas (ELR, KIP-966) stores for all brokers.
 func (s *Settings) FirstMinISR() int {
@@ -67,42 +46,81 @@ func clusterMinISRRecord(value int) *records.Config {
 	return setConfig(image.ConfigBroker, "", configs.MinISR, strconv.Itoa(value))
 }
 
-// HigherMinISRInFiles returns the min.insync.replicas that should replace the one for all brokers, or 0. That is a higher value on
-// which the files of all real brokers agree, as long as nobody has chosen one. static is as View.StaticMinISR.
-func HigherMinISRInFiles(img *image.Image, static func(broker int32) int) int {
+// MinISRInFile returns the min.insync.replicas that a broker's file sets explicitly, or 0. known is false while the broker may yet tell.
+type MinISRInFile func(*image.Broker) (value int, known bool)
+
+// WantedMinISR returns the min.insync.replicas that should replace the one for all brokers, or 0. As long as nobody has chosen
+// one, that is the value which the files of all real brokers set. If they disagree, it is at least the safe one.
+func WantedMinISR(img *image.Image, inFile MinISRInFile) int {
 	automatic := minisr.Automatic(img)
-	if automatic == 0 || static == nil {
+	if automatic == 0 {
 		return 0
 	}
 
-	agreed := 0
+	var values []int
+	allAreKnown := true
 	for b := range img.Brokers() {
 		if b.Manual() {
 			continue // It has no file.
 		}
-		inFile := static(b.ID)
-		if inFile <= automatic || (agreed != 0 && inFile != agreed) {
-			return 0
+		value, known := inFile(b)
+		if !known {
+			// This is no disagreement. A higher value after each restart or failover would stop the writes that the files allow.
+			allAreKnown = false
+		} else if !slices.Contains(values, value) {
+			values = append(values, value)
 		}
-		agreed = inFile
 	}
-	return agreed
+
+	noneDisagrees := len(values) == 0 || slices.Equal(values, []int{automatic})
+	allAgree := allAreKnown && len(values) == 1 && values[0] > 0
+	switch {
+	case noneDisagrees:
+		return 0
+	case allAgree:
+		return values[0]
+	case automatic < safeMinISR:
+		return safeMinISR
+	}
+	return 0
 }
 
-// AdoptMinISR stores HigherMinISRInFiles. The stored value overrides the files, so the brokers would otherwise acknowledge
-// messages with fewer replicas than their operator has asked for. Only the controller calls it.
-func AdoptMinISR(v *View) Result {
-	higher := HigherMinISRInFiles(v.Image, v.StaticMinISR)
-	if higher == 0 {
+// DueMinISR is WantedMinISR, but returns 0 while a lower value has to wait.
+func DueMinISR(img *image.Image, inFile MinISRInFile) int {
+	wanted := WantedMinISR(img, inFile)
+	falls := wanted > 0 && wanted < minisr.OfCluster(img)
+	if falls && anyPartitionReliesOnELR(img) {
+		return 0
+	}
+	return wanted
+}
+
+// anyPartitionReliesOnELR reports whether a partition is offline, or has fewer replicas in sync than its minimum. Its ELR then
+// names replicas that may have the only other copy of acknowledged messages, and a new value for all brokers clears each ELR.
+func anyPartitionReliesOnELR(img *image.Image) (found bool) {
+	ofCluster := minisr.OfCluster(img)
+	img.EachPartition(func(t *image.Topic, _ int32, p *image.Partition) bool {
+		lacksReplica := len(p.ISR) < len(p.Replicas)
+		found = !p.HasLeader() || (lacksReplica && len(p.ISR) < cmp.Or(minisr.OfTopic(img, t.Name), ofCluster))
+		return !found
+	})
+	return found
+}
+
+// AdoptMinISR stores DueMinISR. The stored value overrides the files, so the brokers would otherwise acknowledge messages with
+// fewer replicas than their operator has asked for, or reject writes that their operator allows. Only the controller calls it.
+func AdoptMinISR(v *View, inFile MinISRInFile) Result {
+	due := DueMinISR(v.Image, inFile)
+	if due == 0 {
 		return Result{}
 	}
 
-	recs, refused := v.withEffectsOnELR(automaticMinISRRecords(higher))
+	recs, refused := v.withEffectsOnELR(automaticMinISRRecords(due))
 	if refused != nil {
 		return Result{Refusal: refused}
 	}
 
-	// The higher value must not stop the writes to partitions that are moving already.
+	// A higher value must not stop the writes to partitions that are moving already, and a lower one ends their holds.
 	after := v.afterRecords(recs)
 	holds, refused := after.updateHolds(after.Image, slices.Collect(after.Image.Topics()))
 	if refused != nil {
@@ -168,23 +186,4 @@ func (v *View) recordMinISRChoice(resource configResource, changes []configChang
 		return []records.Record{minisr.MarkHeld(t.ID, 0)}
 	}
 	return nil
-}
-
-// The next part tells an operator before a migration how YAKt's defaults for new topics differ from those of Apache's controller.
-
-// DefaultFactorOutlook says how many replicas new topics will get after a migration. It returns "" if that is one, as before.
-// properties are those of the controllers, or nil if they are unknown.
-func DefaultFactorOutlook(img *image.Image, properties map[string]string) string {
-	const key = "default.replication.factor"
-	factor := newPlacementPool(img, withStopping).automaticFactor()
-	if factor == 1 || properties[key] != "" {
-		return ""
-	}
-
-	condition := "The controllers do not set " + key + ". So with YAKt,"
-	if properties == nil {
-		condition = "Unless the controllers set " + key + ", with YAKt"
-	}
-	return fmt.Sprintf("%s a new topic that names no replication factor gets %d replicas instead of 1, and needs that much more disk "+
-		"space. To keep 1, set %s=1 on the controllers.", condition, factor, key)
 }

@@ -123,6 +123,9 @@ func (v *View) growTopicManually(
 	if refusal != nil {
 		return nil, nil, refusal
 	}
+	if grown.Assignment != nil {
+		recs = append(recs, v.endGrowth([]string{grown.Topic})...)
+	}
 	return recs, quota.finishBucket(), nil
 }
 

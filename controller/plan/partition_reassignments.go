@@ -60,7 +60,7 @@ func AlterPartitionAssignments(v *View, req *kmsg.AlterPartitionAssignmentsReque
 		planAgain := func(v *View) Result { return AlterPartitionAssignments(v, req) }
 		return Result{Response: resp, Records: holds, Rest: planAgain, ReservedHolds: gaining}
 	}
-	return Result{Response: resp, Records: changes.records}
+	return Result{Response: resp, Records: append(changes.records, v.endGrowth(reassignedTopics(resp))...)}
 }
 
 // reassignTopic adds the changes of one topic's partitions to changes, and returns an answer for each partition.

@@ -59,7 +59,7 @@ func (v *View) place(topic *image.Topic, partitions, factor int) ([][]int32, *Re
 // currentPool returns the view's pool, after it has built one for the view's image if necessary.
 func (v *View) currentPool() *placementPool {
 	if v.pool == nil || v.pool.imageOffset != v.Image.EndOffset() {
-		v.pool = newPlacementPool(v.Image, withoutStopping)
+		v.pool = newPlacementPool(v.Image, forChosenFactor)
 	}
 	return v.pool
 }
@@ -82,6 +82,8 @@ type placementPool struct {
 	dummies int
 	// cordonAdvice names the brokers that it lacks because they are cordoned. It is empty if there are none.
 	cordonAdvice string
+	// automatic is the pool of the same request for a factor that nobody has chosen. It is nil unless that needs its own.
+	automatic *placementPool
 }
 
 // placementBroker is a broker that can take replicas, with the counts that decide which ones it gets.
@@ -118,18 +120,21 @@ type placementBroker struct {
 	inPartition bool
 }
 
-// stoppingRule says whether a pool has the brokers that are shutting down. They then count as fenced.
-type stoppingRule bool
+// poolKind says which of the brokers that do not run a pool has. They count as fenced.
+type poolKind int8
 
 const (
-	withStopping    stoppingRule = true
-	withoutStopping stoppingRule = false
+	// forChosenFactor has the fenced brokers, but none that is shutting down, as in Apache Kafka.
+	forChosenFactor poolKind = iota
+	// forAutomaticFactor has those with replicas, which are expected back. One without any may be gone for good, and a topic
+	// that needed it for min.insync.replicas would never take a write.
+	forAutomaticFactor
 )
 
 // newPlacementPool returns the brokers of an image that can take replicas.
 //
 // Brokers that an operator drains get nothing. Neither do those with only cordoned directories (KIP-1066).
-func newPlacementPool(img *image.Image, stopping stoppingRule) *placementPool {
+func newPlacementPool(img *image.Image, kind poolKind) *placementPool {
 	pool := &placementPool{
 		imageOffset:    img.EndOffset(),
 		brokers:        make([]placementBroker, 0, img.NumBrokers()),
@@ -151,12 +156,17 @@ func newPlacementPool(img *image.Image, stopping stoppingRule) *placementPool {
 		// After a shutdown, a registration keeps its shutdown flag until the broker registers again. So a broker that is
 		// also fenced counts as fenced only. Otherwise a restart would block the creation of topics.
 		shuttingDown := broker.InControlledShutdown && !broker.Fenced
-		restarts := stopping == withStopping && !broker.Manual() // A broker without a process stays in its shutdown.
+		restarts := kind == forAutomaticFactor && !broker.Manual() // A broker without a process stays in its shutdown.
 		if (shuttingDown && !restarts) || broker.Cordoned() {
 			continue
 		}
 		if stored.OperatorDrains(broker.ID) || goals.DrainsAllDirs(img, broker) {
 			pool.drained++
+			continue
+		}
+
+		replicas, preferredLeaders := img.NumReplicas(broker.ID)
+		if kind == forAutomaticFactor && !broker.Active() && replicas == 0 {
 			continue
 		}
 
@@ -168,7 +178,6 @@ func newPlacementPool(img *image.Image, stopping stoppingRule) *placementPool {
 			pool.unfencedByRack[rack]++
 		}
 
-		replicas, preferredLeaders := img.NumReplicas(broker.ID)
 		pool.brokers = append(pool.brokers, placementBroker{
 			id:            broker.ID,
 			rack:          rack,

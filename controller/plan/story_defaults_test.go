@@ -12,7 +12,7 @@ import (
 func init() {
 	storyCommands["new-cluster"] = (*story).cmdNewCluster
 	storyCommands["files"] = (*story).cmdFiles
-	storyCommands["adopt-min-isr"] = func(s *story, _ *datadriven.TestData) string { return s.result(s.do(AdoptMinISR)) }
+	storyCommands["adopt-min-isr"] = (*story).cmdAdoptMinISR
 	storyCommands["release-holds"] = func(s *story, _ *datadriven.TestData) string { return s.result(s.do(ReleaseMinISRHolds)) }
 }
 
@@ -33,7 +33,8 @@ func (s *story) cmdNewCluster(d *datadriven.TestData) string {
 	return s.result(Result{Records: stored})
 }
 
-// files 1=2 2=3: says which brokers have reported which min.insync.replicas in their files. The others have reported nothing.
+// files 1=2 2=3: says which brokers have reported which min.insync.replicas in their files. With 0, the file sets none.
+// The others have reported nothing.
 func (s *story) cmdFiles(d *datadriven.TestData) string {
 	s.minISRInFiles = map[int32]int{}
 	for _, arg := range d.CmdArgs {
@@ -41,4 +42,13 @@ func (s *story) cmdFiles(d *datadriven.TestData) string {
 		s.minISRInFiles[int32(id)] = int(args{s.tb, d}.number(arg.Key, 0))
 	}
 	return ""
+}
+
+// adopt-min-isr: lets the value for all brokers follow their files.
+func (s *story) cmdAdoptMinISR(*datadriven.TestData) string {
+	inFile := func(b *image.Broker) (int, bool) {
+		value, known := s.minISRInFiles[b.ID]
+		return value, known
+	}
+	return s.result(s.do(func(v *View) Result { return AdoptMinISR(v, inFile) }))
 }

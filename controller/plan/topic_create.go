@@ -16,6 +16,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 	"yakt/records/text/errortext"
 )
@@ -88,6 +89,8 @@ func createTopics(v *View, req *kmsg.CreateTopicsRequest, limits *partitionLimit
 	}
 	resp.Topics = appendRepeatedAndReservedTopics(resp.Topics, req, occurrences, &messages)
 
+	// These do not count towards the limit, so that each request fits which does so in Apache Kafka.
+	recs = append(recs, creation.autoFactors...)
 	if req.ValidateOnly {
 		recs = nil
 	}
@@ -179,6 +182,8 @@ type topicCreation struct {
 	limits *partitionLimits
 	// previewed has the topics that a [CreationPreview] takes to exist, by their names in metrics. It is nil otherwise.
 	previewed map[string]string
+	// autoFactors collects the records for the topics that are to grow later (topic_defaultfactor.go).
+	autoFactors []records.Record
 }
 
 // create returns the answer and the records for one topic. A refused topic has no records.
@@ -204,12 +209,16 @@ func (c *topicCreation) create(
 	for _, partition := range partitions {
 		recs = append(recs, partition)
 	}
+	factor := len(partitions[0].Replicas)
+	if c.view.growsLater(requested, factor) {
+		c.autoFactors = append(c.autoFactors, goals.AutoFactor{Replicas: factor, Created: c.view.Now}.Record(id))
+	}
 
 	answer := kmsg.NewCreateTopicsResponseTopic()
 	answer.Topic = name
 	answer.TopicID = id
 	answer.NumPartitions = int32(len(partitions))
-	answer.ReplicationFactor = int16(len(partitions[0].Replicas))
+	answer.ReplicationFactor = int16(factor)
 	if c.version >= createTopicsConfigsVersion {
 		c.describeConfigs(&answer, topicConfigs)
 	}

@@ -65,6 +65,7 @@ func CreatePartitions(v *View, req *kmsg.CreatePartitionsRequest) Result {
 	limits := v.newPartitionLimits()
 
 	var recs []records.Record
+	var assigned []string
 	for i := range req.Topics {
 		requested := &req.Topics[i]
 		entries := pending[requested.Topic]
@@ -79,9 +80,13 @@ func CreatePartitions(v *View, req *kmsg.CreatePartitionsRequest) Result {
 			topicRecs, refused := v.growTopic(requested, quota, limits)
 			answer(requested.Topic, refused)
 			recs = append(recs, topicRecs...)
+			if refused == nil && requested.Assignment != nil {
+				assigned = append(assigned, requested.Topic)
+			}
 		}
 	}
 
+	recs = append(recs, v.endGrowth(assigned)...)
 	if req.ValidateOnly {
 		recs = nil
 	}

@@ -39,13 +39,13 @@ func (v *View) newTopicPartitions(
 func (v *View) placedPartitions(
 	requested *kmsg.CreateTopicsRequestTopic, topicID records.UUID, limits *partitionLimits,
 ) ([]*records.Partition, *Refusal) {
-	factor := int(requested.ReplicationFactor)
+	factor, placing := int(requested.ReplicationFactor), v
 	if factor == countUnspecified {
-		factor = v.chooseDefaultFactor()
+		factor, placing = v.defaultFactor()
 	}
 	if factor < 1 {
-		return nil, refuse(kerr.InvalidReplicationFactor,
-			"The replication factor must be 1 or more, or -1 for the default of %d.", v.chooseDefaultFactor())
+		byDefault, _ := v.defaultFactor()
+		return nil, refuse(kerr.InvalidReplicationFactor, "The replication factor must be 1 or more, or -1 for the default of %d.", byDefault)
 	}
 
 	numPartitions := int(requested.NumPartitions)
@@ -57,11 +57,11 @@ func (v *View) placedPartitions(
 			"The number of partitions must be 1 or more, or -1 for the default of %d.", v.Settings.NumPartitions)
 	}
 
-	placed, refused := v.place(nil, numPartitions, factor)
+	placed, refused := placing.place(nil, numPartitions, factor)
 	if refused != nil {
 		return nil, refused
 	}
-	v.avoidFullBrokers(placed, limits)
+	placing.avoidFullBrokers(placed, limits)
 
 	partitions := make([]*records.Partition, numPartitions)
 	for i, replicas := range placed {

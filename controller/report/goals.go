@@ -79,6 +79,8 @@ type GoalChange struct {
 	AcceptStalls bool
 	// Partial stores a drain although some of its partitions cannot move. The others move, and those are listed as blocked.
 	Partial bool
+	// LowerReplicas lets the drains in Add lower the replication factors that nobody has chosen to the number of remaining brokers.
+	LowerReplicas bool
 	// Pause pauses the goals if it is true, and resumes them if it is false. False also confirms the goals after a
 	// restore or a migration. Nil changes neither.
 	Pause *bool

@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/stored/goals"
+	"yakt/records/text/printed"
 	"yakt/records/text/shell"
 )
 
@@ -25,6 +26,11 @@ func GoalsLeft(img *image.Image) (lines []string) {
 	if len(names) > 0 {
 		lines = append(lines, fmt.Sprintf("Apache's controller ignores the stored goals (%s), so drained and demoted brokers get "+
 			"replicas and leaders again. If you migrate to YAKt again, the goals are paused.", strings.Join(names, ", ")))
+	}
+
+	if topics := goals.Read(img).TopicsLackingReplicas(img); topics > 0 {
+		lines = append(lines, fmt.Sprintf("Apache's controller does not add the replicas that YAKt had yet to give to %s. "+
+			"Add them with kafka-reassign-partitions.sh.", printed.Amount(topics, "topic")))
 	}
 
 	if goals.HasPolicies(img) {

@@ -30,6 +30,8 @@ type GoalsRequest struct {
 	Pause        *bool         `json:"pause,omitempty" doc:"True pauses the goals. False resumes them, also after a restore or a migration."`
 	ListMoves    *bool         `json:"listMoves,omitempty" doc:"List the new replicas of each partition in the response."`
 	Store        *bool         `json:"store,omitempty" doc:"Unless this is true, the request is only a dry run."`
+
+	LowerReplicas *bool `json:"lowerReplicas,omitempty" doc:"With a drain: lower the replication factors that the controller has chosen, if too few brokers remain."`
 }
 
 // IsPreview reports whether the request is a dry run.

@@ -215,6 +215,8 @@ type Node struct {
 	// Watch has the brokers' disks, and what the policies are about to do. It is nil if the node runs an earlier
 	// release.
 	Watch *report.Watch `json:"watch"`
+	// PendingDefaults has the defaults that have yet to follow the cluster.
+	PendingDefaults report.PendingDefaults `json:"pendingDefaults,omitzero"`
 	// Recoveries has the elections that go by the replicas' logs. It is nil if the node holds no such elections.
 	Recoveries *report.Recoveries `json:"recoveries"`
 	// RecoveryOff says that the node's settings turn those elections off.

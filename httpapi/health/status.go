@@ -171,6 +171,8 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkIneffectiveRules(&checks)
 	c.checkLegacyConfigs(&checks)
 	c.checkAutomaticTopics(&checks)
+	c.checkMinISRPending(&checks)
+	c.checkReplicasPending(&checks)
 	c.checkGuarantee(&checks, &partitions.guarantee)
 
 	// How are the brokers' disks, the policies and the balancer?

@@ -5,9 +5,12 @@ package apache
 import (
 	"context"
 	"encoding/json"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -71,7 +74,7 @@ func TestClusterGrowsIntoTheGuaranteeWithoutAFailedWrite(t *testing.T) {
 	first := StartBroker(t, Current, 101, y, ByBootstrapServers(y))
 	first.WaitUnfenced(t)
 	y.Send(t, "POST", "/v1/topics", `{"name": "orders", "numPartitions": 2}`)
-	y.Send(t, "POST", "/v1/topics", `{"name": "moved"}`)
+	y.Send(t, "POST", "/v1/topics", `{"name": "moved", "replicationFactor": 1}`)
 
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer cancel()
@@ -105,6 +108,85 @@ func TestClusterGrowsIntoTheGuaranteeWithoutAFailedWrite(t *testing.T) {
 
 	stopWorkload()
 	stopProducer()
+	checkNoWriteLackedReplicas(t, brokers)
+}
+
+func TestTopicsThatAreCreatedWhileTheBrokersStartEndUpCovered(t *testing.T) {
+	tier.Soak(t, "brokers")
+	needJava(t)
+	streamsLibs := downloadStreams(t)
+	y := harness.StartYakt(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
+	defer cancel()
+
+	var brokers []*Broker
+	var counter *harness.Process
+	var stopProducers []func()
+	for i, topic := range []string{"words", "second", "third"} {
+		nextStart := time.Now().Add(time.Minute)
+		b := startBrokerOfThree(t, int32(101+i), y)
+		b.WaitUnfenced(t)
+		brokers = append(brokers, b)
+
+		// Each producer creates its topic with the brokers that run by now.
+		producer := b.Client(t, kgo.AllowAutoTopicCreation())
+		stopProducers = append(stopProducers, repeatInBackground(t, ctx, func(ctx context.Context) error {
+			return producer.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte("word")}).FirstErr()
+		}))
+		if created, _ := y.MustMetadata(t).Topic(topic); len(created.Partitions[0].Replicas) != len(brokers) {
+			t.Fatalf("with %d brokers, the new topic is %+v", len(brokers), created)
+		}
+		if counter == nil {
+			counter = startCounter(t, streamsLibs, b)
+		}
+		harness.Pause(ctx, time.Until(nextStart))
+	}
+
+	harness.Eventually(t, 10*time.Minute, "all topics are covered", func() error {
+		return checkCovered(y, "words", "second", "third", "counts", "counter-byword-repartition", "counter-totals-changelog",
+			"__consumer_offsets")
+	})
+	printed := counter.Output().Len()
+	harness.Eventually(t, 3*time.Minute, "the application goes on", func() error {
+		if !strings.Contains(counter.Output().Since(printed), "counted") {
+			return errors.New("it has no new result")
+		}
+		return nil
+	})
+
+	for _, stop := range stopProducers {
+		stop()
+	}
+	if output := counter.Output().String(); strings.Contains(output, "failed") {
+		t.Errorf("the application has failed:\n%s", output)
+	}
+	checkNoWriteLackedReplicas(t, brokers)
+}
+
+// downloadStreams returns the directory with the jars of Kafka Streams.
+func downloadStreams(t *testing.T) string {
+	t.Helper()
+	description, err := xml.Marshal(project{
+		ModelVersion: "4.0.0", GroupID: "yakt", ArtifactID: "streams", Version: Current, Packaging: "pom",
+		Dependencies: []dependency{{GroupID: "org.apache.kafka", ArtifactID: "kafka-streams", Version: Current}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return Download(t, Current+"-streams", description)
+}
+
+// startCounter starts a Kafka Streams application, which creates a topic to repartition, a changelog and its output.
+func startCounter(t *testing.T, libs string, b *Broker) *harness.Process {
+	t.Helper()
+	installed, _ := findJava() // needJava has checked it
+	cmd := exec.Command(installed.Path, toolHeap, shortLivedFlags, "-cp", filepath.Join(libs, "*"),
+		filepath.Join("testdata", "Counter.java"), b.Addr, harness.TempDir(t))
+	return harness.StartProcess(t, "Kafka Streams application", cmd)
+}
+
+func checkNoWriteLackedReplicas(t *testing.T, brokers []*Broker) {
+	t.Helper()
 	for _, b := range brokers {
 		// Clients retry such a write, so only the broker's log shows it.
 		if strings.Contains(b.Log(), "NotEnoughReplicas") {

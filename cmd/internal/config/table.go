@@ -256,7 +256,7 @@ func brokerSection(s *Settings) section {
 		{Key: "num.partitions", Common: true, Value: number(&s.NumPartitions, 1, maxInt), Default: "1",
 			Meaning: "Default number of partitions for a new topic."},
 		{Key: "default.replication.factor", Common: true, Revision: 1, Value: number(&s.DefaultReplicationFactor, 1, math.MaxInt16),
-			DefaultNote: "3, or the number of brokers if that is lower", Meaning: "Default replication factor for a new topic."},
+			DefaultNote: "3, or fewer until there are three brokers", Meaning: "Default replication factor for a new topic."},
 		{Key: "unclean.leader.election.enable", Value: boolean(&s.UncleanElection), Default: "false",
 			Meaning: "Elect a replica outside the ISR if no in-sync replica is alive."},
 		{Key: configs.PropertyDeleteTopics, Common: true, Value: boolean(new(bool)), Default: "true",

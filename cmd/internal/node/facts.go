@@ -214,6 +214,7 @@ func (n *Node) addActiveControllerFacts(facts *health.Node) {
 	facts.Goals = n.controller.GoalProgress()
 	facts.LeaderReturns = n.controller.LeaderReturns()
 	facts.Watch = n.controller.Watched()
+	facts.PendingDefaults = n.controller.PendingDefaults()
 	facts.Recoveries = n.controller.Recoveries()
 	facts.RecoveryOff = !n.settings.UncleanRecovery
 

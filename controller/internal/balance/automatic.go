@@ -104,15 +104,18 @@ func (r *round) whyPolicyGivesUp(p partition, m goals.Move, progress *moveProgre
 		}
 	}
 
-	// The dead broker may have returned, or somebody has raised min.insync.replicas. The new replica is then all that keeps
-	// the partition from taking writes.
-	old := collections.Without(p.Replicas, m.Add)
-	needed := r.cluster.MinISROf(p.topic, p.Leader).Needed
-	allOldAreInSync := len(collections.Without(old, p.ISR...)) == 0
-	if allOldAreInSync && len(old) < needed && !r.state.AcceptStalls {
+	if r.stopsWrites(p, m) && !r.state.AcceptStalls {
 		return stallReason
 	}
 	return ""
+}
+
+// stopsWrites reports whether the new replica of a move is all that keeps its partition from taking writes. A dead broker may
+// have returned since the move began, or somebody has raised min.insync.replicas.
+func (r *round) stopsWrites(p partition, m goals.Move) bool {
+	old := collections.Without(p.Replicas, m.Add)
+	allOldAreInSync := len(collections.Without(old, p.ISR...)) == 0
+	return allOldAreInSync && len(old) < r.cluster.MinISROf(p.topic, p.Leader).Needed
 }
 
 // recordFailure tells the policies that a move is cancelled, and has the next round plan their moves again.

@@ -20,6 +20,7 @@
 //	reached.go     removes the goals that are reached
 //	progress.go    tells operators how far the goals are
 //	watch.go       polls the disks, and runs the policies; trial.go shows what they would do
+//	growth.go      sets the goals of topics that were created while brokers were missing; growthchange.go has an operator's side
 //	elections.go   the handovers of an operator's elections; unclean.go finds the best log for an unclean one
 //	returns.go     when leaders return to a broker without a goal; readiness.go and returnbatches.go have its parts
 package balance
@@ -117,11 +118,15 @@ type Balancer struct {
 	disks brokerinfo.DiskMonitor
 	// policies has what the policies have seen in this term.
 	policies *policies.Engine
+	// growth has what the passes over the growing topics have seen.
+	growth growthMemory
 
 	// report is the result of the latest round, for other goroutines. It is nil before the first one.
 	report atomic.Pointer[roundReport]
 	// intents is what the policies were about to do at the latest Watch, for other goroutines. It is nil before the first.
 	intents atomic.Pointer[[]report.Intent]
+	// waitingTopics has the topics that could not grow at the latest pass, for other goroutines. It is nil before the first.
+	waitingTopics atomic.Pointer[report.WaitingTopics]
 	// policyMemory is a copy of what the policies had seen at that time, from which each trial starts. Nobody changes it.
 	policyMemory atomic.Pointer[policies.Engine]
 }

@@ -27,6 +27,10 @@ const (
 
 // applyChange changes a state as an operator asks: first the undos, then the new goals, and then the settings.
 func applyChange(c *Cluster, s *goals.State, change report.GoalChange) *plan.Refusal {
+	if change.LowerReplicas && !slices.ContainsFunc(change.Add, func(g report.Goal) bool { return g.Kind == report.GoalDrain }) {
+		return refuse(kerr.InvalidRequest, "Only the drain of a broker can lower replication factors; omit lowerReplicas.")
+	}
+
 	for _, g := range change.Undo {
 		if refusal := undoGoal(c.Image, s, g); refusal != nil {
 			return refusal

@@ -175,6 +175,8 @@ func (r *round) whyMoveFails(p partition, m goals.Move, progress *moveProgress, 
 		return fmt.Sprintf("This move and another one each need the full throttle rate of broker %d, so they cannot run together.", m.Add)
 	case m.Automatic:
 		return r.whyPolicyGivesUp(p, m, progress, problem)
+	case r.isGrowth(p, m) && r.stopsWrites(p, m):
+		return stallReason
 	}
 	return ""
 }

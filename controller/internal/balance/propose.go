@@ -33,8 +33,10 @@ const maxProbedLogs = 1000
 type Proposal struct {
 	// Before is the state that was checked. The writer stores After only if it still finds those goals.
 	Before, After goals.State
-	Preview       report.Preview
-	// Throttled has the topics whose configs the work changes. The operator needs the permission for that.
+	// Growth is stored together with After.
+	Growth  goals.GrowthChange
+	Preview report.Preview
+	// Throttled has the topics whose configs or factors the work changes. The operator needs the permission for that.
 	Throttled []string
 }
 
@@ -69,8 +71,13 @@ func (b *Balancer) Propose(
 	if refusal != nil {
 		return Proposal{}, refusal
 	}
-	if refusal := checkFactors(&c, change.Add); refusal != nil {
+	if refusal := checkFactors(&c, before, change.Add); refusal != nil {
 		return Proposal{}, refusal
+	}
+	growth := growthChangeOf(c.Image, before, change)
+	var lowered, notesOnLowered []string
+	if change.LowerReplicas {
+		lowered, notesOnLowered = lowerFactors(&c, &s, &growth)
 	}
 	scan := c.Scan(s, sizes)
 
@@ -93,6 +100,7 @@ func (b *Balancer) Propose(
 	preview.Placed = placed
 	nameBlockers(&c, s, &preview.Blocked, automatic)
 	preview.Notes = append(preview.Notes, notesOnFactors(&c, change.Add)...)
+	preview.Notes = append(preview.Notes, notesOnLowered...)
 	if before.Rebalance && s.Rebalance && before.Scope != s.Scope {
 		replaced := report.Goal{Kind: report.GoalRebalance, Topics: before.Scope.Topics, Except: before.Scope.Except}
 		replaced = report.Progress{Goals: []report.Goal{replaced}}.Visible(may.describe).Goals[0]
@@ -127,10 +135,10 @@ func (b *Balancer) Propose(
 		s.Planned = before.Planned
 	}
 
-	proposal := Proposal{Before: before, After: s, Preview: preview}
+	proposal := Proposal{Before: before, After: s, Growth: growth, Preview: preview}
 	letsPartitionsMove := agrees || change.AcceptStalls || change.DiskLimit != 0
 	if letsPartitionsMove {
-		proposal.Throttled = previewed.topicsToThrottle()
+		proposal.Throttled = append(previewed.topicsToThrottle(), lowered...)
 	}
 	return proposal, nil
 }
@@ -168,6 +176,7 @@ func checkPossible(c *Cluster, s goals.State, change report.GoalChange, work wor
 	if drains && !change.Partial && len(work.Tasks)+len(work.Local) > 0 {
 		refusal.Message += " To move the partitions that can move, add --partial."
 	}
+	refusal.Message += offerToLower(c, s, change)
 	return refusal
 }
 
@@ -223,7 +232,8 @@ func whyImpossible(c *Cluster, s goals.State, impossible report.NamedPartitions,
 }
 
 // checkFactors refuses a new replication factor that is below the topic's min.insync.replicas, whichever broker leads.
-func checkFactors(c *Cluster, added []report.Goal) *plan.Refusal {
+// The present factor passes, because that is how an operator keeps a topic from growing.
+func checkFactors(c *Cluster, before goals.State, added []report.Goal) *plan.Refusal {
 	for _, g := range added {
 		if g.Kind != report.GoalReplicas {
 			continue
@@ -235,7 +245,9 @@ func checkFactors(c *Cluster, added []report.Goal) *plan.Refusal {
 		for b := range c.Image.Brokers() {
 			lowest = min(lowest, c.MinISROf(t, b.ID).Needed)
 		}
-		if g.Replicas < lowest {
+		fewest, most := before.ReplicaRange(t)
+		changesNothing := fewest == g.Replicas && most == g.Replicas
+		if g.Replicas < lowest && !changesNothing {
 			return refuse(kerr.InvalidReplicationFactor, "Topic %s needs a replication factor of at least %d, its min.insync.replicas; "+
 				"choose a higher factor, or lower that config first.", t.Name, lowest)
 		}

@@ -101,6 +101,8 @@ type round struct {
 	stuck map[int32]string
 	// policyWaits remembers the answers of policies.WhyMoveWaits, by the broker that would lose a replica.
 	policyWaits map[int32]policyWait
+	// whyNoTopicGrows remembers the answer of Cluster.WhyNoTopicGrows. It is nil until a move needs it.
+	whyNoTopicGrows *string
 
 	// moveCounts counts the stored moves.
 	moveCounts statusCounts

@@ -156,6 +156,11 @@ func (r *round) decideStep(p partition, m goals.Move, replicas []int32, announce
 	if r.cluster.AnyUnheard(m.Add) || r.cluster.AnyUnheard(p.ISR...) {
 		return waitAs(awaitingBroker)
 	}
+	if r.isGrowth(p, m) {
+		if reason := r.whyGrowthWaits(p); reason != "" {
+			return waitWithAll(awaitingBroker, reason)
+		}
+	}
 	if m.Automatic {
 		if a, waits := r.decidePolicyWait(m.Remove); waits {
 			return a
@@ -204,7 +209,7 @@ func (r *round) whyDropIsUnsafe(p partition, remaining []int32) string {
 			return waitsToDrop(id)
 		}
 	}
-	if len(remaining) < r.cluster.MinISROf(p.topic, remaining...).Needed {
+	if len(remaining) < r.cluster.MinISROf(p.topic, remaining...).Needed && !mayFallBelowMinISR(r.cluster.Image, r.state, p.topic) {
 		return "The partition would have fewer replicas than its min.insync.replicas; lower that config first."
 	}
 	return ""

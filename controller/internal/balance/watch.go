@@ -15,8 +15,8 @@ import (
 // WatchInterval is the time between two calls of Watch.
 const WatchInterval = policies.Interval
 
-// Watch asks the brokers about their disks, and returns the step with which a policy sets or removes a goal, or
-// nil. It must not overlap with Round.
+// Watch asks the brokers about their disks, and returns the step with which a policy or the growth of topics sets or removes
+// a goal, or nil. It must not overlap with Round.
 func (b *Balancer) Watch(c Cluster, collector *brokerinfo.Collector) *goals.Step {
 	if c.Statuses == nil {
 		return nil
@@ -40,7 +40,7 @@ func (b *Balancer) Watch(c Cluster, collector *brokerinfo.Collector) *goals.Step
 	b.policyMemory.Store(b.policies.ForTrial())
 
 	if decision.Goals.SameGoals(before) {
-		return nil
+		return b.grow(&c, collector)
 	}
 	return &goals.Step{Before: before, After: decision.Goals}
 }
@@ -55,6 +55,14 @@ func (b *Balancer) Watched(img *image.Image) *report.Watch {
 		watch.Intents = *intents
 	}
 	return watch
+}
+
+// WaitingTopics returns the topics that lack replicas, and cannot grow now.
+func (b *Balancer) WaitingTopics() report.WaitingTopics {
+	if waiting := b.waitingTopics.Load(); waiting != nil {
+		return *waiting
+	}
+	return report.WaitingTopics{}
 }
 
 // Filling returns the brokers that new partitions should avoid, because a disk of theirs is filling up. The caller must

@@ -251,7 +251,7 @@ func (w *world) ask(change report.GoalChange) (report.Preview, *plan.Refusal) {
 	p, refusal := w.balancer.Propose(w.cluster(), w.collector, change, w.may)
 	w.settle()
 	if refusal == nil && change.Store {
-		refusal = w.do(func(v *plan.View) plan.Result { return plan.StoreGoals(v, p.Before, p.After) }).Refusal
+		refusal = w.do(func(v *plan.View) plan.Result { return plan.StoreGoals(v, p.Before, p.After, p.Growth) }).Refusal
 	}
 	return p.Preview, refusal
 }

@@ -43,6 +43,21 @@ var settingCodes = []codeEntry{
 			on the cluster. The controller retries at least every five minutes.`,
 	},
 	{
+		code: "MIN_ISR_PENDING", severity: health.Note,
+		meaning: `The static configs of all brokers set a lower {min.insync.replicas} than the
+			[automatic one](reference/configuration.md#defaults-of-a-new-cluster). The controller does not store it while a partition is
+			offline or below its minimum, because the change clears the eligible leader replicas.`,
+		action: `Bring the missing replicas back, or drain their brokers. If writes cannot wait,
+			[set the value yourself](reference/configuration.md#change-mininsyncreplicas).`,
+	},
+	{
+		code: "REPLICAS_PENDING", severity: health.Note,
+		meaning: `The listed topics named no replication factor, and got fewer than three replicas because brokers were missing. They
+			[get the others automatically](reference/configuration.md#topics-grow-to-three-replicas), but cannot now. Each has its reason.`,
+		action: `Remove the cause, or ignore the note in a cluster that is meant to stay small. To keep a topic at its present N replicas,
+			run {yakt replicas TOPIC N --yes}. With {default.replication.factor} on the controllers, new topics do not grow.`,
+	},
+	{
 		code: "SETTINGS_DIFFER", severity: health.Note,
 		meaning: `The controllers have different values for a setting, so a failover can change behavior, for example enable unclean
 			elections. The check covers elections, sessions, topic and group defaults, authorization, delegation tokens and the first

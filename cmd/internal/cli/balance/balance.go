@@ -33,6 +33,8 @@ type Drain struct {
 	Brokers []int32 `arg:"" name:"BROKER" help:"The ids of the brokers to decommission."`
 	Partial bool    `help:"Move the partitions that can move, even if others cannot."`
 
+	LowerReplicas bool `help:"Lower the replication factors that the controller has chosen, if too few brokers remain."`
+
 	Dir              *string `placeholder:"PATH" help:"Empty only this log directory of the broker. It also accepts the directory's id."`
 	AcceptLocalMoves bool    `xor:"local" help:"With --dir: also use the broker's other disks before Kafka 4.2, despite its bugs."`
 	OtherBrokers     bool    `xor:"local" help:"With --dir: move all replicas to other brokers, and none to the broker's other disks."`
@@ -41,7 +43,10 @@ type Drain struct {
 // Run implements cli.Command.
 func (c *Drain) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	c.partial = c.Partial
+	c.lowerReplicas = c.LowerReplicas
 	switch {
+	case c.LowerReplicas && (c.Dir != nil || c.Undo):
+		return nil, errors.New("--lower-replicas cannot be combined with --dir or --undo")
 	case c.Dir == nil && (c.AcceptLocalMoves || c.OtherBrokers):
 		return nil, errors.New("--accept-local-moves and --other-brokers need --dir")
 	case c.Dir == nil:
@@ -127,8 +132,8 @@ type Options struct {
 	Plan string `placeholder:"FILE" help:"Only write the plan as JSON for kafka-reassign-partitions (- is standard output)."`
 	Limits
 
-	// partial is the flag --partial, which only a drain has.
-	partial bool
+	// partial and lowerReplicas are the flags that only a drain has.
+	partial, lowerReplicas bool
 }
 
 // Limits apply to all goals together, and end once the last one is reached.
@@ -217,6 +222,9 @@ func (o *Options) newRequest(goals []report.Goal) (api.GoalsRequest, error) {
 	request.Store = &stores
 	if o.partial {
 		request.Partial = new(true)
+	}
+	if o.lowerReplicas {
+		request.LowerReplicas = new(true)
 	}
 	if o.Undo {
 		request.Undo = goals

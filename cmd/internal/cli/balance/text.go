@@ -164,6 +164,9 @@ func (p *preview) printHowToStore(w io.Writer) {
 	if p.options.partial {
 		flags = append(flags, "--partial")
 	}
+	if p.options.lowerReplicas {
+		flags = append(flags, "--lower-replicas")
+	}
 	flags = append(flags, "--yes", "--wait")
 	cli.Line(w, "\nNothing has changed. To %s:\n\n    %s", aim, p.command(flags...))
 }

@@ -193,6 +193,9 @@ func (c *comparison) explainConfig(r *records.Config) []string {
 	if c.maintainsAutomaticMinISR(r) {
 		return []string{ruleAutomaticMinISR}
 	}
+	if c.endsGrowth(r) {
+		return []string{ruleAutomaticFactor}
+	}
 
 	apache, inApache := c.apache.Config(r.ResourceType, r.ResourceName, r.Name)
 	yakt, inYAKt := c.yakt.Config(r.ResourceType, r.ResourceName, r.Name)

@@ -1,10 +1,12 @@
 package oracle
 
-// This file has the rules for the values of min.insync.replicas that YAKt sets by itself.
+// This file has the rules for the values of min.insync.replicas and the replication factors that YAKt sets by itself.
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,12 +18,14 @@ import (
 const (
 	ruleELROn           = "turning ELR on"
 	ruleAutomaticMinISR = "a `min.insync.replicas` that nobody has chosen"
+	ruleAutomaticFactor = "the replication factor of a topic that names none"
 )
 
 // These name the configs in which YAKt stores which values it has set; see docs/design/formats.md.
 const (
-	automaticKey = "yakt.balance.policy.minisr.automatic"
-	heldPrefix   = "yakt.balance.policy.minisr.held."
+	automaticKey     = "yakt.balance.policy.minisr.automatic"
+	heldPrefix       = "yakt.balance.policy.minisr.held."
+	autoFactorPrefix = "yakt.balance.policy.growth.topic."
 )
 
 // keepsBrokersMinISR reports whether a change of features has stored for all brokers the min.insync.replicas that each had.
@@ -68,6 +72,22 @@ func (c *comparison) maintainsAutomaticMinISR(r *records.Config) bool {
 		}
 	}
 	return false
+}
+
+// endsGrowth reports whether a record deletes YAKt's own state because a request assigns replicas to a topic that was to grow.
+// Only a cluster that Apache's controllers have taken over from YAKt has such a topic.
+func (c *comparison) endsGrowth(r *records.Config) bool {
+	switch c.Request.(type) {
+	case *kmsg.AlterPartitionAssignmentsRequest, *kmsg.CreatePartitionsRequest:
+	default:
+		return false
+	}
+
+	deletesFactor := func(written records.Record) bool {
+		config, isConfig := written.(*records.Config)
+		return isConfig && config.Value == nil && strings.HasPrefix(config.Name, autoFactorPrefix)
+	}
+	return isOwnState(c.Before, r) && r.Value == nil && slices.ContainsFunc(c.written, deletesFactor)
 }
 
 func brokerConfig(img *image.Image, resource, key string) string {

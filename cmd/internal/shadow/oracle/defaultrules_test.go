@@ -12,7 +12,7 @@ import (
 	"yakt/records"
 )
 
-func TestValuesOfMinISRThatYAKtSetsAreExplained(t *testing.T) {
+func TestValuesThatYAKtSetsAreExplained(t *testing.T) {
 	ofBroker := func(resource, key, value string) records.Record {
 		return &records.Config{ResourceType: image.ConfigBroker, ResourceName: resource, Name: key, Value: &value}
 	}
@@ -27,6 +27,9 @@ func TestValuesOfMinISRThatYAKtSetsAreExplained(t *testing.T) {
 		ofBroker(image.OwnResource, heldPrefix+topicID.String(), "1"),
 	}
 	endsClaim := []records.Record{&records.Config{ResourceType: image.ConfigBroker, ResourceName: image.OwnResource, Name: automaticKey}}
+	factorKey := autoFactorPrefix + topicID.String()
+	grows := []records.Record{ofBroker(image.OwnResource, factorKey, "1 0")}
+	endsGrowth := []records.Record{&records.Config{ResourceType: image.ConfigBroker, ResourceName: image.OwnResource, Name: factorKey}}
 
 	for name, test := range map[string]struct {
 		request      kmsg.Request
@@ -40,6 +43,8 @@ func TestValuesOfMinISRThatYAKtSetsAreExplained(t *testing.T) {
 		"a hold under a chosen value":      {moveTo(2), nil, holds, ""},
 		"a hold that YAKt would never end": {moveTo(2), automatic, holds[:1], ""},
 		"a choice":                         {setConfig("", configs.MinISR, "2"), automatic, endsClaim, ruleAutomaticMinISR},
+		"the end of growth":                {moveTo(2), grows, endsGrowth, ruleAutomaticFactor},
+		"that end without an assignment":   {elect, grows, endsGrowth, ""},
 	} {
 		d := scene{request: test.request}.decision()
 		d.Before = After(d.Before, test.before)

@@ -13,6 +13,7 @@
 //	racks.go    warns of tasks that spread a partition worse over the racks
 //	loads.go    what the brokers hold before and after the tasks, and what remains to be copied
 //	forecast.go applies the checks of disks, racks and stalls to reassignments that an operator has planned
+//	growth.go   whether a topic can get the replicas that it lacks
 //	dummies.go  why a move onto a dummy broker does not finish
 //	lists.go    small helpers for lists of brokers, names and partitions
 package workplan

@@ -3,6 +3,7 @@ package brokerinfo
 // This file says which configs the controller needs from a broker, and reads them from its answer to DescribeConfigs.
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -19,6 +20,8 @@ type Configs struct {
 	Static map[string]string
 	// StaticMinISR is the min.insync.replicas in that file, or else the broker's default. It is 0 if unknown.
 	StaticMinISR int
+	// ExplicitMinISR is the value in that file alone. It is 0 if the file sets none.
+	ExplicitMinISR int
 	// AppliedMinISR is the min.insync.replicas that the broker applies to topics without their own. It is 0 if unknown.
 	AppliedMinISR int
 	// HasAuthorizer says that the broker checks the permissions of its clients.
@@ -66,21 +69,21 @@ func ReadConfigs(entries []kmsg.DescribeConfigsResponseResourceConfig, names []s
 			}
 		}
 		if entry.Name == configs.MinISR {
-			result.StaticMinISR = positiveNumber(staticValue(entry))
+			inFile := valueFrom(entry, kmsg.ConfigSourceStaticBrokerConfig)
+			result.ExplicitMinISR = positiveNumber(inFile)
+			result.StaticMinISR = positiveNumber(cmp.Or(inFile, valueFrom(entry, kmsg.ConfigSourceDefaultConfig)))
 			result.AppliedMinISR = positiveNumber(entry.Value)
 		}
 	}
 	return result
 }
 
-// staticValue returns the value of a config in the broker's file, or else its default, or else nil.
-func staticValue(entry kmsg.DescribeConfigsResponseResourceConfig) *string {
+// valueFrom returns the value that a config has in one source, such as the broker's file, or nil.
+func valueFrom(entry kmsg.DescribeConfigsResponseResourceConfig, source kmsg.ConfigSource) *string {
 	own := kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{Value: entry.Value, Source: entry.Source}
-	for _, source := range []kmsg.ConfigSource{kmsg.ConfigSourceStaticBrokerConfig, kmsg.ConfigSourceDefaultConfig} {
-		for _, synonym := range append(entry.ConfigSynonyms, own) {
-			if synonym.Source == source && synonym.Value != nil {
-				return synonym.Value
-			}
+	for _, synonym := range append(entry.ConfigSynonyms, own) {
+		if synonym.Source == source && synonym.Value != nil {
+			return synonym.Value
 		}
 	}
 	return nil

@@ -109,6 +109,27 @@ func isFine(m report.BrokerMinISR) bool       { return !m.TooLow && m.Unreadable
 func isTooLow(m report.BrokerMinISR) bool     { return m.TooLow && m.Unreadable == "" }
 func isUnreadable(m report.BrokerMinISR) bool { return !m.TooLow && m.Unreadable != "" }
 
+func TestUnreadableFileSetsNoMinISROnceWaitingDoesNotHelp(t *testing.T) {
+	watchBroker(t, func(w *watchedBroker) {
+		isKnown := func(report.BrokerMinISR) bool {
+			b, _ := w.img.Broker(101)
+			value, known := w.cache.MinISRInFile(b)
+			return known && value == 0
+		}
+		isUnknown := func(m report.BrokerMinISR) bool { return !isKnown(m) }
+		w.expect("if the broker only has its default", time.Second, atTheEnd, isKnown)
+
+		w.err = context.DeadlineExceeded
+		w.start()
+		w.expect("while a new process may be opening its port", 9*time.Second, throughout, isUnknown)
+		w.expect("if it keeps failing", time.Minute, atTheEnd, isKnown)
+
+		b, _ := w.img.Broker(101)
+		w.replay(&records.BrokerRegistrationChange{BrokerID: 101, BrokerEpoch: b.Epoch, Fenced: 1})
+		w.expect("once it cannot lead", time.Minute, throughout, isUnknown)
+	})
+}
+
 func TestLowerMinISRIsReportedOnlyAfterTheBrokerHadTime(t *testing.T) {
 	watchBroker(t, func(w *watchedBroker) {
 		w.expect("a healthy broker", 10*time.Minute, throughout, isFine)

@@ -158,6 +158,22 @@ func (c *ConfigCache) KnownStaticMinISR(img *image.Image, broker int32) int {
 	return 0
 }
 
+// MinISRInFile is a plan.MinISRInFile. It does not ask. A broker that can lead, but keeps failing to tell its configs, counts as
+// one that sets no value: its file may demand more replicas than the others', and waiting would not reveal that.
+func (c *ConfigCache) MinISRInFile(b *image.Broker) (value int, known bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	e := c.entries[process{b.ID, b.Epoch}]
+	switch {
+	case e == nil:
+		return 0, false
+	case e.configs == nil:
+		return 0, b.Active() && e.keepsFailing()
+	}
+	return e.configs.ExplicitMinISR, true
+}
+
 // WhyNoMinISR says why KnownStaticMinISR returns 0, as a part of a sentence.
 func (c *ConfigCache) WhyNoMinISR(img *image.Image, broker int32) string {
 	answer, err := c.latestOutcome(img, broker)

@@ -59,6 +59,12 @@ package goals
 //   - policy.shutdown.BROKER: a delayed shutdown. The parts are the broker epoch; the milliseconds that the broker has waited;
 //     when that was measured, in milliseconds since 1970; a broker that it waits for. It applies only to that broker epoch.
 //
+// The replication factors that nobody has chosen, which have the prefix "policy." for the same reason as an origin:
+//
+//   - policy.growth.topic.TOPICID: the number of replicas that the controller has given the topic, or that its key factor.TOPICID
+//     is giving it; when the topic was created, in milliseconds since 1970. It applies only while that number is right.
+//   - policy.growth.paused: "true" after a pause, until a resumption or until no topic has to grow.
+//
 // A controller whose release knows goals registers the feature yakt.balance. Its level is 2 if the release knows even.in,
 // return and moves in two steps, 3 if it knows policies, 4 if it knows exemptions, and 5 if it knows demote.after and
 // max.shutdown.delay. A release ignores the policies that it does not know, and leaves them stored.

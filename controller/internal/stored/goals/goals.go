@@ -12,6 +12,7 @@
 //	shutdowns.go the controlled shutdowns that a policy delays
 //	demotion.go  the broker that a policy has demoted because it is sick
 //	disks.go     the goals for single log directories, and the moves between those of one broker
+//	growth.go    the replication factors that nobody has chosen
 //	cordons.go   the advice for brokers that are cordoned
 //	units.go     times, rates and percentages as people write them
 package goals

@@ -18,6 +18,8 @@ type Step struct {
 	After State
 	// Changes has the changes of partitions that are written together with After.
 	Changes []Change
+	// Growth is written together with After too. The writer drops the step unless it holds.
+	Growth GrowthChange
 }
 
 // Change is a change of one partition.

@@ -7,7 +7,7 @@
 //	lastknown   the keys that begin with RecoveryPrefix, except image.RestoreKey
 //	suspension  the keys that begin with SuspensionPrefix
 //	minisr      the keys that begin with MinISRPrefix
-//	goals       all other keys that begin with Prefix
+//	goals       the keys that begin with GrowthPrefix, and as its State all other keys that begin with Prefix
 package ownstate
 
 import (
@@ -38,17 +38,19 @@ const (
 	SuspensionPrefix = Prefix + "policy.suspended."
 	// MinISRPrefix begins the keys that say which values of min.insync.replicas the controller has set, likewise.
 	MinISRPrefix = Prefix + "policy.minisr."
+	// GrowthPrefix begins the keys of the replication factors that the controller has chosen, likewise.
+	GrowthPrefix = Prefix + "policy.growth."
 )
 
 // IsKey reports whether the key of a config belongs to the controller, and so to no broker.
 func IsKey(key string) bool { return strings.HasPrefix(key, Prefix) }
 
-// IsBalancerKey reports whether a key belongs to package goals.
+// IsBalancerKey reports whether a key belongs to goals.State.
 func IsBalancerKey(key string) bool { return IsKey(key) && otherPrefix(key) == "" }
 
-// otherPrefix returns the prefix that gives a key to another package than goals, or "".
+// otherPrefix returns the prefix that keeps a key out of goals.State, or "".
 func otherPrefix(key string) string {
-	for _, prefix := range []string{DeferredPrefix, RecoveryPrefix, SuspensionPrefix, MinISRPrefix} {
+	for _, prefix := range []string{DeferredPrefix, RecoveryPrefix, SuspensionPrefix, MinISRPrefix, GrowthPrefix} {
 		if strings.HasPrefix(key, prefix) {
 			return prefix
 		}
@@ -68,7 +70,7 @@ func WithPrefix(img *image.Image, prefix string) iter.Seq2[string, string] {
 	}
 }
 
-// OfBalancer is WithPrefix for the keys of package goals, between which those of the other packages stand.
+// OfBalancer is WithPrefix for the keys of goals.State, between which the others stand.
 func OfBalancer(img *image.Image) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		for from := Prefix; ; {
