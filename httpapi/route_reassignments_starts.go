@@ -42,7 +42,7 @@ func (m *moveStarts) lookUp(
 		newest = newestStart{offset: e.Offset, count: e.Count, kind: e.Type}
 	}
 
-	times := m.copyIfCurrent(newest)
+	times := m.ifCurrent(newest)
 	var missing []events.PartitionID
 	for _, id := range partitions {
 		if _, cached := times[id]; !cached {
@@ -55,6 +55,8 @@ func (m *moveStarts) lookUp(
 			result.Since = found.Since
 			result.Whole = found.Whole
 		}
+		// The starts that the search has passed spare the requests about other topics their own searches.
+		times = maps.Clone(times)
 		for id, e := range found.Events {
 			times[id] = e.Time
 		}
@@ -69,15 +71,14 @@ func (m *moveStarts) lookUp(
 	return result
 }
 
-// copyIfCurrent returns the cached times. After another start it returns none, or a new move would inherit the age of an old one.
-func (m *moveStarts) copyIfCurrent(newest newestStart) map[events.PartitionID]time.Time {
+// ifCurrent returns the cached times. After another start it returns none, or a new move would inherit the age of an old one.
+func (m *moveStarts) ifCurrent(newest newestStart) map[events.PartitionID]time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	times := map[events.PartitionID]time.Time{}
-	if m.newest == newest {
-		maps.Copy(times, m.times)
+	if m.newest != newest || m.times == nil {
+		return map[events.PartitionID]time.Time{}
 	}
-	return times
+	return m.times
 }
 
 func (m *moveStarts) store(newest newestStart, times map[events.PartitionID]time.Time) {

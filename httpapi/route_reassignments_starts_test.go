@@ -36,3 +36,36 @@ func TestHistoryIsSearchedAgainOnlyAfterAnotherMoveStarts(t *testing.T) {
 		}
 	}
 }
+
+// severalStarts is a history in which the topic a has begun to move twice, and b once before that. It counts the searches.
+type severalStarts struct {
+	events.History
+	searches int
+}
+
+func (h *severalStarts) Read(_ context.Context, q events.Query) (page events.Page, _ error) {
+	if q.ByTopic {
+		h.searches++
+	}
+	for second, topic := range []string{"b", "a", "a"} {
+		page.Events = append(page.Events, events.Event{
+			Type: events.ReassignmentStarted, Time: time.Unix(int64(second), 0), Topic: topic, Partitions: []events.Partition{{}},
+		})
+	}
+	return page, nil
+}
+
+func TestOneSearchServesAllTopicsThatItHasPassed(t *testing.T) {
+	var cache moveStarts
+	var history severalStarts
+	for _, want := range []struct {
+		topic string
+		began int64
+	}{{"b", 0}, {"a", 2}} {
+		id := events.PartitionID{Topic: want.topic}
+		found := cache.lookUp(t.Context(), &history, []events.PartitionID{id})
+		if began := found.Events[id].Time.Unix(); began != want.began || len(found.Events) != 1 || history.searches != 1 {
+			t.Errorf("%s: got %d starts, with the time %d, after %d searches", want.topic, len(found.Events), began, history.searches)
+		}
+	}
+}

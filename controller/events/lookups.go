@@ -70,7 +70,8 @@ func (e *Event) firstCreatedPartition() int {
 	return existing
 }
 
-// ReassignmentStarts returns the event with which the latest reassignment of each partition began.
+// ReassignmentStarts returns the event with which the latest reassignment of each partition began. For a cache, it also returns the
+// latest start of each other partition that the search has passed, with only its type and time.
 func ReassignmentStarts(ctx context.Context, h History, partitions []PartitionID) (Found[PartitionID], error) {
 	wanted := map[PartitionID]bool{}
 	for _, id := range partitions {
@@ -78,14 +79,22 @@ func ReassignmentStarts(ctx context.Context, h History, partitions []PartitionID
 	}
 
 	q := Query{ByTopic: true, Types: []Type{ReassignmentStarted}}
-	return lookUp(ctx, h, q, partitions, func(e Event, offer func(PartitionID, Event)) {
+	passed := map[PartitionID]time.Time{}
+	found, err := lookUp(ctx, h, q, partitions, func(e Event, offer func(PartitionID, Event)) {
 		for _, p := range e.Partitions {
-			// Narrowing builds a sentence, which is too costly for each partition of a large plan.
-			if id := (PartitionID{Topic: e.Topic, Partition: p.ID}); wanted[id] {
-				offer(id, e.narrowedTo(p))
+			id := PartitionID{Topic: e.Topic, Partition: p.ID}
+			if wanted[id] {
+				offer(id, e.narrowedTo(p)) // That builds a sentence, which is too costly for each partition of a large plan.
+			} else if _, hasLater := passed[id]; !hasLater {
+				passed[id] = e.Time
 			}
 		}
 	})
+
+	for id, began := range passed {
+		found.Events[id] = Event{Type: ReassignmentStarted, Time: began}
+	}
+	return found, err
 }
 
 // ReplicasBeforeReassignment returns the replicas that partitions had before their running reassignments, and before any that
