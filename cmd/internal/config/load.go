@@ -44,10 +44,12 @@ func Load(flags Flags) (Settings, error) {
 	// A release of YAKt has accepted these mistakes. They must not keep a node with data from starting after an upgrade.
 	for _, problem := range s.inputs.lenientProblems {
 		problem = s.Mask(s.withOrigin(problem, ""))
-		if !migrate.BelongsToYakt(s.DataDir) {
-			err = errors.Join(err, problem)
-		} else if !slices.Contains(s.Values.Warnings, problem.Error()) {
+		// Package source warns of some of them itself, for the files of clients.
+		s.Values.Warnings = slices.DeleteFunc(s.Values.Warnings, func(warning string) bool { return warning == problem.Error() })
+		if migrate.BelongsToYakt(s.DataDir) {
 			s.Values.Warnings = append(s.Values.Warnings, problem.Error())
+		} else {
+			err = errors.Join(err, problem)
 		}
 	}
 	return s, err
