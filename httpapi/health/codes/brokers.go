@@ -278,7 +278,9 @@ var clientCodes = []codeEntry{
 			| --- | --- |
 			| {__consumer_offsets}, {__transaction_state} | {cleanup.policy=compact}, without {delete} |
 			| {__share_group_state} | {retention.ms=-1}, and no compaction |
-			| {__remote_log_metadata} | its own {retention.ms}, by default -1 |`,
+			| {__remote_log_metadata} | its own {retention.ms}, above that of each tiered topic; no {retention.bytes} beside such topics; no {remote.storage.enable} |
+
+			For a retention that a topic inherits from the brokers' files, the check assumes Kafka's default.`,
 		action: `Run the command in the remedy. {yakt events --topic TOPIC} shows who changed the configs, and which others were dropped.
 			Before you restart a broker, save the offsets of idle groups as for {INTERNAL_TOPIC_EXPANDED}, and load them again afterwards.`,
 	},
