@@ -99,7 +99,7 @@ func (s savedBackup) warnIfUnconfirmed(w io.Writer) {
 	}
 	cli.Line(w, "This backup may be stale, because no active controller provided it. It comes from %s.", s.Unconfirmed)
 	fmt.Fprintln(w, "It may be missing changes made after the time above, or end with changes that were never committed.\nAnother "+
-		"controller or a broker may have a newer log, so give `yakt restore` all copies that you have.")
+		"controller or a broker may have a newer log, so give `yakt restore` all copies that you have;\nsee "+restoreGuide+".")
 }
 
 // failIfUnconfirmed ends a backup to a series or a stream. Those run unattended, where only a failure tells anybody that
