@@ -143,7 +143,7 @@ func (c *partitionChange) neededForWrites() int {
 	t, _ := v.Image.Topic(c.topic)
 	resolver := minisr.Resolver{Image: v.Image, Static: v.StaticMinISR}
 	applied := resolver.Partition(t.Name, c.old.ISR).Needed
-	return max(min(applied, len(c.old.Replicas)), c.rules.minISR, 1)
+	return max(min(applied, len(c.old.Replicas)), c.rules.minISRFor(c.old.Replicas), 1)
 }
 
 // replaceUnreachableLeader turns the shrinking of an ISR into an election, if the leader is at fault and not the followers.

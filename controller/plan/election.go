@@ -53,7 +53,7 @@ const (
 
 // topicRules are the configs that affect the elections of a topic.
 type topicRules struct {
-	// minISR is min.insync.replicas, but at most the number of replicas.
+	// minISR is min.insync.replicas. A partition with fewer replicas needs only those; see minISRFor.
 	minISR int
 	// unclean is unclean.leader.election.enable.
 	unclean bool
@@ -71,13 +71,12 @@ func (v *View) topicRules(t *image.Topic) topicRules {
 	if value, ok := v.topicConfig(t.Name, "unclean.leader.election.enable"); ok {
 		rules.unclean = strings.EqualFold(configs.Trim(value), "true")
 	}
-
-	// min.insync.replicas cannot exceed the number of replicas. Like Kafka, use that of partition 0 for all partitions.
-	if p, ok := t.Partition(0); ok {
-		rules.minISR = min(rules.minISR, len(p.Replicas))
-	}
 	return rules
 }
+
+// minISRFor returns how many in-sync replicas the leader of a partition needs to acknowledge a record. The number of another
+// partition's replicas must not count: a smaller one would clear an ELR whose members still have all records.
+func (rules topicRules) minISRFor(replicas []int32) int { return min(rules.minISR, len(replicas)) }
 
 // topicConfig returns a dynamic config of the topic, or else of this controller, or else of all brokers.
 func (v *View) topicConfig(topic, key string) (string, bool) {

@@ -526,10 +526,9 @@ func TestAssignmentsAndReassignmentsHoldNoUncleanElection(t *testing.T) {
 
 // Brokers acknowledge writes once all replicas are in sync, whatever the config says. So a replica outside a full ISR is stale.
 func TestMinISRIsAtMostTheNumberOfReplicas(t *testing.T) {
-	s := withOrders(t, records.Partition{Replicas: idList(1), ISR: idList(1), Leader: 1}, onThree(1, 1, 2))
-	request(s, FenceBroker, 2)
-	if p := s.orders(1); len(p.ELR) > 0 {
-		t.Errorf("the partition is %s", partitionText(p))
+	rules := topicRules{minISR: 3}
+	if rules.needsLastKnownELR(idList(1, 2), idList(1, 2)) || !rules.needsLastKnownELR(idList(1, 2, 3), idList(1, 2)) {
+		t.Error("expected that two in-sync replicas are enough only if there is no third")
 	}
 }
 
@@ -583,5 +582,16 @@ func TestAssignmentEndsTheClaimOnlyOfAReplicaWhoseDiskWasReplaced(t *testing.T) 
 		if p := s.orders(0); (len(p.ELR) == 0) != replaced || s.view().isMarked(2) != replaced {
 			t.Errorf("replaced: %v, but the partition is %s, and marked is %v", replaced, partitionText(p), s.view().isMarked(2))
 		}
+	}
+}
+
+func TestSmallerFirstPartitionDoesNotClearTheELROfAnother(t *testing.T) {
+	s := withOrders(t,
+		records.Partition{Replicas: idList(0), ISR: idList(0), Leader: 0},
+		records.Partition{Replicas: idList(1, 2), ISR: idList(1, 2), Leader: 1})
+	s.settings.MinISR = 2
+	request(s, FenceBroker, 2)
+	if p := s.orders(1); !slices.Equal(p.ELR, idList(2)) {
+		t.Errorf("the partition is %s, expected that broker 2 stays eligible", partitionText(p))
 	}
 }

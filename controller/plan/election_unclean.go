@@ -92,7 +92,7 @@ func (c *partitionChange) newLogElection(candidate int32) *bestlog.Election {
 func (c *partitionChange) mayHaveOnlyCopy(broker int32) bool {
 	// The image lacks the mark of a broker whose unclean restart this change is about.
 	hasRestarted := c.view.isMarked(broker) || broker == c.transition.lost
-	inLastKnownELR := hasRestarted && c.rules.needsLastKnownELR(c.isr)
+	inLastKnownELR := hasRestarted && c.rules.needsLastKnownELR(c.replicas, c.isr)
 
 	// A departure counts in any topic, so that neither enabling ELR nor changing the minimum ends a wait.
 	return inLastKnownELR || c.view.hasMark(lastknown.Left, broker)

@@ -33,7 +33,7 @@ func (v *View) requiredInOutages(recs []records.Record) (required departures) {
 
 	for _, id := range v.marks.get(v.Image, lastknown.In).Brokers(lastknown.Restarted) {
 		v.Image.EachLeaderlessOfBroker(id, func(t *image.Topic, _ int32, p *image.Partition) bool {
-			isRequired := cleared.has(t) && !hasAnyClaim(p, id) && v.topicRules(t).needsLastKnownELR(p.ISR)
+			isRequired := cleared.has(t) && !hasAnyClaim(p, id) && v.topicRules(t).needsLastKnownELR(p.Replicas, p.ISR)
 			if isRequired {
 				required = append(required, id)
 			}

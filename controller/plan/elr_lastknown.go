@@ -13,10 +13,11 @@ import (
 	"yakt/records/collections"
 )
 
-// needsLastKnownELR reports whether a partition with this ISR depends on the replicas that have left it. A full ISR has
+// needsLastKnownELR reports whether a partition with these replicas and this ISR depends on the replicas that have left it. A full ISR has
 // enough copies without them. With a minimum of 1, a replica that has left lacks all later records (elr_recentisr.go).
-func (rules topicRules) needsLastKnownELR(isr []int32) bool {
-	return rules.minISR > 1 && len(isr) < rules.minISR
+func (rules topicRules) needsLastKnownELR(replicas, isr []int32) bool {
+	minISR := rules.minISRFor(replicas)
+	return minISR > 1 && len(isr) < minISR
 }
 
 // lostClaims has the brokers that a plan takes out of both the ISR and the ELR of such a partition. The usual cause is an
@@ -26,7 +27,7 @@ type lostClaims map[int32]bool
 // addChange adds the brokers of a change whose record is built.
 func (lost *lostClaims) addChange(c *partitionChange) {
 	// An unclean election gives up the records of the other replicas on purpose.
-	if !c.elrEnabled || c.electedUnclean || !c.rules.needsLastKnownELR(c.isr) {
+	if !c.elrEnabled || c.electedUnclean || !c.rules.needsLastKnownELR(c.replicas, c.isr) {
 		return
 	}
 	for _, id := range c.replicas {
@@ -85,7 +86,7 @@ func PruneLastKnownELR(v *View) Result {
 			currentTopic = t
 			rules = v.topicRules(t)
 		}
-		if rules.needsLastKnownELR(p.ISR) {
+		if rules.needsLastKnownELR(p.Replicas, p.ISR) {
 			for _, id := range p.Replicas {
 				delete(unneeded, id)
 			}

@@ -20,7 +20,7 @@ type departures []int32
 
 // addChange adds the brokers of a change whose record is built.
 func (left *departures) addChange(c *partitionChange) {
-	hasLastKnownELR := c.elrEnabled && c.rules.minISR > 1
+	hasLastKnownELR := c.elrEnabled && c.rules.minISRFor(c.replicas) > 1
 	// The last member keeps its claim, and an unclean election gives up the records of the other replicas on purpose.
 	if hasLastKnownELR || len(c.isr) == 0 || c.electedUnclean {
 		return

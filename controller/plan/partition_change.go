@@ -139,7 +139,7 @@ func (c *partitionChange) buildRecord() *records.PartitionChange {
 	// An unclean election discards the log that made replicas eligible. Any election may also bring the ISR to its minimum,
 	// and the new leader then acknowledges records that the rest of the ELR lacks.
 	c.electedUnclean = unclean && leaderChanges
-	if c.electedUnclean || len(c.isr) >= c.rules.minISR || !c.elrEnabled {
+	if c.electedUnclean || len(c.isr) >= c.rules.minISRFor(c.replicas) || !c.elrEnabled {
 		c.elr = nil
 	}
 
@@ -219,13 +219,13 @@ func (c *partitionChange) updateELR() {
 	if !c.elrEnabled {
 		return
 	}
-	if len(c.isr) >= c.rules.minISR {
+	if len(c.isr) >= c.rules.minISRFor(c.replicas) {
 		c.elr = nil // The ISR can acknowledge records that the replicas outside it lack.
 		return
 	}
 
 	// An ELR beside a full ISR is out of date for the same reason. An older release leaves one after an election.
-	if len(c.old.ISR) >= c.rules.minISR {
+	if len(c.old.ISR) >= c.rules.minISRFor(c.old.Replicas) {
 		c.elr = nil
 	}
 

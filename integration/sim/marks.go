@@ -79,8 +79,7 @@ func (b *broker) isTroubled() bool {
 // hasPartitionBelowMinISR reports whether a partition of the broker is below an effective min.insync.replicas of two or more.
 func (b *broker) hasPartitionBelowMinISR(img *image.Image) (below bool) {
 	img.EachPartition(func(t *image.Topic, _ int32, p *image.Partition) bool {
-		first, _ := t.Partition(0) // Kafka limits the value to the number of replicas of that partition.
-		effective := min(b.w.oracle.rulesOf(img, t.Name).minISR, len(first.Replicas))
+		effective := min(b.w.oracle.rulesOf(img, t.Name).minISR, len(p.Replicas))
 		below = p.HasReplica(b.id) && effective > 1 && len(p.ISR) < effective
 		return !below
 	})

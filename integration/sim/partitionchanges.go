@@ -295,27 +295,18 @@ func (c *changeCheck) checkELR(now *image.Image) {
 	if !now.ELREnabled() {
 		return
 	}
-	// Kafka limits min.insync.replicas to the number of replicas of partition 0. The operation may
-	// have changed that.
-	least, most := c.rules.minISR, 0
-	for _, img := range []*image.Image{c.o.imageBeforeOperation(), now} {
-		if t, ok := img.Topic(c.topic.ID); ok {
-			first, _ := t.Partition(0)
-			least = min(least, len(first.Replicas))
-			most = max(most, min(c.rules.minISR, len(first.Replicas)))
-		}
-	}
+	needed := min(c.rules.minISR, len(c.replicas))
 	hasLeader := c.record.Leader >= 0 || c.record.Leader == records.LeaderUnchanged && c.before.HasLeader()
-	takesWrites := hasLeader && len(c.isr) >= most
+	takesWrites := hasLeader && len(c.isr) >= needed
 	if takesWrites && len(c.elr) > 0 {
 		c.fail("elr-below-min-isr", "no eligible leader replicas, because they would lack the records that the ISR acknowledges")
 	}
-	if len(c.isr) >= least || c.api == "BrokerRegistration" {
+	if len(c.isr) >= needed || c.api == "BrokerRegistration" {
 		return
 	}
 	eligible := slices.Concat(c.before.ISR, c.before.ELR)
-	if len(c.before.ISR) >= least {
-		eligible = c.before.ISR // A reassignment of partition 0 has lowered the minimum, and so outdated the ELR.
+	if len(c.before.ISR) >= min(c.rules.minISR, len(c.before.Replicas)) {
+		eligible = c.before.ISR // That ISR could acknowledge records which the ELR lacks.
 	}
 	for _, id := range eligible {
 		if c.record.Directories != nil && lacksDirectory(now, &c.before, id) {

@@ -136,12 +136,12 @@ func (p *partitionCase) reassigning() image.Partition {
 // deriveELR sets the ELR that belongs to the wanted ISR.
 func (p *partitionCase) deriveELR() {
 	p.want.ELR = nil
-	if !p.Before.ELREnabled() || len(p.want.ISR) >= p.minISR() {
+	if !p.Before.ELREnabled() || len(p.want.ISR) >= p.minISR(p.want) {
 		return
 	}
 
 	complete := p.old.ISR
-	if len(p.old.ISR) < p.minISR() {
+	if len(p.old.ISR) < p.minISR(p.old) {
 		complete = slices.Concat(p.old.ISR, p.old.ELR)
 	}
 	for _, id := range p.want.Replicas {
@@ -240,7 +240,7 @@ func (p *partitionCase) electCleanly(leader int32) {
 		p.want.ISR = []int32{leader}
 		p.want.ELR = collections.Without(p.want.ELR, leader)
 	}
-	if len(p.want.ISR) >= p.minISR() {
+	if len(p.want.ISR) >= p.minISR(p.want) {
 		p.want.ELR = nil
 	}
 	if p.Before.ELREnabled() {

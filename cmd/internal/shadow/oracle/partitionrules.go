@@ -27,6 +27,7 @@ const (
 	ruleRemovedReplica = "eligible leader replicas"
 	ruleNobodyElected  = "ElectLeaders that elects nobody"
 	ruleOnlyRemoved    = "an ELR with only removed replicas"
+	ruleOwnMinimum     = "a partition with more replicas than partition 0"
 	ruleELROff         = "turning ELR off"
 	ruleActiveFollower = "the leader epoch after a follower's disk fails"
 )
@@ -51,6 +52,7 @@ var partitionRules = []partitionRule{
 	{RuleTwoEffects, (*partitionCase).keepFailedDirectory},
 	{RuleTwoEffects, (*partitionCase).undoElectionOnFailedDisk},
 	{ruleNewDisk, (*partitionCase).dropNewDiskFromELR},
+	{ruleOwnMinimum, (*partitionCase).keepELRBelowOwnMinimum},
 	{"an ELR beside a full ISR", (*partitionCase).dropOutdatedELR},
 	{ruleRemovedReplica, (*partitionCase).dropRemovedFromELR},
 	{"a replica that a reassignment adds", (*partitionCase).dropClaimOfAddedReplica},
@@ -257,9 +259,19 @@ func (p *partitionCase) losesClaimToNewDisk(broker int32) bool {
 	return p.old.HasLeader() && slices.Contains(p.old.ELR, broker) && leavesLostDirectory
 }
 
+// keepELRBelowOwnMinimum: the ISR reaches only a minimum that the replicas of partition 0 have lowered, so it acknowledges nothing.
+func (p *partitionCase) keepELRBelowOwnMinimum() {
+	first := partitionAt(p.Before, image.Place{Topic: p.place.Topic})
+	reachesOnlyThat := len(p.want.ISR) >= p.minISR(first) && len(p.want.ISR) < p.minISR(p.want)
+	isUncleanElection := p.want.Leader != p.old.Leader && p.want.RecoveryState == image.Recovering
+	if reachesOnlyThat && !isUncleanElection && !p.apacheClearsELR {
+		p.deriveELR()
+	}
+}
+
 // dropOutdatedELR: the ISR was large enough to acknowledge records that those replicas lack, so none of them has a claim.
 func (p *partitionCase) dropOutdatedELR() {
-	if len(p.old.ISR) < p.minISR() || p.apacheClearsELR {
+	if len(p.old.ISR) < p.minISR(p.old) || p.apacheClearsELR {
 		return
 	}
 	outdated := collections.Without(p.old.ELR, p.old.ISR...)
@@ -314,7 +326,7 @@ func (p *partitionCase) electLastKnownLeader() {
 }
 
 func (p *partitionCase) emptyELRAtMinimum() {
-	if p.want.Leader != p.old.Leader && len(p.want.ISR) >= p.minISR() {
+	if p.want.Leader != p.old.Leader && len(p.want.ISR) >= p.minISR(p.want) {
 		p.want.ELR = nil
 	}
 }
@@ -383,14 +395,13 @@ func (p *partitionCase) allowsUnclean() bool {
 	return AllowsUnclean(p.Before, p.Settings, p.place.Topic)
 }
 
-// minISR returns the topic's min.insync.replicas, as Kafka's controller counts it.
-func (p *partitionCase) minISR() int {
+// minISR returns the topic's min.insync.replicas, but at most the number of a partition's replicas.
+func (p *partitionCase) minISR(of image.Partition) int {
 	minISR, err := strconv.Atoi(topicConfig(p.Before, p.Settings, p.place.Topic, configs.MinISR))
 	if err != nil {
 		minISR = int(p.Settings.MinISR)
 	}
-	first := partitionAt(p.Before, image.Place{Topic: p.place.Topic})
-	return min(minISR, len(first.Replicas))
+	return min(minISR, len(of.Replicas))
 }
 
 // minISROfLeader returns the min.insync.replicas that the partition's leader applies, as far as the metadata shows it.
@@ -399,7 +410,7 @@ func (p *partitionCase) minISROfLeader() int {
 	ofLeader := brokerConfig(p.Before, strconv.Itoa(int(p.old.Leader)), configs.MinISR)
 	minISR, err := strconv.Atoi(cmp.Or(configs.Trim(ofTopic), ofLeader, brokerConfig(p.Before, "", configs.MinISR)))
 	if err != nil {
-		minISR = p.minISR()
+		minISR = p.minISR(p.want)
 	}
 	return min(minISR, len(p.want.Replicas))
 }

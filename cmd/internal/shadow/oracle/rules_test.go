@@ -187,6 +187,9 @@ var examples = []example{
 			apache: "leader=1 isr=1 elr= last= epoch=1 recovering=1", yakt: "leader=2 isr=2 elr= last= epoch=1 recovering=1",
 		},
 		[]scene{{old: "elr=34"}, {old: "elr="}, {yakt: "leader=3 isr=3"}}},
+	{ruleOwnMinimum,
+		scene{request: changeISR, first: "replicas=1", old: "isr=12", apache: "isr=1", yakt: "isr=1 elr=2"},
+		[]scene{{first: "replicas=12"}, {old: "isr=123", apache: "isr=13", yakt: "isr=13"}}},
 	{ruleRemovedReplica,
 		scene{old: "elr=24", yakt: "elr=2"},
 		[]scene{{old: "replicas=1234"}, {yakt: "elr="}}},
@@ -233,6 +236,7 @@ func (s scene) with(change scene) scene {
 	s.request = cmp.Or(change.request, s.request)
 	s.apacheError = cmp.Or(change.apacheError, s.apacheError)
 	s.yaktError = cmp.Or(change.yaktError, s.yaktError)
+	s.first = cmp.Or(change.first, s.first)
 	s.old += " " + change.old
 	s.apache += " " + change.apache
 	s.yakt += " " + change.yakt
@@ -299,7 +303,7 @@ func TestRulesAcceptOnlyOneResult(t *testing.T) {
 			d := e.scene.with(scene{yakt: mistake}).decision()
 			got := d.yaktPartition()
 			slices.Sort(got.ELR)
-			isApaches := reflect.DeepEqual(got, partitionAt(After(d.Before, d.Apache.Records), firstPartition))
+			isApaches := reflect.DeepEqual(got, partitionAt(After(d.Before, d.Apache.Records), d.place()))
 			if !isApaches && !reflect.DeepEqual(got, right) && !slices.ContainsFunc(Compare(d), isUnexplained) {
 				t.Errorf("the example %q of %q is still explained with %s", e.scene.old, e.rule, mistake)
 			}

@@ -21,11 +21,13 @@ var (
 )
 
 // scene is a decision in a cluster with ELR and min.insync.replicas=2. Brokers 1 to 3 run, 4 is fenced and 5 is stopping. A broker's
-// epoch is its id. The topic "t" has one partition.
+// epoch is its id. The topic "t" usually has one partition.
 type scene struct {
 	request kmsg.Request
 	// old describes the partition before the decision, see parsePartition. apache and yakt have what the controllers change.
 	old, apache, yakt string
+	// first, unless empty, describes a partition 0 that does not change. The scene is then about partition 1.
+	first string
 	// both has further records of both controllers.
 	both []records.Record
 	// onlyYAKt has further records of YAKt.
@@ -70,13 +72,31 @@ func parsePartition(text string) *records.Partition {
 	return p
 }
 
+// partition returns the record of the scene's partition after some changes.
+func (s scene) partition(changes string) *records.Partition {
+	p := parsePartition(s.old + " " + changes)
+	if s.first != "" {
+		p.PartitionID = 1
+	}
+	return p
+}
+
+// place returns the partition that the scene of a decision is about.
+func (d Decision) place() image.Place {
+	t, _ := d.Before.TopicByName(firstPartition.Topic)
+	return image.Place{Topic: t.Name, Partition: int32(t.NumPartitions() - 1)}
+}
+
 func (s scene) decision() Decision {
 	before := []records.Record{
 		&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(records.LatestMetadataVersion)},
 		&records.FeatureLevel{Name: records.FeatureELRVersion, Level: 1},
 		&records.Topic{Name: "t", TopicID: topicID},
-		parsePartition(s.old),
 	}
+	if s.first != "" {
+		before = append(before, parsePartition(s.first))
+	}
+	before = append(before, s.partition(""))
 	for id := int32(1); id <= 5; id++ {
 		before = append(before, &records.RegisterBroker{
 			BrokerID: id, BrokerEpoch: int64(id), LogDirs: []records.UUID{directoryOf(id)}, Fenced: id == 4, InControlledShutdown: id == 5,
@@ -84,8 +104,8 @@ func (s scene) decision() Decision {
 	}
 
 	d := Decision{Before: After(new(image.Image), before), Settings: newPlanner(0).settings, Request: s.request}
-	d.Apache.Records = append(slices.Clone(s.both), parsePartition(s.old+" "+s.apache))
-	d.YAKt.Records = append(slices.Clone(s.both), parsePartition(s.old+" "+s.yakt))
+	d.Apache.Records = append(slices.Clone(s.both), s.partition(s.apache))
+	d.YAKt.Records = append(slices.Clone(s.both), s.partition(s.yakt))
 	d.YAKt.Records = append(d.YAKt.Records, s.onlyYAKt...)
 	if s.apacheError != nil || s.yaktError != nil {
 		d.Apache.Response = respond(s.request, s.apacheError)
@@ -209,5 +229,5 @@ func deferredPage(key string) []records.Record {
 }
 
 func (d Decision) yaktPartition() image.Partition {
-	return partitionAt(After(d.Before, d.YAKt.Records), firstPartition)
+	return partitionAt(After(d.Before, d.YAKt.Records), d.place())
 }
