@@ -225,6 +225,8 @@ func restartWith(flags string) func(*remedyScene) {
 var remediesRunElsewhere = map[string]string{
 	"LEADER_ISOLATED": "integration/apache/sickbrokers_linux_test.go: TestWriteOutagesOfBrokenLinks",
 	"BROKER_STALLED":  "integration/apache/sickbrokers_linux_test.go: TestWriteOutagesOfHungDisks",
+
+	"BROKER_LOGS_UNCHECKED": "integration/apache/logaccess_test.go: TestCoverageFollowsTheACLsAndTheStandbysCredentials",
 }
 
 // These reasons apply to several checks.

@@ -243,12 +243,11 @@ func brokerSection(s *Settings) section {
 		{Key: "yakt.unclean.recovery.enable", Common: true, Value: boolean(&s.UncleanRecovery), Default: "true",
 			Meaning: "Run an [unclean recovery](failures.md#unclean-recovery) if no replica is known to have all records."},
 		{Key: "yakt.unclean.recovery.timeout.ms", Common: true, Value: duration(&s.RecoveryTimeout, ms, 1, maxInt), Default: "60000",
-			Meaning: "How long an unclean recovery [waits](failures.md#how-long-an-election-waits) for an unfenced broker that " +
-				"the controllers have never read, and for replicas that are not required."},
+			Meaning: "How long an unclean recovery [waits](failures.md#how-long-an-election-waits) for replicas that are not required."},
 		{Key: "yakt.unclean.recovery.startup.timeout.ms", Common: true, Revision: 1,
 			Value: optionalDuration(&s.RecoveryStartupTimeout, ms, 0, maxInt), DefaultNote: "no limit",
 			Meaning: "Limits the wait for a required replica, which may have the only copy of acknowledged messages, while its broker is " +
-				"down, starting or silent. **A limit can lose those messages.** A value below `yakt.unclean.recovery.timeout.ms` counts as that timeout."},
+				"down, starting or unreadable. **A limit can lose those messages.** A value below `yakt.unclean.recovery.timeout.ms` counts as that timeout."},
 		{Flag: "--dummy-brokers=COUNT", Value: number(&s.DummyBrokers, 0, 1000),
 			Meaning: "For tests: register this many dummy brokers, which this node simulates."},
 		{Flag: "--dummy-catch-up=DURATION", Value: parsed(&s.DummyCatchUp, "duration", parseCatchUp), DefaultNote: "never",

@@ -229,16 +229,20 @@ var brokerCodes = []codeEntry{
 			An ACL for all topics would lock out the users who rely on {allow.everyone.if.no.acl.found}.`,
 	},
 	{
-		code: "BROKER_LOGS_UNCHECKED", severity: health.Note,
-		meaning: `A voter cannot query a broker's log end offsets and leader epochs, or
-			{yakt.unclean.recovery.enable} is false. If all replicas crash, [unclean recovery](reference/failures.md#unclean-recovery)
-			may then skip the most complete replica, as Apache's controller can. Logs moved to a new disk would need a manual election.
-
+		code: "BROKER_LOGS_UNCHECKED", severity: health.Warning,
+		except: exception{health.Note, "if no partition could come to wait"},
+		meaning: `A voter cannot read the logs of a broker, or lacks the permission for those of a topic. If all replicas of a partition crash,
+			[unclean recovery](reference/failures.md#unclean-recovery) needs those logs, and the partition stays offline until the
+			controller can read them or you elect a leader.
 			Each controller [tests its own access](reference/failures.md#how-the-controllers-test-their-access) while the broker runs.
-			A missing permission on only some topics is reported as {TOPICS_OUTSIDE_GUARANTEE}.`,
+
+			A partition with one replica or with unclean elections does not wait. Neither does any partition if
+			{yakt.unclean.recovery.enable} is false. Such an election may skip the most complete replica.`,
 		action: `[Connect the controllers to the brokers](operate/security.md#connect-the-controllers-to-the-brokers). Restart a controller
-			after you correct its file. The note clears in about a minute, but stays while the brokers are down.
-			If you cannot fix it during an outage, copy the replicas' log directories before you start the brokers.`,
+			after you correct its file. The check clears in about a minute, but stays while the brokers are down.
+
+			Or set {yakt.unclean.recovery.enable=false} on each controller, and restart them one at a time. They then elect as
+			Apache's controller does, and all topics are outside the guarantee.`,
 	},
 	{
 		code: "NO_BROKERS", severity: health.Note,

@@ -51,7 +51,6 @@ var waits = []wait{
 	{"[Early fencing]", limited, liveness, "TestPartialFencingIsReportedOnceAndEndsWithTheSession"},
 	{"An unclean election after", limited, "controller", "TestUncleanElectionsWaitForTheSession"},
 	{"A leader, while [unclean recovery]", limited, "controller", "TestSilentBrokerGetsOneTimeout"},
-	{"A leader, while a slow broker", limited, "controller", "TestSlowBrokerThatAlwaysFailsGetsOneTimeoutIfItIsNotRequired"},
 	{"A leader, while a replica", unlimited, "controller", "TestEachWayOutOfTheWaitWorks"},
 	{"A leader without ELR", unlimited, "controller", "TestMigratedClusterWaitsForTheReplicasThatCrashedWithTheLeader"},
 	{"A leader, if the eligible replica", unlimited, "controller", "TestUncleanElectionFollowsTheReportOfANewReplica"},
