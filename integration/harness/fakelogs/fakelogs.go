@@ -18,7 +18,7 @@ func Serve(end int64) func(context.Context, net.Listener, func()) {
 }
 
 // ServeWithMinISR is Serve for a broker with empty logs that also describes the min.insync.replicas in its file, and the one
-// that it applies.
+// that it applies. With 1 the file sets none, and the broker describes Kafka's default.
 func ServeWithMinISR(inFile int, applied func() int) func(context.Context, net.Listener, func()) {
 	return serve(simulatedLogs{minISRInFile: inFile, appliedMinISR: applied})
 }
@@ -95,11 +95,15 @@ func (l simulatedLogs) Begin(_ context.Context, _ wire.Caller, req kmsg.Request)
 
 func (l simulatedLogs) configs() []kmsg.DescribeConfigsResponseResourceConfig {
 	const name = "min.insync.replicas"
+	source := kmsg.ConfigSourceStaticBrokerConfig
+	if l.minISRInFile == 1 {
+		source = kmsg.ConfigSourceDefaultConfig
+	}
 	return []kmsg.DescribeConfigsResponseResourceConfig{{
 		Name:  name,
 		Value: new(strconv.Itoa(l.appliedMinISR())),
 		ConfigSynonyms: []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
-			{Name: name, Value: new(strconv.Itoa(l.minISRInFile)), Source: kmsg.ConfigSourceStaticBrokerConfig},
+			{Name: name, Value: new(strconv.Itoa(l.minISRInFile)), Source: source},
 		},
 	}}
 }
