@@ -14,8 +14,12 @@ import (
 // After a loss of metadata, the controller withholds its log also from brokers that know no lost record. This file says when
 // it may, and when a loss may begin. It also has the operator who accepts one.
 
-// beginLossAPI is the operation that begins a loss which a broker has revealed.
-const beginLossAPI = "BeginLoss"
+const (
+	// beginLossAPI is the operation that begins a loss which a broker has revealed.
+	beginLossAPI = "BeginLoss"
+	// acceptCommand is the client id of `yakt accept-loss`.
+	acceptCommand = "accept-loss"
+)
 
 // checkWithholding checks a response when a node gives it. A broker without lost records must be served, except after a loss.
 func (b *broker) checkWithholding(n *node, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
@@ -94,8 +98,10 @@ func (n *node) learnServedBrokers() {
 // acceptLoss is `yakt accept-loss --yes`. The metadata has the result.
 func (n *node) acceptLoss() {
 	n.w.tracef("node %d: the operator accepts the loss", n.id)
+	caller := operatorCaller
+	caller.ClientID = acceptCommand
 	n.tasks.Go(func() {
-		_ = n.ctl.AcceptLoss(impatient{context.Background()}, operatorCaller)
+		_ = n.ctl.AcceptLoss(impatient{context.Background()}, caller)
 		n.stepSoon()
 	})
 }

@@ -34,6 +34,10 @@ type broker struct {
 	// mayRevealLoss says that the broker had lost records when the nodes started on older directories, and that no loss has
 	// counted it since.
 	mayRevealLoss bool
+	// discardedLog is the metadata log that an operator has moved away, until the broker follows again.
+	discardedLog []records.Batch
+	// lossAccepted says that an operator has agreed to lose the records of that log or of the present one, until then too.
+	lossAccepted bool
 
 	// By the committed metadata.
 	restarted       bool          // see events.RiskOf
@@ -131,7 +135,7 @@ func (b *broker) ifRunning(f func(kmsg.Response)) func(kmsg.Response) {
 
 func (b *broker) start() {
 	w := b.w
-	if b.hasBreakdown(staysDown) {
+	if b.hasBreakdown(staysDown) || w.rewinds != nil && w.rewinds.away == b {
 		return
 	}
 	b.incarnation++
@@ -144,6 +148,9 @@ func (b *broker) start() {
 	b.dirs.mount(w)
 	b.storage.reopen()
 	if b.emptyCopy {
+		if len(b.follower.log) > 0 {
+			b.discardedLog = b.follower.log
+		}
 		b.follower, b.emptyCopy = newFollower(), false
 	}
 	b.follower.highWatermark = -1
@@ -260,6 +267,9 @@ func (b *broker) heartbeat() {
 		if b.recoversLogs() {
 			req.CurrentMetadataOffset = b.recoversAtOffset
 		}
+		if w.rewinds != nil && b.follower.highWatermark < 0 {
+			req.CurrentMetadataOffset = -1 // A new process applies its own log only once it is served.
+		}
 		req.WantFence, req.WantShutdown = !b.caughtUp, b.stopping
 		req.OfflineLogDirs = dirIDs(b.dirs.failed)
 		if b.caughtUp {
@@ -275,6 +285,10 @@ func (b *broker) heartbeat() {
 			return
 		}
 		switch {
+		case r.ErrorCode == kerr.StaleBrokerEpoch.Code && w.rewinds != nil && b.caughtUp && !b.stopping:
+			// Its registration is lost. It serves on, and a second restore may bring that back.
+			b.after(pause, b.heartbeat)
+			return
 		case r.ErrorCode == kerr.StaleBrokerEpoch.Code:
 			// An administrator has unregistered the broker. Only a new process registers again.
 			b.stop(false, w.between(0, 500*time.Millisecond))

@@ -47,6 +47,8 @@
 //	sickbrokers.go the scenario Sickness, for the policy demote.after; sickness.go has its faults
 //	slowness.go    the scenario Slowness: slow, throttled and hung brokers; slowprogress.go has its invariants
 //	restores.go    the scenario Restores: backups that are restored after moves and outages
+//	rewinds.go     the scenario Rewinds: backups and volume snapshots; rewindchecks.go has its invariants
+//	producers.go   its idempotent producers, and retention
 //	diskdrains.go  the scenario DiskDrains: one disk is emptied and removed; localmoves.go has the brokers' disks
 //	abandonedcopies.go the copies that a failed disk leaves on another one
 //	demotions.go   which broker may be demoted, and for how long
@@ -67,6 +69,7 @@
 //	deaths.go              the order in which brokers leave an ISR
 //	leaderless.go          elections without a timer
 //	waiting.go             brokers that know lost records, and their remedy
+//	admission.go           who else may wait after a loss of metadata, and when one may begin
 //	transactions.go        operations in several batches
 //	sessions.go            broker sessions
 //	responses.go           responses; partitionresponses.go has those about partitions
@@ -96,6 +99,7 @@
 //   - the log: offsets-dense, one-leader-per-epoch, operations-whole, transactions-are-whole
 //   - nodes: published-is-committed, nodes-agree, checkpoint-restores-the-image
 //   - brokers: committed-is-never-truncated, histories-never-mix, fenced-only-when-silent
+//   - losses of metadata: only-lost-records-make-wait, losses-need-a-witness
 //   - crashes, with signs that are wrong at random: early-fencing-is-limited, unclean-elections-await-the-session
 //   - responses: acknowledged-survives, histories-linearizable, recovers-within-bound
 //   - partitions: leader-in-isr, elections-are-clean, elr-keeps-leaving-replicas
@@ -227,13 +231,40 @@
 //
 // # Invariants of restores
 //
-// TestRestores takes a backup of five brokers, moves partitions, causes faults, and restores the backup.
+// TestRestores takes a backup of five brokers, moves partitions, causes faults, and restores the backup. The operator accepts the loss.
 //
 //   - restores-lose-nothing: The first leader afterwards has each acknowledged record that a surviving replica has. The exceptions
 //     are unclean elections, an operator's election, and records that only new replicas have after a move that no log shows.
 //   - partitions-in-doubt-stay: Until then, only the directories of a partition change.
 //   - restore-waits-end, restore-waits-name-their-step: Once all brokers are back, a partition waits only if a log is empty or
 //     hides its epochs, and the status names the command that ends that.
+//
+// TestRewinds returns to a backup or to snapshots of the controllers' volumes up to three times, sometimes to a copy from before
+// an earlier loss. In between, topics grow, move, get another retention and are created again. Controllers fail over, clones
+// fetch, and a broker may stay away through several losses. Idempotent producers write throughout. The operator restores from the
+// newest log of a broker, or accepts the loss and resets the brokers, or first resets some without consent. The invariants above
+// apply too, and a move excuses a lost record only after a consent.
+//
+//   - no-older-metadata-without-consent: A broker that has discarded lost records is served only after an operator has accepted
+//     their loss. So it applies no older retention, and sets no partition aside.
+//   - all-wait-while-one-is-ahead: No first broker follows while an unfenced one has a newer log, or any has shown one.
+//   - producers-lose-nothing: No producer gets the id of one whose records a log has.
+//   - leader-epochs-never-go-back: No leader gets an epoch below one that a log of the partition's name has had, unless the
+//     present history has deleted that log's topic.
+//   - snapshots-are-noticed: A loss begins if a broker keeps fetching with lost records.
+//   - loss-waits-end, loss-waits-name-their-step: The status fails while a loss is open, and its steps bring all brokers back.
+//     A broker without lost records gets no consent and no restart, also after a second restore.
+//
+// Nothing marks a snapshot, so only a witness reveals it: a registered broker that shows the active controller a position which
+// its log lacks. That controller must stay active for a quarter of a session. The invariants do not cover what happens before:
+//
+//   - The log reaches a broker's lost position again, with the same offset and epoch.
+//   - A broker that has discarded its log is served.
+//   - A broker without lost records gets a change by which it leads without acknowledged records, or beside another leader.
+//   - The witnesses halt, because their epoch has another leader than they know.
+//   - A broker without lost records gets producer ids.
+//
+// The first four end the run, and -v counts them. No producer uses the ids of the last.
 //
 // # Invariants of slow brokers
 //

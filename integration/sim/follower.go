@@ -28,8 +28,9 @@ type follower struct {
 	snapshot      *records.SnapshotID // the checkpoint that is being loaded, or nil
 	content       []byte              // of that checkpoint, so far
 
-	stranded stranding
-	waitedAt processKey // the leader that has let it wait last
+	stranded  stranding
+	hasHalted bool       // since it was stranded, see haltsAt
+	waitedAt  processKey // the leader that has let it wait last
 }
 
 // newFollower returns an empty copy.

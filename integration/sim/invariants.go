@@ -16,6 +16,9 @@ func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start i
 	if o.w.ledger != nil {
 		o.w.recordBrokerChange(r, by)
 	}
+	if o.w.rewinds != nil {
+		o.w.rewinds.checkRecord(o.w, now, r, offset, by)
+	}
 	if o.w.operator != nil {
 		o.w.operator.checkRecord(now, r, by)
 	}
@@ -35,7 +38,8 @@ func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start i
 		o.epochs[key] = partitionEpochs{leader: r.Leader, leaderEpoch: r.LeaderEpoch}
 		o.changed[key] = true
 	case *records.PartitionChange:
-		if !o.checkElectionAfterRaise(now, r, offset, by) {
+		isBlind := o.w.rewinds != nil && o.w.rewinds.isUnrevealed // The logs are not those that the metadata describes.
+		if !o.checkElectionAfterRaise(now, r, offset, by) && !isBlind {
 			o.checkChange(now, r, offset, by)
 		}
 		o.countChange(r, offset, by)
@@ -44,6 +48,7 @@ func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start i
 	case *records.ClearELR:
 		o.countClearedELR(now, r.TopicName)
 	case *records.RemoveTopic:
+		o.deleted[r.TopicID] = true
 		for key := range o.epochs {
 			if key.topic == r.TopicID {
 				delete(o.epochs, key)

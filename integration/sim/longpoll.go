@@ -44,16 +44,22 @@ func (b *broker) fetchAndWait() {
 		}
 	})
 	incarnation, wasStranded := b.incarnation, f.stranded != 0
-	receive := func(resp *kmsg.FetchResponse, refusedRightly bool) {
+	receive := func(resp *kmsg.FetchResponse, refusedRightly, closes bool) {
 		if over || b.incarnation != incarnation || b.starved && hasRecords(resp) {
 			return
 		}
 		over = true
+		if b.haltsAt(resp) {
+			w.count("brokers halted by a second leader")
+			f.hasHalted = true
+			b.kill(w.pace.session)
+			return
+		}
 		pause := time.Duration(0)
 		if ctx.Err() == nil && !refusedRightly {
 			b.handleFetch(n, resp)
 		}
-		if n.term < f.leader.epoch { // The node has lost its directory, so the broker looks for another leader.
+		if n.term < f.leader.epoch || closes && f.stranded != 0 { // The node is of another history, so the broker looks for another leader.
 			f.leader.id = -1
 		}
 		if ctx.Err() != nil || f.leader.id != n.id {
@@ -71,19 +77,22 @@ func (b *broker) fetchAndWait() {
 		finish, _ := n.ctl.Begin(ctx, raftClient(b.id), req)
 		b.recordFetch(n)
 		n.hold(req, func() {
-			n.answersLateFetch = wasStranded && b.incarnation != incarnation
-			resp, _ := finish() // an error only closes the connection
-			n.answersLateFetch = false
+			n.answersOtherProcess = wasStranded && b.incarnation != incarnation
+			resp, err := finish() // an error only closes the connection
+			n.answersOtherProcess = false
 			answer := resp.(*kmsg.FetchResponse)
 			if !wasStranded && f.stranded == 0 {
 				b.checkWithholding(n, req, answer)
+			}
+			if w.rewinds != nil && b.incarnation == incarnation && !over {
+				b.checkFetchAfterRewind(n, answer)
 			}
 			refusedRightly := answer.ErrorCode == kerr.BrokerNotAvailable.Code && n.catchesUpWithNewEpoch()
 			history := w.oracle
 			b.after(b.latency(), func() {
 				// A restore takes no time here. No real response outlasts one, so this Fetch times out.
 				if w.oracle == history {
-					receive(answer, refusedRightly)
+					receive(answer, refusedRightly, err != nil)
 				}
 			})
 		})

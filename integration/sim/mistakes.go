@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"yakt/controller/image"
 	"yakt/records"
 )
 
@@ -27,19 +28,17 @@ type copies struct {
 	disks     []disk
 	committed []*entry
 	elections []election
+	leaders   map[int32]int32
 	oracle    *oracle
 }
 
 func (w *world) copyDirectories() {
 	w.tracef("the directories are copied at offset %d", w.oracle.head.EndOffset())
-	c := &copies{committed: slices.Clip(w.committed), elections: slices.Clip(w.elections), oracle: w.oracle.clone()}
+	c := copies{committed: w.committed, elections: w.elections, leaders: w.leaders, oracle: w.oracle}
 	for _, n := range w.nodes {
-		d := n.disk
-		d.log, d.snapshots = slices.Clip(d.log), slices.Clone(d.snapshots)
-		d.memberEntries = slices.Clone(d.memberEntries)
-		c.disks = append(c.disks, d)
+		c.disks = append(c.disks, n.disk)
 	}
-	w.copies = c
+	w.copies = c.clone()
 }
 
 // startOnOlderCopy sets one node of a working quorum back. Raft survives that only if the node's
@@ -101,8 +100,7 @@ func replaceHistory(w *world) {
 		w.strandBrokers(strandedAtContinuation)
 	case restoration:
 		w.count("restorations")
-		w.continueAlone(false)
-		w.commitRestoration()
+		w.commitRestoration(w.continueAlone(false), 0)
 		w.strandBrokers(strandedAtContinuation)
 	case olderDirectories:
 		w.count("quorums on older directories")
@@ -135,18 +133,16 @@ func (w *world) returnTo(c *copies) {
 	w.histories.finish()
 	clear(w.histories.current)
 	w.histories.unresolved = nil
-	for _, lost := range w.elections[len(c.elections):] {
-		delete(w.leaders, lost.term)
-	}
-	w.committed, w.elections, w.oracle, w.copies = c.committed, c.elections, c.oracle, nil
+	w.committed, w.elections, w.leaders, w.oracle, w.copies = c.committed, c.elections, c.leaders, c.oracle, nil
 	for _, b := range w.brokers {
 		b.follower.snapshot, b.follower.told = nil, b.follower.committed
 	}
 }
 
 // continueAlone makes the node with the newest log the only voter, and commits that log. It ends like
-// a migration, a restore or a recovery. proven means that the log has all committed records.
-func (w *world) continueAlone(proven bool) {
+// a migration, a restore or a recovery. proven means that the log has all committed records. It returns the image of
+// that log.
+func (w *world) continueAlone(proven bool) *image.Image {
 	n, term := w.nodes[0], int32(0)
 	for _, m := range w.nodes {
 		term = max(term, m.term)
@@ -161,7 +157,7 @@ func (w *world) continueAlone(proven bool) {
 	}
 	w.commitEntries(n.log)
 	head := w.oracle.head
-	r := records.Restoration{Time: time.UnixMilli(head.Timestamp() + 1), LastEpoch: head.Epoch()}
+	r := records.Restoration{Time: time.UnixMilli(max(head.Timestamp()+1, epoch.Add(w.now).UnixMilli())), LastEpoch: head.Epoch()}
 	if proven {
 		r.Proven = term
 	}
@@ -183,6 +179,7 @@ func (w *world) continueAlone(proven bool) {
 		n.extend(e)
 	}
 	w.commitEntries(n.log)
+	return head
 }
 
 // sendAhead gives brokers records above their high watermark, as Apache's controllers do before a
@@ -301,5 +298,6 @@ func (o *oracle) clone() *oracle {
 	c.images, c.states = maps.Clone(o.images), slices.Clip(o.states)
 	c.epochs, c.changed, c.blocks = maps.Clone(o.epochs), maps.Clone(o.changed), maps.Clone(o.blocks)
 	c.returned, c.mayLackLeader = maps.Clone(o.returned), maps.Clone(o.mayLackLeader)
+	c.deleted = maps.Clone(o.deleted)
 	return &c
 }

@@ -33,6 +33,8 @@ type oracle struct {
 	epochs  map[partitionKey]partitionEpochs
 	changed map[partitionKey]bool // partitions with a record in the present batch or transaction
 
+	deleted map[records.UUID]bool // topics
+
 	// raised is the earlier state of the partition whose epochs the latest record has raised, or nil.
 	raised *image.Partition
 
@@ -71,7 +73,7 @@ func newOracle(w *world) *oracle {
 		epochs: map[partitionKey]partitionEpochs{}, changed: map[partitionKey]bool{},
 		blocks: map[int64]int64{}, returned: map[int32]int64{}, mayLackLeader: map[partitionKey]bool{},
 		sessionEnds: map[registration]time.Duration{}, crashed: map[int32]crashed{},
-		createdAt: map[partitionKey]time.Duration{},
+		createdAt: map[partitionKey]time.Duration{}, deleted: map[records.UUID]bool{},
 	}
 }
 

@@ -120,7 +120,7 @@ func (b *broker) shutDown(down time.Duration) {
 func (w *world) drawOutage() (outageKind, outage) {
 	var lots []outageKind
 	scenario := w.scenario
-	if w.moves != nil || scenario == Restarts || scenario == Sickness || scenario == Restores {
+	if w.moves != nil || scenario == Restarts || scenario == Sickness || scenario == Restores || scenario == Rewinds {
 		scenario = Outages
 	}
 	for _, k := range outageKinds {

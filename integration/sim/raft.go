@@ -101,8 +101,9 @@ type process struct {
 	retry     retry
 	guesses   guesses
 	reported  []int32 // brokers that know lost records, by the controller's log
-	// answersLateFetch is set while the node answers a process that knew lost records, and has ended since it sent the Fetch.
-	answersLateFetch bool
+	// answersOtherProcess is set while the node answers a clone, or a process that knew lost records and has ended since.
+	answersOtherProcess bool
+	witnessed           witnessed
 
 	ctl      *controller.Controller
 	tasks    *scheduler
@@ -517,5 +518,8 @@ func (w *world) commitEntries(log []*entry) {
 	for i := len(w.committed); i < len(log); i++ {
 		w.committed = append(w.committed, log[i])
 		w.oracle.commitEntry(log[i])
+		if w.rewinds != nil {
+			w.rewinds.recordCommit(w, log[i])
+		}
 	}
 }

@@ -42,7 +42,10 @@ func (w *world) runRestores() {
 			b.kill(w.upToOneOf(3 * w.pace.session))
 		}
 	}
-	w.restore(backup)
+	w.restore(backup, 0)
+	for _, b := range w.brokers {
+		b.emptyCopy = b.follower.stranded != 0
+	}
 
 	if w.plot.IntN(3) == 0 {
 		w.runFor(w.upToOneOf(2 * w.pace.session))
@@ -59,7 +62,11 @@ func (w *world) runRestores() {
 		n.crash()
 		n.bootAfter(w.pace.heartbeat)
 	}
+	w.awaitSettlement()
+}
 
+// awaitSettlement waits until each partition has a leader again, and checks the logs of those.
+func (w *world) awaitSettlement() {
 	if w.within(4*w.pace.session, w.missingSettlement) != "" {
 		w.followRestoreAdvice()
 	}
@@ -113,37 +120,49 @@ func (w *world) moveRandomPartition() {
 	w.operatorSends(newConn(w, fmt.Sprint("operator-", w.step)), func() kmsg.Request { return req })
 }
 
-// restore stops all controllers, and starts them on a backup.
-func (w *world) restore(backup *copies) {
-	w.tell("the backup of offset %d is restored", backup.oracle.head.EndOffset())
+// restore stops all controllers, and starts one on a backup. partitionEpoch is the highest in the other sources of the command.
+func (w *world) restore(backup *copies, partitionEpoch int32) {
+	w.tell("the log of offset %d is restored", backup.oracle.head.EndOffset())
 	w.returnTo(backup)
-	w.continueAlone(false)
-	w.commitRestoration()
-	w.strandBrokers(strandedAtContinuation)
+	if w.rewinds != nil {
+		w.rewinds.isUnrevealed = false
+	}
+	w.commitRestoration(w.continueAlone(false), partitionEpoch)
+	w.startAgain(strandedAtContinuation)
+}
+
+// startAgain starts the controllers of another history.
+func (w *world) startAgain(how stranding) {
+	w.strandBrokers(how)
+	if w.rewinds != nil {
+		w.replaced++
+		w.rewinds.recordRewind(w, how)
+	}
 
 	for _, b := range w.brokers {
-		b.emptyCopy = b.follower.stranded != 0
 		for _, r := range b.storage.replicas {
 			past := w.pastOf(r.key)
 			past.wait = electionWait{}
-			if _, p := (image.PartitionKey{Topic: r.key.topic, ID: r.key.id}).Lookup(w.oracle.head); !p.HasReplica(b.id) {
+			if p := w.partition(r.key); p != nil && !p.HasReplica(b.id) {
 				past.strays = append(past.strays, r)
 			}
 		}
 	}
 	for _, n := range w.nodes {
-		n.boot()
-		n.retire()
+		if !n.removed {
+			n.boot()
+			n.retire()
+		}
 	}
 }
 
 // commitRestoration appends the records that follow a loss to the log of the only voter.
-func (w *world) commitRestoration() {
+func (w *world) commitRestoration(restored *image.Image, partitionEpoch int32) {
 	head := w.oracle.head
 	n := w.nodes[w.leaders[head.Epoch()]-1]
 	batch := records.NewBatchBuilder(head.EndOffset(), head.Epoch(), head.Timestamp()+1)
 	by := author{API: restoreAPI}
-	restoration := head.AfterLoss(time.UnixMilli(head.Timestamp()))
+	restoration := restored.AfterLossAbove(time.UnixMilli(head.Timestamp()), partitionEpoch)
 	if restoration.NextProducerID == nil { // The cluster had not started.
 		return
 	}
@@ -373,7 +392,7 @@ func (w *world) checkLeaderAfterRestore(key partitionKey, p *image.Partition, le
 			cause = string(operatorElected)
 		case rules.unclean:
 			cause = string(uncleanElectionsOn)
-		case !inReplica && !w.showsMove(key, p):
+		case !inReplica && !w.showsMove(key, p) && (w.rewinds == nil || w.rewinds.consented):
 			cause = "only new replicas had them after an unseen move"
 		}
 		if cause == "" {

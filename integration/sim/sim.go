@@ -51,6 +51,7 @@ const (
 	KillAndPowerLoss                 // see killandpowerloss.go
 	Restores                         // see restores.go
 	DiskDrains                       // see diskdrains.go
+	Rewinds                          // see rewinds.go
 )
 
 // Report is the result of a run.
@@ -81,8 +82,8 @@ const (
 	otherClusterID = "simulated-cluster-id-1"
 )
 
-// epoch is the wall clock time at which every simulation begins.
-var epoch = time.Unix(1_760_000_000, 0).UTC()
+// epoch is the wall clock time at which every simulation begins. The epochs of a restore rise with the time only from 2026 on.
+var epoch = time.Unix(1_799_312_000, 0).UTC()
 
 // world is one simulation.
 type world struct {
@@ -121,6 +122,7 @@ type world struct {
 	sick        *sickBrokers  // nil outside the scenario Sickness
 	slow        *slowProgress // nil outside the scenario Slowness
 	drains      *diskDrains   // nil outside the scenario DiskDrains
+	rewinds     *rewinds      // nil outside the scenario Rewinds
 	operator    *operator     // nil without goals
 	calls       []*call       // without a response so far
 	histories   *histories
@@ -208,6 +210,8 @@ func run(o Options) (report Report) {
 		w.runRestores()
 	case DiskDrains:
 		w.runDiskDrains()
+	case Rewinds:
+		w.runRewinds()
 	}
 	w.histories.finish()
 	return

@@ -129,6 +129,12 @@ func TestRestores(t *testing.T) {
 	runSeeds(t, Restores)
 }
 
+// TestRewinds returns to backups and volume snapshots, and follows the status.
+func TestRewinds(t *testing.T) {
+	tier.Gate(t)
+	runSeeds(t, Rewinds)
+}
+
 // TestDiskDrains empties one disk of a broker during faults, and removes it.
 func TestDiskDrains(t *testing.T) {
 	tier.Gate(t)
@@ -140,7 +146,7 @@ var tests = map[Scenario]string{
 	Chaos: "TestSeeds", Outages: "TestOutages", Judgements: "TestJudgements", Moves: "TestMoves",
 	Policies: "TestPolicies", Disks: "TestDisks", Elections: "TestElections", Restarts: "TestRestarts",
 	Sickness: "TestSickness", Slowness: "TestSlowness", KillAndPowerLoss: "TestKillAndPowerLoss",
-	Restores: "TestRestores", DiskDrains: "TestDiskDrains",
+	Restores: "TestRestores", DiskDrains: "TestDiskDrains", Rewinds: "TestRewinds",
 }
 
 // seeds returns the seeds that the flags select.
@@ -355,7 +361,12 @@ var mustHappen = map[Scenario][]string{
 		"brokers throttled", "followers that trail", "handovers with a slow broker", "goals reached despite a slow broker",
 		"restarts with early returns", "hangs through failovers", "handlers blocked",
 	},
-	Restores:   {"leaders kept", "elections after a restore", "brokers reset", "partitions that may have moved"},
+	Restores: {"leaders kept", "elections after a restore", "brokers reset", "partitions that may have moved"},
+	Rewinds: {
+		"backups restored", "snapshots restored", "losses observed", "restores from a broker", "running brokers at a second restore",
+		"resets without consent", "brokers that went back with consent", "runs without consent", "returns with an accepted loss",
+		"clones", "producers", "retentions changed", "topics created again", "operation CreatePartitions", "reassignments completed",
+	},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }
 
@@ -378,7 +389,7 @@ var mustHappenInChaos = []string{
 	"nodes on older directories", "quorums on older directories", "restorations",
 	"migrations from older directories", "proven migrations",
 	"wiped nodes started alone", "second clusters stopped", "fetches of another cluster",
-	"fetches that wait", "waiting brokers restarted", "copies truncated", "copies rolled back",
+	"fetches that wait", "fetches withheld", "losses observed", "losses accepted", "waiting brokers restarted", "copies truncated", "copies rolled back",
 	"batches on nearly full disks", "batches refused by full disks", "responses KAFKA_STORAGE_ERROR",
 	"dead brokers fenced on nearly full disks",
 }

@@ -27,19 +27,17 @@ func (w *world) strandBrokers(how stranding) {
 		f := &b.follower
 		_, elected := w.leaders[f.leader.epoch]
 		b.mayRevealLoss = how == strandedWithoutTrace && !w.oracle.beginsWith(f.log)
-		if !w.oracle.beginsWith(f.log) || how == strandedWithoutTrace && !elected {
+		f.stranded, f.hasHalted, f.waitedAt = 0, false, processKey{}
+		knowsLostEpoch := !elected && (how == strandedWithoutTrace || f.leader.epoch > w.oracle.head.Epoch())
+		if !w.oracle.beginsWith(f.log) || f.leader.epoch > 0 && knowsLostEpoch {
 			w.tracef("broker %d: knows more than the new history", b.id)
 			f.stranded = how
 		}
 	}
 }
 
-// beginsWith reports whether a log is the beginning of the history. All logs share the memory of a
-// batch, so the last one decides.
-func (o *oracle) beginsWith(log []records.Batch) bool {
-	k := len(log)
-	return k == 0 || k <= len(o.batches) && &log[k-1][0] == &o.batches[k-1][0]
-}
+// beginsWith reports whether a log is the beginning of the history.
+func (o *oracle) beginsWith(log []records.Batch) bool { return beginsWith(o.batches, log) }
 
 // seemsPartOf reports whether the position of the copy is in the log of a node, or before its start.
 func (f *follower) seemsPartOf(n *node) bool {
@@ -81,8 +79,8 @@ func (n *node) reportWaiting(id int32) {
 	}
 	b := w.brokers[i]
 	n.reported = append(n.reported, id)
-	if b.follower.stranded == 0 && n.answersLateFetch {
-		return // The report is true of the sender, and the operator has reset the broker already.
+	if b.follower.stranded == 0 && n.answersOtherProcess {
+		return // The report is true of the sender.
 	}
 	if b.follower.stranded == 0 && b.isBeyondLimit(n) {
 		w.count("served brokers taken for lost ones")
