@@ -3,6 +3,7 @@ package controller
 // These tests have voters that start on older volumes, and brokers that only seem to show that.
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -88,6 +89,50 @@ func TestAbsentBrokerIsAheadAlthoughTheLogHasReachedItsPosition(t *testing.T) {
 
 		absent.down = false
 		s.wantFollowers("after its return", 101, 102)
+	})
+}
+
+func TestWitnessStaysAheadAlthoughTheLogReachesItsPositionBeforeTheLossBegins(t *testing.T) {
+	inLossSite(t, func(s *lossSite) {
+		older := s.copyOfLog()
+		s.failOver()
+		s.loseTopic()
+		witness := s.brokers[0]
+
+		s.startOn(older) // It leads the epoch of the lost failover.
+		witness.copyLog()
+		for s.l.EndOffset() <= witness.end.EndOffset {
+			s.create(fmt.Sprint("other-", s.l.EndOffset()))
+		}
+		s.brokers[1].down, s.brokers[2].down = true, true
+		s.runFor(4 * time.Second)
+
+		s.startOn(s.copyOfLog())
+		s.acceptLoss()
+		s.wantFollowers("after a restart and the consent")
+	})
+}
+
+func TestVolumesFromJustAfterARestoreAreRevealed(t *testing.T) {
+	inLossSite(t, func(s *lossSite) {
+		s.restore(s.copyOfLog())
+		awaitsAll := s.copyOfLog()
+		s.wantFollowers("after the restore", 101, 102, 103)
+		lostIDs, err := s.brokers[0].producerIDs()
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		s.loseTopic()
+		lostEpoch := s.partition().LeaderEpoch
+
+		s.startOn(awaitsAll)
+		s.wantFollowers("on the older volumes")
+		if ids, err := s.brokers[0].producerIDs(); err != nil || ids < lostIDs+1<<32 {
+			s.t.Errorf("the producer ids begin at %d after %d: %v", ids, lostIDs, err)
+		}
+		if p := s.partition(); p.LeaderEpoch < lostEpoch+1_000_000 {
+			s.t.Errorf("the leader epoch is %d after %d", p.LeaderEpoch, lostEpoch)
+		}
 	})
 }
 

@@ -47,9 +47,11 @@ func (s *Server) mustDisconnect(replica int32, from access.Caller, code int16, n
 		return false
 	}
 
-	// A broker of a lost history ignores a leader of an earlier epoch than its own, but only the leader can count it as a witness.
+	// Only the leader can count a broker as a witness. One of a lost history ignores a leader of an earlier epoch than its own,
+	// and is told of none in an epoch that had another leader.
 	leader, epoch := s.log.Leader()
-	if code == kerr.UnknownLeaderEpoch.Code && leader != s.nodeID && s.ahead.hasLasted(replica) {
+	learnsNoLeader := code == kerr.UnknownLeaderEpoch.Code || named < 0
+	if learnsNoLeader && leader != s.nodeID && s.ahead.hasLasted(replica) {
 		return true
 	}
 

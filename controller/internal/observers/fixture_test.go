@@ -61,6 +61,8 @@ func (l *fixedLog) Confirmed(time.Duration) bool { return true }
 
 func (l *fixedLog) StartsWithOldVoters() bool { return false }
 
+func (l *fixedLog) Voters() []records.Voter { return make([]records.Voter, 3) }
+
 func (l *fixedLog) KeepForReaders(func(int64) bool) {}
 func (l *fixedLog) Leader() (id, epoch int32)       { return 1, 1 }
 func (l *fixedLog) StartOffset() int64              { return 0 }

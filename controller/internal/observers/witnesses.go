@@ -36,6 +36,9 @@ type quorumRun struct {
 
 type witness struct {
 	log report.ShownLog
+	// limit is the last position that this node's log could share with it at the Fetch. By the time the loss begins, this log may
+	// have reached the witness's position with other records.
+	limit position
 	// epoch is the one that this node led at the Fetch.
 	epoch int32
 	since time.Time
@@ -73,20 +76,36 @@ func (s *Server) recordWitness(log report.ShownLog, from access.Caller, epoch in
 	if _, registered := img.Broker(log.Broker); !registered {
 		return
 	}
-	loss := s.lossStateOf(img).loss
+	state := s.lossStateOf(img)
+	limit, _ := s.sharedLimit(log.End.Epoch, nil)
 
 	s.run.mu.Lock()
 	defer s.run.mu.Unlock()
-	if loss.Lists(log.Broker) {
-		s.run.counted[log.Broker] = true
+	if state.explains(s.run.witnesses[log.Broker].log) {
 		delete(s.run.witnesses, log.Broker)
+	}
+	if state.explains(log) {
+		s.run.counted[log.Broker] = true
 		return
 	}
 
 	isKnown := s.run.served[log.Broker] || s.run.counted[log.Broker] || s.run.witnesses[log.Broker].epoch == epoch
 	if log.Ahead && IsKafkaNode(from) && !isKnown && !isLeftOver(img, log.End) {
-		s.run.witnesses[log.Broker] = witness{log: log, epoch: epoch, since: s.clock()}
+		s.run.witnesses[log.Broker] = witness{log: log, limit: limit, epoch: epoch, since: s.clock()}
 	}
+}
+
+// explains reports whether the stored loss accounts for the log of a broker. It does not if the broker has records of the quorum that a
+// restore began. That broker was admitted, so the voters have returned to a copy from before that, and need new jumps.
+func (state *lossState) explains(log report.ShownLog) bool {
+	if !state.loss.Lists(log.Broker) {
+		return false
+	}
+	if state.loss.Limit != nil || len(state.continuations) == 0 {
+		return true
+	}
+	epochsSinceRestore := log.End.Epoch - state.continuations[len(state.continuations)-1].Epoch
+	return epochsSinceRestore < 0 || epochsSinceRestore >= records.RestoredGap
 }
 
 // isLeftOver reports whether a log that is ahead ends before a migration or an earlier loss, which explains that.
@@ -104,12 +123,12 @@ func (s *Server) firstWitness(img *image.Image) (first witness, found bool) {
 	}
 
 	_, epoch := s.log.Leader()
-	loss := img.Loss()
+	state := &lossState{loss: img.Loss(), continuations: img.Continuations()}
 	for _, id := range slices.Sorted(maps.Keys(s.run.witnesses)) {
 		w := s.run.witnesses[id]
 		b, registered := img.Broker(id)
-		counts := w.epoch == epoch && registered && !b.Manual() && !loss.Lists(id)
-		if counts && (!found || w.since.Before(first.since)) {
+		isNew := w.epoch == epoch && registered && !b.Manual() && !state.explains(w.log)
+		if isNew && (!found || w.since.Before(first.since)) {
 			first, found = w, true
 		}
 	}
@@ -128,8 +147,7 @@ func (s *Server) RevealedLoss(img *image.Image, now time.Time) (_ report.Reveale
 	if !found || now.Sub(w.since).Abs() < s.waiting.timeout/gracesPerSession {
 		return report.RevealedLoss{}, false
 	}
-	limit, _ := s.sharedLimit(w.log.End.Epoch, nil)
-	return report.RevealedLoss{Witness: w.log, Limit: limit, Served: s.ServedBrokers()}, true
+	return report.RevealedLoss{Witness: w.log, Limit: w.limit, Served: s.ServedBrokers()}, true
 }
 
 // mayRevealLoss reports whether a request is from an Apache broker that has run since before this term, and has yet to show its
