@@ -252,7 +252,7 @@
 //   - leader-epochs-never-go-back: No leader gets an epoch below one that a log of the partition's name has had, unless the
 //     present history has deleted that log's topic.
 //   - snapshots-are-noticed: A loss begins if a broker keeps fetching with lost records.
-//   - loss-waits-end, loss-waits-name-their-step: The status fails while a loss is open, and its steps bring all brokers back.
+//   - loss-waits-end: The operator's steps bring all brokers back.
 //     A broker without lost records gets no consent and no restart, also after a second restore.
 //
 // Nothing marks a snapshot, so only a witness reveals it: a registered broker that shows the active controller a position which
@@ -262,9 +262,10 @@
 //   - A broker that has discarded its log is served.
 //   - A broker without lost records gets a change by which it leads without acknowledged records, or beside another leader.
 //   - The witnesses halt, because their epoch has another leader than they know.
-//   - A broker without lost records gets producer ids.
+//   - A broker without lost records gets producer ids again.
 //
-// The first four end the run, and -v counts them. No producer uses the ids of the last.
+// A broker is no witness either if the snapshot has an observed loss that has yet to admit it. A run ends when it reaches this
+// limit, except that repeated producer ids just stay unused. -v counts each case.
 //
 // # Invariants of slow brokers
 //

@@ -39,14 +39,15 @@ func (w *world) startProducer() {
 		return
 	}
 	req := &kmsg.AllocateProducerIDsRequest{BrokerID: b.id, BrokerEpoch: b.epoch}
-	isExempt := w.rewinds.isUnrevealed && !n.hasSeenWitness() && !b.hasLostLog()
+	isExempt := w.rewinds.isOnSnapshot && (!n.hasSeenWitness() && !b.hasLostLog() || b.isCounted())
 	history := w.oracle
 	newConn(w, strconv.Itoa(int(b.id))).send(n, req, b.ifRunning(func(resp kmsg.Response) {
 		block := resp.(*kmsg.AllocateProducerIDsResponse)
+		isUsed := slices.ContainsFunc(w.rewinds.producers, func(p producer) bool { return p.id == block.ProducerIDStart })
 		switch {
 		case block.ErrorCode != 0 || w.oracle != history:
-		case isExempt:
-			w.count("producer ids before a snapshot was revealed")
+		case isUsed && isExempt:
+			w.count("producer ids repeated before a snapshot was revealed")
 		default:
 			w.checkNoneIsDropped(block.ProducerIDStart)
 			w.count("producers")

@@ -13,7 +13,9 @@ import (
 
 // rewindFacts is what has really happened, whichever history the controllers have.
 type rewindFacts struct {
-	// isUnrevealed says that the nodes have started on a snapshot which lacks records of a broker, and no loss has begun since.
+	// isOnSnapshot says that the nodes have started on a snapshot, and no loss has begun since.
+	isOnSnapshot bool
+	// isUnrevealed adds that the snapshot lacks records of a broker.
 	isUnrevealed bool
 	// revealedAt is the end of the log when the witness of the latest snapshot showed its own. It is zero without a witness.
 	revealedAt records.SnapshotID
@@ -57,10 +59,20 @@ func (b *broker) hasHadLostLog() bool {
 	return b.hasLostLog() || !b.w.oracle.beginsWith(b.discardedLog)
 }
 
+// isCounted reports whether an observed loss lists the broker. Its position does not show whether it was admitted in the meantime.
+func (b *broker) isCounted() bool {
+	loss := b.w.oracle.head.Loss()
+	return loss.Lists(b.id) && loss.Limit != nil
+}
+
 // recordRewind follows the start of another history.
 func (r *rewinds) recordRewind(w *world, how stranding) {
 	isWitness := func(b *broker) bool { return b.hasHadLostLog() && !b.lossAccepted }
-	r.isUnrevealed = how == strandedWithoutTrace && slices.ContainsFunc(w.brokers, isWitness)
+	r.isOnSnapshot = how == strandedWithoutTrace
+	r.isUnrevealed = r.isOnSnapshot && slices.ContainsFunc(w.brokers, isWitness)
+	if r.isUnrevealed && !slices.ContainsFunc(w.brokers, func(b *broker) bool { return isWitness(b) && !b.isCounted() }) {
+		panic(beyondLimit("an observed loss in the snapshot lists all witnesses"))
+	}
 	r.revealedAt, r.misleadsFrom, r.idleSteps = records.SnapshotID{}, 0, 0
 
 	for _, b := range w.brokers {
@@ -160,7 +172,7 @@ func (w *world) checkSnapshotIsNoticed(stranded []*broker) {
 	isWitness := func(b *broker) bool { return b.hasLostLog() && !b.lossAccepted }
 	w.resetBrokers(slices.DeleteFunc(slices.Clone(stranded), isWitness))
 
-	canShow := func(b *broker) bool { return isWitness(b) && !b.isTroubled() && !b.follower.hasHalted }
+	canShow := func(b *broker) bool { return isWitness(b) && !b.isCounted() && !b.isTroubled() && !b.follower.hasHalted }
 	switch {
 	case slices.ContainsFunc(stranded, canShow):
 		if r.idleSteps++; r.idleSteps > 2 {
@@ -182,7 +194,7 @@ func (r *rewinds) checkRecord(w *world, now *image.Image, record records.Record,
 		}
 	case *records.Partition:
 		key := partitionKey{record.TopicID, record.PartitionID}
-		if by.API != restoreAPI && record.Leader >= 0 {
+		if by.API != restoreAPI && record.Leader >= 0 && w.partition(key) != nil {
 			r.checkLeaderEpoch(w, key, record.LeaderEpoch, by)
 		}
 		if r.isUnrevealed && len(w.ledger[key]) > 0 && r.misleadsFrom == 0 && by.API != reviewAPI {
@@ -225,7 +237,7 @@ func (r *rewinds) checkLoss(w *world, now *image.Image, record *records.Config, 
 	switch {
 	case by.API == restoreAPI:
 	case by.API == beginLossAPI:
-		r.isUnrevealed, r.misleadsFrom = false, 0
+		r.isOnSnapshot, r.isUnrevealed, r.misleadsFrom = false, false, 0
 		r.revealedAt = records.SnapshotID{EndOffset: now.EndOffset(), Epoch: now.Epoch()}
 		if n := w.nodes[w.leaders[now.Epoch()]-1]; n.witnessed.term == now.Epoch() {
 			r.revealedAt = n.witnessed.at

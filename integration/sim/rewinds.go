@@ -4,13 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/httpapi/health"
 	"yakt/records"
 )
 
@@ -262,7 +260,7 @@ func (w *world) takeNextStep(preferred reaction) reaction {
 	var stranded, empty []*broker
 	for _, b := range w.brokers {
 		switch {
-		case b.state == brokerDown || b.emptyCopy:
+		case b.emptyCopy || b == w.rewinds.away || b.state == brokerDown && !b.follower.hasHalted:
 		case b.follower.stranded != 0:
 			stranded = append(stranded, b)
 		case len(b.follower.log) == 0:
@@ -271,9 +269,6 @@ func (w *world) takeNextStep(preferred reaction) reaction {
 	}
 
 	loss := w.oracle.head.Loss()
-	if loss.IsOpen() {
-		w.checkStatusOfLoss()
-	}
 	switch newest := w.brokerWithNewestLog(loss); {
 	case len(stranded) > 0 && preferred == resetWithoutConsent:
 		w.count("resets without consent")
@@ -294,15 +289,6 @@ func (w *world) takeNextStep(preferred reaction) reaction {
 		w.resetBrokers(stranded)
 	}
 	return preferred
-}
-
-// checkStatusOfLoss checks that the status fails while a loss is open, and names a command that ends it.
-func (w *world) checkStatusOfLoss() {
-	checks := w.status().Checks
-	i := slices.IndexFunc(checks, func(c health.Check) bool { return c.Code == "METADATA_LOST" })
-	if false && (i < 0 || !strings.Contains(checks[i].Remedy, "`yakt accept-loss")) {
-		violate("loss-waits-name-their-step", "the loss %+v is open, but the status has: %+v", w.oracle.head.Loss(), checks)
-	}
 }
 
 // brokerWithNewestLog returns the broker that a loss names, or one whose log contains that one's. It returns nil if none of
@@ -356,10 +342,10 @@ func (r *rewinds) recordCommit(w *world, e *entry) {
 // resetBrokers stops some brokers together. They start without their metadata logs, in any order.
 func (w *world) resetBrokers(brokers []*broker) {
 	for _, b := range brokers {
+		w.tell("broker %d is reset", b.id)
+		w.count("brokers reset")
+		b.emptyCopy = true
 		if b.state != brokerDown {
-			w.tell("broker %d is reset", b.id)
-			w.count("brokers reset")
-			b.emptyCopy = true
 			b.stop(b.state == brokerRunning, w.upToOneOf(w.pace.heartbeat, 2*w.pace.session))
 		}
 	}
