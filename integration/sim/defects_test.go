@@ -189,7 +189,7 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "trust-new-directories", // a replica keeps its claim on an empty disk
 		File: "controller/plan/directory_assignment.go",
-		Old:  "if (!allNew && len(p.Replicas) > 1) || c.canCompareLogs() {",
+		Old:  "if (!allNew && len(p.Replicas) > 1) || c.canCompareLogs() || c.isInDoubt() {",
 		New:  "if false && !allNew {",
 	}, "empty-disks-wipe-nothing"},
 	{harness.Defect{

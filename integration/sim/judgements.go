@@ -69,6 +69,9 @@ func (w *world) survey() (health.Facts, *image.Image) {
 	}
 	f.NodeID, f.Time = asked.id, asked.clock()
 	for _, n := range w.nodes {
+		if n.removed {
+			continue
+		}
 		var m health.Member
 		m.ID, m.Role, m.Lag = n.id, "voter", -1
 		if m.Reachable = n == asked || asked.connected(n); m.Reachable {
