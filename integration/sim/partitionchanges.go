@@ -231,6 +231,11 @@ func (c *changeCheck) checkLeaderEpoch(now *image.Image) {
 	// The controller may not have read the minimum in the brokers' files yet.
 	ofController := min(c.rules.minISR, len(c.replicas))
 	ofBrokers := min(c.o.w.minISROfBrokers(now, c.topic.Name), len(c.replicas))
+	_, hasOwnValue := now.Config(image.ConfigTopic, c.topic.Name, minISR)
+	if text, set := now.Config(image.ConfigBroker, strconv.Itoa(int(c.before.Leader)), minISR); set && !hasOwnValue {
+		ofLeader, _ := strconv.Atoi(text) // Without ELR, each broker may have its own.
+		ofBrokers = min(ofLeader, len(c.replicas))
+	}
 	if first, ok := c.topic.Partition(0); ok {
 		ofController = min(ofController, len(first.Replicas))
 	}

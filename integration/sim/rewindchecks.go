@@ -172,7 +172,9 @@ func (w *world) checkSnapshotIsNoticed(stranded []*broker) {
 	isWitness := func(b *broker) bool { return b.hasLostLog() && !b.lossAccepted }
 	w.resetBrokers(slices.DeleteFunc(slices.Clone(stranded), isWitness))
 
-	canShow := func(b *broker) bool { return isWitness(b) && !b.isCounted() && !b.isTroubled() && !b.follower.hasHalted }
+	canShow := func(b *broker) bool {
+		return isWitness(b) && !b.isCounted() && !b.isTroubled() && !b.follower.hasHalted
+	}
 	switch {
 	case slices.ContainsFunc(stranded, canShow):
 		if r.idleSteps++; r.idleSteps > 2 {

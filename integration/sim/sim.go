@@ -228,6 +228,9 @@ func (w *world) runChaos(o Options) {
 		w.operator.loop()
 		limit, events = 5*limit, 5*events
 	}
+	if w.calm() && !o.Goals { // Early fencings begin only after the first session.
+		o.Steps *= 2
+	}
 	w.scheduleFaults()
 	for w.step < o.Steps || w.now < o.Time {
 		w.next()
