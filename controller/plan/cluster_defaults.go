@@ -120,9 +120,11 @@ func AdoptMinISR(v *View, inFile MinISRInFile) Result {
 		return Result{Refusal: refused}
 	}
 
-	// A higher value must not stop the writes to partitions that are moving already, and a lower one ends their holds.
+	// A higher value must not stop the writes to partitions that are moving already. The holds that a lower one makes
+	// needless may be too many for one operation, so they are left to ReleaseMinISRHolds.
 	after := v.afterRecords(recs)
-	holds, refused := after.updateHolds(after.Image, slices.Collect(after.Image.Topics()))
+	isHeld := func(t *image.Topic) bool { return minisr.Held(after.Image, t) > 0 }
+	holds, refused := after.updateHolds(after.Image, slices.DeleteFunc(slices.Collect(after.Image.Topics()), isHeld))
 	if refused != nil {
 		return Result{Refusal: refused}
 	}
