@@ -202,6 +202,21 @@ func TestNoEntryIsAppliedAfterAGap(t *testing.T) {
 	}
 }
 
+func TestCompactedBarrierIsNoGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := loneVoter(t, func(*Config) {})
+		n.replay.applied.Store(1)
+		last := &raft.Log{Index: 4, Term: 2, Data: controlBatch(0, 2, &records.LeaderChange{})}
+		must(n.store.StoreLogs([]*raft.Log{{Index: 2, Term: 2, Type: raft.LogBarrier}, {Index: 3, Term: 2, Type: raft.LogBarrier}, last}))
+		n.store.KeepFrom(3)
+		must(n.store.DeleteRange(1, 2))
+
+		if result := n.fsm.ApplyBatch([]*raft.Log{last})[0]; result != nil || (localNode{n.Log}).CompactedIndex() != 3 {
+			t.Errorf("the entry has the result %v, in a log that begins at %d", result, localNode{n.Log}.CompactedIndex())
+		}
+	})
+}
+
 // TestRestartFromASnapshotRestoresWhatTheEntriesHadShown restarts a voter that finds no leader, and so applies no entry.
 // Its log has a dropped batch, which must get no offset.
 func TestRestartFromASnapshotRestoresWhatTheEntriesHadShown(t *testing.T) {
