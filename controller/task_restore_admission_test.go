@@ -236,3 +236,23 @@ func TestLossIsAcceptedOnANearlyFullDisk(t *testing.T) {
 		s.wantFollowers("after the consent and the resets", 101, 102, 103)
 	})
 }
+
+func TestNewPartitionBeginsAboveTheLostEpochs(t *testing.T) {
+	inLossSite(t, func(s *lossSite) {
+		older := s.copyOfLog()
+		var highest int32
+		for range 2 { // The older log knows nothing of these restores.
+			s.restore(s.copyOfLog())
+			s.wantFollowers("after a restore", 101, 102, 103)
+			highest = s.partition().LeaderEpoch
+		}
+
+		s.restore(older)
+		s.runFor(2 * time.Second)
+		s.create("new")
+		topic, _ := s.c.Image().TopicByName("new")
+		if p, _ := topic.Partition(0); p.LeaderEpoch <= highest {
+			s.t.Errorf("the new partition has the leader epoch %d, but logs may have %d", p.LeaderEpoch, highest)
+		}
+	})
+}

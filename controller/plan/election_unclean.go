@@ -249,6 +249,7 @@ func ElectByLogs(v *View, partitions []image.Place) Result {
 	v.eachChange(noTransition, step, func(_ *image.Topic, c *partitionChange) bool {
 		r := c.buildRecord()
 		if r != nil && r.Leader >= 0 && c.logElection != nil {
+			result.Records = c.appendHigherEpochs(result.Records)
 			result.Compared.Add(len(result.Records), c.logElection, r.Leader)
 			result.Records = append(result.Records, r)
 		}

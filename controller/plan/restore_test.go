@@ -290,3 +290,29 @@ func TestRestoreIsStoredWithTheStateOfUncleanRecovery(t *testing.T) {
 		}
 	}
 }
+
+// The backup is older than two other restores, and the brokers have discarded the metadata logs that would have shown that.
+func TestElectionAfterARestoreExceedsTheEpochsOfAllLogs(t *testing.T) {
+	s := awaitingLogs(t, inSyncOnThree())
+	inLogs := s.image.Restore().Epoch + 20_000_000
+	withLogs := func(v *View) {
+		s.logsOf(map[int32]int64{0: 100, 1: 100, 2: 100})(v)
+		evidence := v.Inquiry.Evidence
+		v.Inquiry.Evidence = func(at image.PartitionKey, p *image.Partition) bestlog.Evidence {
+			e := evidence(at, p)
+			for i := range e.Answers {
+				e.Answers[i].SetLog(bestlog.Log{End: 100, MinEpoch: inLogs, MaxEpoch: inLogs})
+			}
+			return e
+		}
+	}
+	s.doAll(withLogs, electOrdersByLogs)
+	s.do(ForgetRestore)
+
+	if p := s.orders(0); !p.HasLeader() || p.LeaderEpoch <= inLogs {
+		t.Errorf("the partition is %s, expected a leader in an epoch above %d", partitionText(p), inLogs)
+	}
+	if lowest := s.image.Lineage().MinLeaderEpoch; lowest <= inLogs {
+		t.Errorf("new partitions begin in epoch %d, expected one above %d", lowest, inLogs)
+	}
+}

@@ -163,6 +163,7 @@ func (v *View) checkAssignment(partition int32, replicas []int32, factor int, pr
 // has no leader, which callers refuse. The record keeps the slice replicas.
 func (v *View) newPartition(topicID records.UUID, partitionID int32, replicas []int32) *records.Partition {
 	partition := &records.Partition{PartitionID: partitionID, TopicID: topicID, Replicas: replicas}
+	partition.LeaderEpoch = v.minLeaderEpoch()
 	partition.ISR = make([]int32, 0, len(replicas))
 	for _, id := range replicas {
 		if v.isActiveBroker(id) {

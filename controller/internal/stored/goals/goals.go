@@ -204,7 +204,7 @@ func (s State) Throttling() bool {
 // Continued reports whether a restore, a recovery or a migration has happened since the goals were
 // confirmed. The cluster may then be another one than the operator had in mind.
 func (s State) Continued(img *image.Image) bool {
-	return s.Confirmed != 0 && img.ContinuationAfter(s.Confirmed) != nil
+	return s.Confirmed != 0 && img.ReplacedAfter(s.Confirmed)
 }
 
 // Paused reports whether the goals wait until an operator resumes them.
@@ -217,7 +217,7 @@ func (s State) PoliciesPaused(img *image.Image) bool {
 	if !s.Policies.Automatic() {
 		return false
 	}
-	confirmed := s.PolicyConfirmed != 0 && img.ContinuationAfter(s.PolicyConfirmed) == nil
+	confirmed := s.PolicyConfirmed != 0 && !img.ReplacedAfter(s.PolicyConfirmed)
 	return !confirmed || s.Paused(img)
 }
 

@@ -4,7 +4,7 @@
 // Several packages share these configs, and each describes the format of its keys:
 //
 //	deferred    the keys that begin with DeferredPrefix
-//	lastknown   the keys that begin with RecoveryPrefix, except image.RestoreKey
+//	lastknown   the keys that begin with RecoveryPrefix, except image.RestoreKey, image.LossKey and image.LineageKey
 //	suspension  the keys that begin with SuspensionPrefix
 //	minisr      the keys that begin with MinISRPrefix
 //	goals       the keys that begin with GrowthPrefix, and as its State all other keys that begin with Prefix
