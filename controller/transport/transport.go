@@ -29,8 +29,6 @@ type Brokers interface {
 	AskDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 	// AskConfigs sends DescribeConfigs for some of the broker's own configs, with their synonyms. Without names, it asks for all.
 	AskConfigs(ctx context.Context, b *image.Broker, names []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error)
-	// AskTopics sends Metadata for all topics, in a version that has their ids.
-	AskTopics(ctx context.Context, b *image.Broker) (*kmsg.MetadataResponse, error)
 	// AskOffsets sends ListOffsets. It may change the request.
 	AskOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
 	// AskEpochs sends a Fetch that asks where leader epochs end, and gets no records. It may change the request.

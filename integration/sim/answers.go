@@ -220,25 +220,6 @@ func (b *broker) listOffset(key partitionKey, asked kmsg.ListOffsetsRequestTopic
 	return answer
 }
 
-// AskTopics implements transport.Brokers. A broker answers from its own copy of the metadata.
-func (w brokerClient) AskTopics(ctx context.Context, asked *image.Broker) (*kmsg.MetadataResponse, error) {
-	b := w.broker(asked.ID)
-	if err := w.send(ctx, b, fromMemory, b.handicaps.overload); err != nil {
-		return nil, err
-	}
-
-	resp := new(kmsg.MetadataResponse)
-	for t := range b.follower.image.Topics() {
-		topic := kmsg.MetadataResponseTopic{TopicID: t.ID}
-		for id, p := range t.Partitions() {
-			topic.Partitions = append(topic.Partitions,
-				kmsg.MetadataResponseTopicPartition{Partition: id, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: p.ISR})
-		}
-		resp.Topics = append(resp.Topics, topic)
-	}
-	return resp, nil
-}
-
 // AskEpochs implements transport.Brokers.
 func (w brokerClient) AskEpochs(ctx context.Context, asked *image.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	if w.obstacles.noFetch {

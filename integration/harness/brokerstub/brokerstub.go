@@ -18,7 +18,6 @@ type Brokers struct {
 	LogDirs   func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 	Disks     func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 	Configs   func(context.Context, *image.Broker, []string) ([]kmsg.DescribeConfigsResponseResourceConfig, error)
-	Topics    func(context.Context, *image.Broker) (*kmsg.MetadataResponse, error)
 	Offsets   func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
 	Epochs    func(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
 	MayAlter  func(context.Context, *image.Broker) (bool, error)
@@ -70,14 +69,6 @@ func (s *Brokers) AskConfigs(ctx context.Context, b *image.Broker, names []strin
 		return nil, transport.ErrNotAsked
 	}
 	return s.Configs(ctx, b, names)
-}
-
-// AskTopics calls Topics.
-func (s *Brokers) AskTopics(ctx context.Context, b *image.Broker) (*kmsg.MetadataResponse, error) {
-	if s.Topics == nil {
-		return nil, transport.ErrNotAsked
-	}
-	return s.Topics(ctx, b)
 }
 
 // AskOffsets calls Offsets.

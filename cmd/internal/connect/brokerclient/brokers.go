@@ -41,8 +41,6 @@ const (
 	listOffsetsWithMaxTimestamp = 7
 	// fetchWithTopicIDs is the first version of Fetch that names topics by their ids (KIP-516).
 	fetchWithTopicIDs = 13
-	// metadataWithTopicIDs is the first version of Metadata whose response has those ids.
-	metadataWithTopicIDs = 10
 	// listOffsetsTimeoutMillis is the timeout that a ListOffsets request gives the broker.
 	listOffsetsTimeoutMillis = 1000
 )
@@ -227,15 +225,6 @@ func (bc *Client) AskEpochs(ctx context.Context, b *image.Broker, req *kmsg.Fetc
 		return nil, err
 	}
 	return resp.(*kmsg.FetchResponse), nil
-}
-
-// AskTopics asks a broker for the metadata of all topics.
-func (bc *Client) AskTopics(ctx context.Context, b *image.Broker) (*kmsg.MetadataResponse, error) {
-	resp, _, err := bc.request(ctx, b, new(kmsg.MetadataRequest), metadataWithTopicIDs)
-	if err != nil {
-		return nil, err
-	}
-	return resp.(*kmsg.MetadataResponse), nil
 }
 
 // AskVersions returns once a broker has answered ApiVersions.
