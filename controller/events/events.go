@@ -111,6 +111,11 @@ const (
 	ClusterContinued Type = "cluster.continued"
 	FeatureChanged   Type = "feature.changed"
 
+	// LossObserved says that a broker has revealed a loss of metadata for which no command has run.
+	LossObserved Type = "loss.observed"
+	// LossAccepted says that an operator has agreed to lose the metadata that only brokers have.
+	LossAccepted Type = "loss.accepted"
+
 	// GoalSet, GoalUndone, GoalReached and GoalEnded have the kind of the balancer's goal as their Name.
 	GoalSet     Type = "goal.set"
 	GoalUndone  Type = "goal.undone"

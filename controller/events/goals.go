@@ -63,6 +63,9 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 	if goal != nil {
 		return goalEvent(typeOfGoalChange(goal, r, request), *goal), true
 	}
+	if r.Name == image.LossKey {
+		return lossEvent(request), true
+	}
 	if e := demotionEvent(before, r); e != nil {
 		return e, true
 	}
@@ -80,6 +83,17 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 		return eventOfSetKey(before, r, later), true
 	}
 	return eventOfDeletedKey(before, r, later), true
+}
+
+// lossEvent returns the event of a request that changes the stored loss of metadata. The admission of brokers has none.
+func lossEvent(request string) *Event {
+	switch request {
+	case "BeginLoss":
+		return &Event{Type: LossObserved}
+	case "AcceptLoss":
+		return &Event{Type: LossAccepted}
+	}
+	return nil
 }
 
 // typeOfGoalChange says what it means that a record stores or deletes a goal.

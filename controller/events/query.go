@@ -107,7 +107,7 @@ var allTypes = []Type{
 	BrokerRegistered, BrokerUnregistered, BrokerFenced, BrokerUnfenced, BrokerStopping, BrokerDelayed,
 	BrokerChanged, BrokerConfigured, ControllerRegistered, ControllerUnregistered, ControllerElected, VotersChanged,
 	ClusterContinued, FeatureChanged, ACLCreated, ACLDeleted, UserChanged, TokenChanged, QuotaChanged,
-	GroupConfigured, MetricsConfigured, Gap,
+	GroupConfigured, MetricsConfigured, LossObserved, LossAccepted, Gap,
 	GoalSet, GoalUndone, GoalReached, GoalEnded, GoalPaused, GoalResumed, GoalLimited, PolicyChanged,
 }
 

@@ -102,6 +102,8 @@ var simpleSentences = map[Type]string{
 	ControllerElected:      "Controller NAME became the active controller",
 	VotersChanged:          "The quorum changed",
 	ClusterContinued:       "Controller NAME started the quorum after a migration, a restore or a recovery",
+	LossObserved:           "A broker showed newer metadata than the controllers have",
+	LossAccepted:           "The loss of metadata was accepted",
 	FeatureChanged:         "Feature NAME changed",
 	GoalPaused:             "The balancer's goals were paused",
 	GoalResumed:            "The balancer's goals were resumed",

@@ -18,7 +18,7 @@ const kinds = {
   brokers: 'broker.registered,broker.unregistered,broker.fenced,broker.unfenced,broker.stopping,broker.delayed,broker.changed',
   goals: 'goal,policy',
   quorum: 'controller.registered,controller.unregistered,controller.elected,voters.changed,cluster.continued,' +
-    'feature.changed',
+    'feature.changed,loss',
   configs: 'topic.configured,broker.configured,group.configured,metrics.configured,quota.changed',
   security: 'acl.created,acl.deleted,user.changed,token.changed',
 };
