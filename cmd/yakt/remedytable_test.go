@@ -259,6 +259,7 @@ var remediesNotRun = map[string]string{
 	"BROKER_QUERIES_SUSPENDED": typedElsewhere + "TestSuspensionOfTheReleaseContinues",
 	"CONTROLLER_FILES_LOST":    typedElsewhere + "TestOnlyVoterOutlivesItsFiles",
 	"CONTROLLER_MOVED":         typedElsewhere + "TestStatusSaysHowToAdmitAMove",
+	"METADATA_LOST":            typedElsewhere + "TestBrokersOutlastOlderMetadataAndFollowASecondRestore",
 	"NO_QUORUM":                typedElsewhere + "TestLastNodeRecoversTheQuorum",
 	"REPLICAS_PENDING":         typedElsewhere + "TestTopicOfASmallClusterWaitsUntilSomebodyChooses",
 	"RESTORE_AWAITS_LOGS":      typedElsewhere + "TestOperatorEndsTheWaitAfterARestoreWithoutAccess",

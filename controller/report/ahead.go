@@ -15,12 +15,13 @@ type BrokerAhead struct {
 }
 
 // ShownLog is the position of a metadata log, as a broker has shown it to the active controller without getting records.
+// Controllers exchange it as JSON.
 type ShownLog struct {
-	Broker int32
+	Broker int32 `json:"broker"`
 	// End is zero if the broker has no log.
-	End records.SnapshotID
+	End records.SnapshotID `json:"end"`
 	// Ahead says that the log has committed records that the controller's lacks.
-	Ahead bool
+	Ahead bool `json:"ahead"`
 }
 
 // RevealedLoss is the evidence that the quorum has started on older data than it had.

@@ -16,6 +16,14 @@ import (
 // They need not be registered.
 func (c *cluster) findLostMetadata() map[int32]string {
 	evidence := map[int32]string{}
+	if c.loss != nil {
+		for _, id := range slices.Concat(c.loss.Ahead, c.loss.Leftovers) {
+			_, registered := c.img.Broker(id)
+			if _, isFetching := c.shownLog(id); registered && !isFetching {
+				evidence[id] = "it has stopped fetching since it showed that log"
+			}
+		}
+	}
 	for id, node := range c.reports() {
 		for _, broker := range node.BrokersAhead {
 			if c.provesLoss(c.member(id), broker) {
@@ -92,7 +100,7 @@ func (c *cluster) checkLostMetadata(checks *checkList) {
 	if !c.hasRealBrokers() {
 		summary += " No broker is registered, so the controllers may have started on empty directories."
 		fix.hint = "If the controllers' old volumes exist, stop all controllers and start them on the old volumes. " +
-			`If not, see "Rebuild the quorum from a broker" in docs/recover/disasters.md. ` +
+			"If not, see " + restoreRunbook + ". " +
 			"If this is meant to be a new cluster, the listed brokers belong to another one; " +
 			"correct their controller.quorum.bootstrap.servers."
 	}
@@ -129,8 +137,7 @@ func (c *cluster) protectLastCopies(checks checkList) {
 		// Brokers whose users are lost cannot log in, and so cannot show what they know.
 		if fix.has(stopsUnknownBroker) && !c.hasRealBrokers() {
 			fix.hint = strings.TrimSpace(fix.hint + " However, if this cluster used to have brokers, its controllers have lost " +
-				"their data: " +
-				`leave the brokers running, and see "Rebuild the quorum from a broker" in docs/recover/disasters.md.`)
+				"their data: leave the brokers running, and see " + restoreRunbook + ".")
 		}
 	}
 }

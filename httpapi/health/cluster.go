@@ -27,6 +27,8 @@ type cluster struct {
 	recoveries recoveryIndex
 	// restore is the latest loss of metadata, or nil if no partition is in doubt.
 	restore *image.Restore
+	// loss says which brokers may follow the log since the latest loss of metadata. It is nil if there was none.
+	loss *image.Loss
 	// racks is nil unless the cluster has several racks.
 	racks report.Racks
 	// marginOf returns the in-sync replicas of a partition that are on usable brokers, and how many it needs. The
@@ -135,6 +137,7 @@ func newCluster(img *image.Image, facts Facts, sight Sight) *cluster {
 	}
 	c.facts.Offset = img.EndOffset()
 	c.restore = img.Restore()
+	c.loss = img.Loss()
 
 	// A leader that has lost its majority may not have noticed that yet, but it can commit nothing.
 	reachable := c.countVoters(func(m Member) bool { return m.Reachable || m.isUnknown() })

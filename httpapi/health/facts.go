@@ -205,6 +205,10 @@ type Node struct {
 	Learners []int32 `json:"learners"`
 	// WaitingBrokers has the brokers that know metadata records which the controllers have lost.
 	WaitingBrokers []int32 `json:"waitingBrokers"`
+	// ShownLogs has the positions of the brokers that get no metadata records.
+	ShownLogs []report.ShownLog `json:"shownLogs,omitempty"`
+	// ServedBrokers has the brokers that have got records since the voters started. The standbys keep them for a failover.
+	ServedBrokers []int32 `json:"servedBrokers,omitempty"`
 
 	// Brokers has what the node knows about each broker. It is nil if the node runs an earlier release.
 	Brokers map[int32]report.BrokerStatus `json:"brokers"`

@@ -25,6 +25,9 @@ const (
 	KeepBrokers      Action = "keep-brokers"
 	ReplaceDirectory Action = "replace-directory"
 	ListMembers      Action = "list-members"
+	RestoreMetadata  Action = "restore-metadata"
+	ReturnMetadata   Action = "return-metadata"
+	AcceptLoss       Action = "accept-loss"
 	ResetMetadata    Action = "reset-metadata"
 	Rejoin           Action = "rejoin"
 	SetAside         Action = "set-aside"
@@ -148,6 +151,11 @@ var sentences = []struct {
 		`and then with --yes. Start the controllers as that command says; see "Recover from quorum loss" in docs/recover/disasters.md.`},
 	{KeepBrokers, "Leave the brokers running, because one of them may have the only copy of some metadata. " +
 		"Check again once the controllers' metadata is restored."},
+	{RestoreMetadata, "Leave the brokers running. On NODES, save the metadata log with `yakt backup FILE --dir DIR`, " +
+		"where DIR has the folder __cluster_metadata-0. " + restoreCommands},
+	{ReturnMetadata, "If you have moved the folder __cluster_metadata-0 of NODES away, stop the broker, put the folder back, " +
+		"and start the broker again. If that log is newer, `yakt restore SOURCE -d DIR` can then save its metadata."},
+	{AcceptLoss, "Preview what the newer metadata has with `yakt accept-loss SOURCE`, and repeat the command with --yes."},
 	{ResetMetadata, `Do not restart NODES yet; see "A broker's metadata log is ahead" in docs/recover/disasters.md.`},
 	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other clusters, " +
 		"move their data directories elsewhere, and start them with empty directories and with --peers listing the controllers to " +

@@ -104,6 +104,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 
 	// Has anything been lost?
 	c.checkUncleanElections(&checks)
+	c.checkOpenLoss(&checks)
 	c.checkLostMetadata(&checks)
 	c.checkRestoreWaits(&checks)
 
@@ -194,6 +195,7 @@ func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	c.checkShadowBlind(&checks)
 
 	c.protectLastCopies(checks)
+	c.adviseResets(checks)
 	return c.completeRemedies(checks)
 }
 

@@ -200,6 +200,8 @@ func (n *Node) describeRefusedPeers(standing raftlog.Standing) []health.Stranger
 // and of the policies, and the members that do not vote yet.
 func (n *Node) addActiveControllerFacts(facts *health.Node) {
 	facts.WaitingBrokers = n.controller.WaitingBrokers()
+	facts.ShownLogs = n.controller.ShownLogs()
+	facts.ServedBrokers = n.controller.ServedBrokers()
 	facts.Brokers = n.controller.BrokerStatuses()
 	facts.OnlyFetching = n.onlyFetching()
 	facts.BrokersWithoutACL = n.refusals.BrokersWithoutACL(n.settings.Authorizer)

@@ -82,9 +82,14 @@ func (n *Node) surveyOf(ctx context.Context, isNeeded func(client.Member) bool, 
 		facts.Stale = !n.catchUp(ctx, quorum.End)
 	}
 
+	// If this node takes over, a clone of a broker that its leader has served must not pass for the witness of a loss.
+	ownLeader, _ := n.controller.Leader()
+	if leader := found.Replies[ownLeader]; leader != nil && leader.Member.Node != nil && !facts.Stale {
+		n.controller.RecordServed(leader.Member.Node.ServedBrokers)
+	}
+
 	// New connections can fail while the old ones carry every change. So if the survey has missed the leader or a
 	// majority, the log is asked whether a leader works with this node all the same.
-	ownLeader, _ := n.controller.Leader()
 	surveyMissedQuorum := found.Quorum == nil || !majorityAnswered(found.Replies)
 	if ownLeader >= 0 && surveyMissedQuorum && n.log.Led(ctx) {
 		facts.LeaderID = ownLeader

@@ -32,7 +32,7 @@ if the real data directory exists, mount it, or pass it with -d
 if other YAKt controllers run, move the files of %[1]s elsewhere, and start this node with -e ID/HOST:PORT of one of them
 if the controllers are Apache's, begin a migration with "yakt migrate check"
 if all controllers are lost, move the files of %[1]s elsewhere, leave the brokers running, and see
-  "Rebuild the quorum from a broker" in docs/recover/disasters.md
+  "Restore the metadata" in docs/recover/disasters.md
 if you do want a new cluster, stop that node or give it a new directory, and delete %[3]s`,
 		dir, stored.Witness, filepath.Join(dir, olderClusterFile))
 }

@@ -183,6 +183,14 @@ var brokerCodes = []codeEntry{
 			reloaded its key store, nothing is wrong; the controller cannot see that until the broker reconnects.`,
 	},
 	{
+		code: "METADATA_LOST", severity: health.Failure,
+		meaning: `The controllers have been restored, or have started on older volumes. A broker has newer metadata, or may have, because
+			it is down or has no metadata log. [Some or all brokers](recover/disasters.md#a-brokers-metadata-log-is-ahead) get no metadata
+			meanwhile. The check lists what each broker has shown, also if it has exited since.`,
+		action: `If a broker is ahead, [restore the metadata](recover/disasters.md#restore-the-metadata) from its log. Start the brokers that
+			are down, with their directories as they are. As a last resort, [accept the loss](recover/disasters.md#accept-the-loss).`,
+	},
+	{
 		code: "BROKER_KNOWS_LOST_RECORDS", severity: health.Failure,
 		meaning: `A broker's metadata log is ahead of the quorum's, for example after a restore from a backup or a start on empty
 			volumes. The broker keeps serving clients, but receives no more metadata.
@@ -190,7 +198,8 @@ var brokerCodes = []codeEntry{
 			The check includes unregistered brokers seen by any controller. A broker with another cluster id counts only while no real
 			broker is registered; otherwise it appears under {BROKER_REFUSED}.`,
 		action: `**Do not restart the broker yet**: it may hold the only copy of that metadata. Other checks withhold remedies that
-			would restart it. [Decide whether to keep the metadata](recover/disasters.md#a-brokers-metadata-log-is-ahead).`,
+			would restart it. [Decide whether to keep the metadata](recover/disasters.md#a-brokers-metadata-log-is-ahead).
+			Once you have accepted the loss, [reset the broker](recover/disasters.md#reset-the-brokers).`,
 	},
 	{
 		code: "NEXT_BROKER_FAILURE", severity: health.Warning, except: exception{health.Note, "if only the replication factor is too low"},

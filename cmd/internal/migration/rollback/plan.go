@@ -166,9 +166,13 @@ func checkHeldTopics(img *image.Image) (problems []string) {
 		held[0], len(held))}
 }
 
-// checkRestore returns a problem while partitions wait after a restore. Apache's controller would elect the backup's leaders, and
+// checkRestore returns a problem while brokers or partitions wait after a restore. Apache's controller would elect the backup's leaders, and
 // the replicas with later messages would truncate their logs.
 func checkRestore(img *image.Image) (problems []string) {
+	if img.Loss().IsOpen() {
+		return []string{"a broker may have newer metadata than the controllers, and Apache's controller would serve it the older; " +
+			"follow `yakt status` first"}
+	}
 	if img.Restore() == nil {
 		return nil
 	}
