@@ -22,6 +22,14 @@ import (
 // dataDir returns the broker's log directory.
 func (b *Broker) dataDir() string { return filepath.Join(filepath.Dir(b.file), "data") }
 
+// discardMetadata deletes the metadata log of a stopped broker.
+func (b *Broker) discardMetadata(t testing.TB) {
+	t.Helper()
+	if err := os.RemoveAll(filepath.Join(b.dataDir(), "__cluster_metadata-0")); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // leadersOf returns the leader of each partition of a topic.
 func leadersOf(t *testing.T, y *harness.Yakt, name string) (leaders []int32) {
 	t.Helper()
@@ -111,7 +119,7 @@ func TestRecoveryUnderWritesKeepsTheLeaders(t *testing.T) {
 	consume(t, ctx, brokers[0].Client(t, kgo.ConsumeTopics(steady.topic)), steady.stop(t))
 }
 
-// copyNewestMetadata copies the longest metadata log among some brokers into a folder, as docs/recover/disasters.md says.
+// copyNewestMetadata copies the longest metadata log among some brokers into a folder, for `yakt migrate in`.
 func copyNewestMetadata(t *testing.T, brokers []*Broker, to string) {
 	t.Helper()
 	const log = "__cluster_metadata-0"
@@ -212,16 +220,15 @@ func TestRestoreElectsTheLogsThatHaveTheMessages(t *testing.T) {
 	})
 	produce(t, ctx, second.Client(t), "tail", 100)
 
-	second.Stop(t) // No broker can tell the restored controller of the move.
+	second.Stop(t)
 	y.Kill()
 	y.Dir = filepath.Join(work, "new")
 	runYakt(t, "restore", file, "-d", y.Dir, "--yes")
 	y.Launch()
 	waitCheck(t, y, "RESTORE_AWAITS_LOGS")
+	runYakt(t, "accept-loss", "--yes", "--server", y.Addr)
 	for _, b := range both {
-		if err := os.RemoveAll(filepath.Join(b.dataDir(), "__cluster_metadata-0")); err != nil {
-			t.Fatal(err)
-		}
+		b.discardMetadata(t)
 	}
 	startAll()
 	waitCheck(t, y, "--include-empty")
@@ -257,73 +264,4 @@ func TestRestoreElectsTheLogsThatHaveTheMessages(t *testing.T) {
 
 	runYakt(t, "elect", "--restored", "--include-empty", "--yes", "--server", y.Addr)
 	waitSettled(t, y, "unused", 0)
-}
-
-// TestRestoreRepeatsTheMovesThatARunningBrokerKnows has two partitions whose latest messages are only on a broker that is newer
-// than the backup. One has moved there. The other has gained a replica, so no empty log shows it.
-func TestRestoreRepeatsTheMovesThatARunningBrokerKnows(t *testing.T) {
-	tier.Soak(t, "brokers")
-	needJava(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
-	defer cancel()
-	y := harness.StartYakt(t, "--config", propertiesFile(t, "min.insync.replicas=1"))
-	first, witness := StartBroker(t, Current, 101, y, ByBootstrapServers(y)), StartBroker(t, Current, 102, y, ByBootstrapServers(y))
-	first.WaitRunning(t)
-	witness.WaitRunning(t)
-	targets := map[string][]int32{"grown": {101, 103}, "moved": {103}}
-	for name := range targets {
-		create := kmsg.NewPtrCreateTopicsRequest()
-		create.Topics = []kmsg.CreateTopicsRequestTopic{{
-			Topic: name, NumPartitions: -1, ReplicationFactor: -1,
-			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{101}}},
-		}}
-		if _, err := create.RequestWith(ctx, first.Client(t)); err != nil {
-			t.Fatal(err)
-		}
-		produce(t, ctx, first.Client(t), name, 100)
-	}
-	work := harness.TempDir(t)
-	file := filepath.Join(work, "metadata.backup")
-	runYakt(t, "backup", "--server", y.Addr, file)
-
-	added := StartBroker(t, Current, 103, y, ByBootstrapServers(y))
-	added.WaitRunning(t)
-	var moves kadm.AlterPartitionAssignmentsReq
-	for name, replicas := range targets {
-		moves.Assign(name, 0, replicas)
-	}
-	if _, err := kadm.NewClient(first.Client(t)).AlterPartitionAssignments(ctx, moves); err != nil {
-		t.Fatal(err)
-	}
-	waitInSync(t, y, "grown", 2)
-	harness.Eventually(t, runningTimeout, "broker 103 leads the partition that has moved", func() error {
-		if leaders := leadersOf(t, y, "moved"); leaders[0] != added.ID {
-			return fmt.Errorf("the leader is %d", leaders[0])
-		}
-		return nil
-	})
-	first.Stop(t)
-	for name := range targets {
-		produce(t, ctx, added.Client(t), name, 100)
-	}
-
-	y.Kill()
-	y.Dir = filepath.Join(work, "new")
-	runYakt(t, "restore", file, "-d", y.Dir, "--yes")
-	y.Launch()
-	waitCheck(t, y, "RESTORE_AWAITS_LOGS")
-	witness.Kill()
-	added.Kill()
-	for _, b := range []*Broker{first, added} {
-		if err := os.RemoveAll(filepath.Join(b.dataDir(), "__cluster_metadata-0")); err != nil {
-			t.Fatal(err)
-		}
-		b.Start(t)
-		b.WaitUnfenced(t)
-	}
-
-	for name, replicas := range targets {
-		consume(t, ctx, added.Client(t, kgo.ConsumeTopics(name)), 200)
-		waitInSync(t, y, name, len(replicas))
-	}
 }

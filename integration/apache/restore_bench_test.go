@@ -2,7 +2,6 @@ package apache
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -12,7 +11,7 @@ import (
 	"yakt/integration/harness"
 )
 
-// BenchmarkRestoreOutage restores a backup under three brokers, and restarts them together, as
+// BenchmarkRestoreOutage restores a backup under three brokers, accepts the loss, and restarts them together, as
 // docs/recover/disasters.md says. It reports the longest wait of a producer with acks=all, also as a
 // multiple of the time that the brokers need to start.
 func BenchmarkRestoreOutage(b *testing.B) {
@@ -46,6 +45,7 @@ func BenchmarkRestoreOutage(b *testing.B) {
 		must(harness.RunYakt(b, "restore", file, "-d", y.Dir, "--yes"))
 		y.Launch()
 		must("", harness.Poll(time.Minute, func() error { return checkAllAreAhead(b, y, brokers) }))
+		must(harness.RunYakt(b, "accept-loss", "--yes", "--server", y.Addr))
 
 		stopping := time.Now()
 		for _, broker := range brokers {
@@ -53,7 +53,7 @@ func BenchmarkRestoreOutage(b *testing.B) {
 		}
 		for _, broker := range brokers {
 			<-broker.Process().Exited()
-			must("", os.RemoveAll(filepath.Join(filepath.Dir(broker.file), "data", "__cluster_metadata-0")))
+			broker.discardMetadata(b)
 		}
 		starting := time.Now()
 		for _, broker := range brokers {

@@ -16,7 +16,7 @@ import (
 
 // TestRestoreLeavesTopicDataOnBrokers restores a backup while a broker runs that knows later
 // records. The broker keeps serving clients until it is restarted with an empty copy of the log.
-// Then it serves the topics of the backup, and keeps the data of the others.
+// Once the loss is accepted, it serves the topics of the backup, and keeps the data of the others.
 func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
 	tier.Soak(t, "brokers")
 	needJava(t)
@@ -60,11 +60,11 @@ func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
 	b.CheckUp(t)
 
 	b.Stop(t)
-	data := filepath.Join(filepath.Dir(b.file), "data")
-	if err := os.RemoveAll(filepath.Join(data, "__cluster_metadata-0")); err != nil {
-		t.Fatal(err)
-	}
+	data := b.dataDir()
+	b.discardMetadata(t)
 	b.Start(t)
+	waitCheck(t, y, "it has discarded a newer metadata log")
+	runYakt(t, "accept-loss", "--yes", "--server", y.Addr)
 	b.WaitRunning(t)
 	checkNamed(false)
 	consume(t, ctx, b.Client(t, kgo.ConsumeTopics("earlier")), 100)

@@ -222,7 +222,7 @@ func TestQuorumSurvivesTheLossOfItsVolumes(t *testing.T) {
 // restore replaces all volumes by the file metadata.backup. A part of that file must not do.
 func (c *cluster) restore() {
 	c.t.Helper()
-	const section = "Restore a backup"
+	const section = "Restore the metadata"
 	c.follow(section, 0)
 	c.waitFor(state, "Running Running Running")
 

@@ -181,10 +181,11 @@ func (c *cluster) saveBackup() error {
 	return nil
 }
 
-// restoreBackup writes the data directory of a controller from the latest backup.
-func (c *cluster) restoreBackup(m *machine, dir string) error {
+// restoreBackup writes the data directory of a controller from the latest backup, or from a newer one of other sources.
+func (c *cluster) restoreBackup(m *machine, dir string, otherSources ...string) error {
 	c.must(os.RemoveAll(dir))
-	_, err := c.yakt("restore", c.backupFile(), "-d", dir, "-i", fmt.Sprint(m.id), "-a", c.listedAs(m), "--yes")
+	flags := []string{"-d", dir, "-i", fmt.Sprint(m.id), "-a", c.listedAs(m), "--yes"}
+	_, err := c.yakt(slices.Concat([]string{"restore", c.backupFile()}, otherSources, flags)...)
 	if err != nil {
 		return operationsSucceed.broken("`yakt restore` for %v fails: %v", m, err)
 	}
@@ -204,7 +205,7 @@ func (r *round) restoreAll(*machine) (finish func() error, err error) {
 }
 
 // startFromBackup loses the directories of all controllers, and restores some of them from a backup.
-// The writers pause, so the backup has the whole ledger.
+// The writers pause, so the backup has the whole ledger. Half of the operators add the logs of the running brokers.
 func (r *round) startFromBackup(restored []*machine) error {
 	resume := r.ledger.pauseWriters()
 	defer resume()
@@ -217,8 +218,14 @@ func (r *round) startFromBackup(restored []*machine) error {
 	}
 
 	killTogether(r.controllers)
+	var brokerLogs []string
+	if r.rand.IntN(2) == 0 {
+		for _, broker := range running(r.brokers) {
+			brokerLogs = append(brokerLogs, broker.data())
+		}
+	}
 	for _, m := range restored {
-		if err := r.restoreBackup(m, m.data()); err != nil {
+		if err := r.restoreBackup(m, m.data(), brokerLogs...); err != nil {
 			return err
 		}
 	}

@@ -107,6 +107,10 @@ func (r *round) followStep(step remedyStep) error {
 		return r.replaceDirectories(named)
 	case "replace-directory":
 		r.replaceOtherDirectories(named)
+	case "restore-metadata", "return-metadata", "accept-loss":
+		// The clients have gone on since the loss, so a second restore would lose changes of the ledger.
+		r.recordRemedy("accept the loss of metadata")
+		r.yaktRemotely("accept-loss", "--yes") // After a failure, the status asks again.
 	case "reset-metadata":
 		r.resetMetadata(named)
 	}
