@@ -70,7 +70,7 @@ func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 	policies := v.policies()
 	result := api.GoalProgress{
 		Progress:          progress.Visible(v.seesTopic),
-		PoliciesPaused:    policies.Paused,
+		PoliciesPaused:    policies.Paused || report.OnlyGrowthIsPaused(v.image),
 		PoliciesHeldUntil: policies.HeldUntil,
 		AutomaticDemotion: report.AutomaticDemotionIn(v.image),
 		Brokers:           []report.BrokerLoad{},

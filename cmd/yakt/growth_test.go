@@ -28,6 +28,7 @@ func TestTopicOfASmallClusterWaitsUntilSomebodyChooses(t *testing.T) {
 	t.Parallel()
 	s := startSmallCluster(t)
 
+	awaitOutput(t, s.first.Addr(), "yakt goals --pause", "until you run `yakt goals --resume")
 	s.run("yakt replicas early 1 --yes --wait")
 	harness.Eventually(t, time.Minute, "the note clears", func() error {
 		advice, err := adviceOf(t, s.first.Addr(), "yakt status", "REPLICAS_PENDING")

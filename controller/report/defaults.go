@@ -2,6 +2,11 @@ package report
 
 // This file says which of the defaults that follow the cluster have yet to do so.
 
+import (
+	"yakt/controller/image"
+	"yakt/controller/internal/stored/goals"
+)
+
 // maxWaitingTopics limits the topics that a WaitingTopics names.
 const maxWaitingTopics = 100
 
@@ -31,4 +36,9 @@ func (w *WaitingTopics) Add(topic, reason string) {
 	if len(w.First) < maxWaitingTopics {
 		w.First = append(w.First, WaitingTopic{Topic: topic, Reason: reason})
 	}
+}
+
+// OnlyGrowthIsPaused reports whether an operator has paused the growth of topics, and no policy could start a move either.
+func OnlyGrowthIsPaused(img *image.Image) bool {
+	return goals.GrowthPaused(img) && !goals.ReadPolicies(img).Automatic()
 }
