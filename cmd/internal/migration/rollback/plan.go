@@ -50,7 +50,6 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 	}
 
 	plan.Problems = m.checkGoals(ctx)
-	plan.Problems = append(plan.Problems, checkHeldTopics(m.controller.Image())...)
 	plan.Problems = append(plan.Problems, checkRestore(m.controller.Image())...)
 	var err error
 	plan.Kafka, err = oldestKafka(ctx, log, img)
@@ -58,6 +57,9 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 		plan.Problems = append(plan.Problems, "cannot read the log: "+err.Error())
 	}
 	asking.Wait()
+
+	// This follows the slow checks, because a topic can begin to grow during them without anybody's request.
+	plan.Problems = append(plan.Problems, checkHeldTopics(m.controller.Image())...)
 
 	checkMajority(plan)
 	checkNobodyJoins(plan, log)
