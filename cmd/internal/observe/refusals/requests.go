@@ -169,7 +169,7 @@ func (r *Recorder) explainStaleHeartbeat(key requestKey) refusal {
 	// A restore can also bring back the registration of a process that is long gone, and has a higher epoch. It is then fenced.
 	if r.followsLog(key.broker, key.host) && (!isReplaced || b.Fenced) {
 		return refusal{needsRestart: true, reason: "STALE_BROKER_EPOCH: The metadata lacks the registration of its process, as after " +
-			"a restore or `yakt unregister`. It has no newer metadata, and only a restart registers it again."}
+			"a restore or an unregistration. It has no newer metadata, and only a restart registers it again."}
 	}
 	if isReplaced {
 		return refusal{reason: fmt.Sprintf("STALE_BROKER_EPOCH: Its heartbeats have epoch %d, but another process has registered this id "+
