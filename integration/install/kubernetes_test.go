@@ -98,11 +98,11 @@ func TestRolloutsKeepTheMajority(t *testing.T) {
 	// This image runs, but opens no port.
 	c.sh(`printf '%s\n' 'FROM busybox' 'ENTRYPOINT ["tini", "--", "sh", "-c", "exec sleep 1d"]' | docker build -t local/yakt:broken -`)
 	c.rig.Load(t, "local/yakt:first", "local/yakt:broken")
-	c.install("", "docs/deploy/chart", previousChart(t), "TAG", "first", ",tls.secretName=SECRET", "")
+	c.install("", "docs/deploy/chart", previousChart(t), "TAG", "first")
 	check := c.keepChanging()
 
-	c.refused(c.commands("Upgrade", 0, "TAG", "1"), "--set insecure=true")
-	upgradeOpenCluster := c.commands("Upgrade", 0, "TAG", "1,insecure=true")
+	c.refused(c.commands("Upgrade", 0, "TAG", "1,insecure=false"), "--set insecure=true")
+	upgradeOpenCluster := c.commands("Upgrade", 0, "TAG", "1")
 
 	c.cutOff("yakt-1")
 	c.waitFor(state, "Running Ready Ready")

@@ -146,7 +146,7 @@ var brokerCodes = []codeEntry{
 			| different cluster id, or {INCONSISTENT_CLUSTER_ID} in the broker's log | The id is in each log directory's {meta.properties}. If the broker has data, point it to its own cluster. Only if it has none, empty and reformat its directories. |
 			| Kafka release too old | Upgrade the broker. If the cluster is new and empty, you can instead [create it again](migrate/kafka-3.9.md#start-a-new-cluster) with a lower {--metadata-version}. |
 			| duplicate broker id ({DUPLICATE_BROKER_REGISTRATION}) | Stop one of the two processes. After a crash, this clears when the previous session expires. |
-			| {STALE_BROKER_EPOCH} | The id was unregistered or taken by another process. Restart the broker, or stop it permanently. |
+			| {STALE_BROKER_EPOCH} | The id was unregistered or taken by another process, or a restore has lost the registration. Restart the broker, or stop it permanently. |
 			| {CLUSTER_AUTHORIZATION_FAILED} | [Grant](reference/access-control.md#authorization) its principal {ClusterAction}. |
 			| {PRINCIPAL_DESERIALIZATION_FAILURE} | The broker cannot forward requests. Its {principal.builder.class} must serialize principals as Kafka's default builder does. |`,
 	},
