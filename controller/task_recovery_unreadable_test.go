@@ -69,7 +69,18 @@ func (o *blackout) loseTailOfLastLeader() {
 	o.boot(11, 80)
 }
 
+func TestRequiredLogIsAwaitedWithoutCredentials(t *testing.T) {
+	inBlackout(t, nil, func(o *blackout) {
+		o.fail(errNoListener, 11, 12, 13)
+		o.loseTailOfLastLeader()
+		o.wantLeaderAfter(70, records.NoLeader)
+		o.fail(nil, 11, 12, 13)
+		o.wantLeaderAfter(10, 12)
+	})
+}
+
 func TestUnreadableRequiredLogIsAwaitedUntilAccessReturns(t *testing.T) {
+	tier.Gate(t)
 	for _, unreadable := range []int32{11, 12} {
 		withEachObstacle(t, nil, []int32{unreadable}, func(o *blackout, _ obstacle) {
 			o.loseTailOfLastLeader()
@@ -81,6 +92,7 @@ func TestUnreadableRequiredLogIsAwaitedUntilAccessReturns(t *testing.T) {
 }
 
 func TestOperatorEndsTheWaitForUnreadableLogs(t *testing.T) {
+	tier.Gate(t)
 	withEachObstacle(t, nil, []int32{11, 12, 13}, func(o *blackout, _ obstacle) {
 		o.loseTailOfLastLeader()
 		o.wantLeaderAfter(70, records.NoLeader)
@@ -100,6 +112,7 @@ func TestLimitEndsTheWaitForUnreadableLogs(t *testing.T) {
 }
 
 func TestSoleRequiredReplicaLeadsUnread(t *testing.T) {
+	tier.Gate(t)
 	withEachObstacle(t, withMinISR1, []int32{11}, func(o *blackout, obstacle obstacle) {
 		o.kill(13, 12)
 		o.wait(20) // The departures are no longer recent.
@@ -112,6 +125,7 @@ func TestSoleRequiredReplicaLeadsUnread(t *testing.T) {
 }
 
 func TestUncleanTopicDoesNotWaitForLogsThatAreKnownToBeUnreadable(t *testing.T) {
+	tier.Gate(t)
 	withEachObstacle(t, allowUnclean, []int32{11, 12, 13}, func(o *blackout, obstacle obstacle) {
 		o.kill(13, 12)
 		o.boot(12, 50)
