@@ -49,13 +49,13 @@ func (w *accessWaits) add(topic string, answer *guarantee.Answer, sight Sight) {
 // checkLogsUnchecked reports that the active controller does not compare logs, or what some voter cannot read. It warns if a
 // partition could come to wait for that, so that nobody learns of it in an outage.
 func (c *cluster) checkLogsUnchecked(checks *checkList) {
-	const code = "BROKER_LOGS_UNCHECKED"
+	const uncheckedCode = "BROKER_LOGS_UNCHECKED"
 	const effect = ", so if all replicas crash, the election could skip the most complete one."
 
 	var found finding
 	if c.active.RecoveryOff && c.hasRealReplicas() {
 		found.add("setting", "yakt.unclean.recovery.enable", "it is false")
-		checks.add(code, Note, found, "Unclean recovery is off"+effect, newRemedy(EnableRecovery, noNode))
+		checks.add(uncheckedCode, Note, found, "Unclean recovery is off"+effect, newRemedy(EnableRecovery, noNode))
 	}
 	if c.active.Recoveries == nil {
 		return
@@ -68,7 +68,7 @@ func (c *cluster) checkLogsUnchecked(checks *checkList) {
 	fix := newRemedy(AllowSizes, noNode)
 	subject := "The logs of " + printed.Amount(found.total, "broker")
 	if !waits.exist {
-		checks.add(code, Note, found, subject+" cannot be compared"+effect, fix)
+		checks.add(uncheckedCode, Note, found, subject+" cannot be compared"+effect, fix)
 		return
 	}
 
@@ -82,7 +82,7 @@ func (c *cluster) checkLogsUnchecked(checks *checkList) {
 	}
 	c.addStepsToGrantRead(&fix, waits.firstDenied)
 	summary := subject + " cannot be read by a controller, so if all replicas of a partition crash, it stays offline until an operator acts."
-	checks.add(code, Warning, found, summary, fix.withHint(WithoutRecoveryHint))
+	checks.add(uncheckedCode, Warning, found, summary, fix.withHint(WithoutRecoveryHint))
 }
 
 // deniesTopic reports whether a broker denies the active controller the logs of a topic.
