@@ -256,3 +256,27 @@ func TestNewPartitionBeginsAboveTheLostEpochs(t *testing.T) {
 		}
 	})
 }
+
+func TestBrokerThatWasStartingAtTheLossDoesNotPassForAFollower(t *testing.T) {
+	inLossSite(t, func(s *lossSite) {
+		older := s.copyOfLog()
+		for range 20 { // The lost log ends after the next registration.
+			s.loseTopic()
+		}
+		starting := s.brokers[2]
+		starting.down = true
+		s.restore(older)
+		s.runFor(12 * time.Second)
+
+		starting.brokerProcess = s.newBroker(103, "")
+		starting.start()
+		if starting.epoch >= starting.end.EndOffset {
+			s.t.Fatalf("the broker registers at %d, want an offset within its log, which ends at %d", starting.epoch, starting.end.EndOffset)
+		}
+		starting.down = false
+		s.wantFollowers("after its registration")
+		if loss := s.c.Image().Loss(); loss.Followed || !loss.Lists(103) {
+			s.t.Errorf("the loss is %+v, want it to list broker 103, and nobody to follow", loss)
+		}
+	})
+}

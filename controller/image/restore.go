@@ -45,6 +45,9 @@ type Restore struct {
 	SawLoss bool `json:"sawLoss,omitempty"`
 	// Observed says that a broker has revealed the loss to the running controller.
 	Observed bool `json:"observed,omitempty"`
+	// Repeated says that partitions still awaited the logs after an earlier loss. That a broker has missed nothing since this
+	// one then does not show that it has kept its replicas.
+	Repeated bool `json:"repeated,omitempty"`
 }
 
 // Restore returns the stored restore, or nil.
@@ -145,6 +148,9 @@ func EpochAbove(highest int32, now time.Time) int32 {
 // NewRestore describes a loss of the records after the image. highestEpoch is that of AfterLossAbove.
 func (i *Image) NewRestore(now time.Time, highestEpoch int32) *Restore {
 	restore := &Restore{Epoch: EpochAbove(max(i.HighestPartitionEpoch(), highestEpoch), now), Offset: i.EndOffset()}
+	if earlier := i.Restore(); earlier != nil {
+		restore.Repeated = earlier.Reviewed || earlier.Repeated
+	}
 	for b := range i.Brokers() {
 		if !b.Fenced {
 			restore.Unfenced = append(restore.Unfenced, b.ID)

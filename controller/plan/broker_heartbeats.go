@@ -99,7 +99,7 @@ func heartbeat(v *View, req *kmsg.BrokerHeartbeatRequest, from image.Place) Resu
 
 	if next != nil {
 		rest := func(v *View) Result { return heartbeat(v, req, *next) }
-		return Result{Response: heartbeatResponse(b, req, oldState), Records: recs, Session: session, Rest: rest}
+		return Result{Response: v.heartbeatResponse(b, req, oldState), Records: recs, Session: session, Rest: rest}
 	}
 
 	// If the operation is full, the next heartbeat records the cordon.
@@ -114,7 +114,7 @@ func heartbeat(v *View, req *kmsg.BrokerHeartbeatRequest, from image.Place) Resu
 		recs = append(recs, goals.ForgetShutdownDelay(v.Image, b.ID)...)
 	}
 
-	resp := heartbeatResponse(b, req, newState)
+	resp := v.heartbeatResponse(b, req, newState)
 	session.EndShutdown = resp.IsFenced
 	return Result{Response: resp, Records: recs, Session: session}
 }
@@ -138,7 +138,7 @@ func SteadyHeartbeat(v *View, req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHear
 	if newState != oldState || v.failedDirectories(b, req) != nil || v.changesCordon(b, req) {
 		return nil
 	}
-	return heartbeatResponse(b, req, oldState)
+	return v.heartbeatResponse(b, req, oldState)
 }
 
 // checkHeartbeat returns the broker that has sent a heartbeat. It refuses an epoch that is not the broker's current
@@ -156,11 +156,11 @@ func (v *View) checkHeartbeat(req *kmsg.BrokerHeartbeatRequest) (*image.Broker, 
 }
 
 // heartbeatResponse returns the response that tells a broker that it is in a state.
-func heartbeatResponse(
+func (v *View) heartbeatResponse(
 	b *image.Broker, req *kmsg.BrokerHeartbeatRequest, state brokerState,
 ) *kmsg.BrokerHeartbeatResponse {
 	resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
-	resp.IsCaughtUp = hasReadRegistration(b, req)
+	resp.IsCaughtUp = v.hasReadRegistration(b, req)
 	resp.IsFenced = state == stateFenced || state == stateShutdownNow
 	resp.ShouldShutdown = state == stateShutdownNow
 	return resp
@@ -168,8 +168,18 @@ func heartbeatResponse(
 
 // hasReadRegistration reports whether a broker has read the metadata log up to its own registration. Until then it
 // does not count as caught up.
-func hasReadRegistration(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) bool {
-	return req.CurrentMetadataOffset >= b.RegistrationOffset
+func (v *View) hasReadRegistration(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) bool {
+	if req.CurrentMetadataOffset < b.RegistrationOffset {
+		return false
+	}
+	if !b.Fenced {
+		return true
+	}
+
+	// A broker that was starting during a loss of metadata reports an offset of the lost log. Once unfenced, it would pass
+	// for one that follows this log.
+	loss := v.Image.Loss()
+	return !loss.Lists(b.ID) || b.Epoch < loss.Offset
 }
 
 // brokerStates returns the broker's state before and after a heartbeat, by the table at [Heartbeat].
@@ -177,7 +187,7 @@ func (v *View) brokerStates(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) (
 	shutdownOffset, shuttingDown := v.Sessions.ShutdownOffset(b.ID, b.Epoch)
 	switch {
 	case b.Fenced:
-		return stateFenced, stateAfterFenced(b, req)
+		return stateFenced, v.stateAfterFenced(b, req)
 	case shuttingDown:
 		return stateControlledShutdown, v.stateAfterControlledShutdown(b, shutdownOffset)
 	}
@@ -185,11 +195,11 @@ func (v *View) brokerStates(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) (
 }
 
 // stateAfterFenced returns the state to which a heartbeat takes a fenced broker.
-func stateAfterFenced(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) brokerState {
+func (v *View) stateAfterFenced(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) brokerState {
 	switch {
 	case req.WantShutdown:
 		return stateShutdownNow
-	case !req.WantFence && hasReadRegistration(b, req):
+	case !req.WantFence && v.hasReadRegistration(b, req):
 		return stateUnfenced
 	}
 	return stateFenced

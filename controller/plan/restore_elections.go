@@ -139,7 +139,8 @@ func (c *partitionChange) restoredElection() *bestlog.Election {
 	e := &bestlog.Election{DefaultCandidate: records.NoLeader, LastLedEpoch: bestlog.LastLedEpoch(p), Restored: restored}
 	for _, id := range p.Replicas {
 		e.Replicas = append(e.Replicas, c.describeRestoredReplica(id, &evidence))
-		if v.continuityOf(id) >= MetadataKept || slices.Contains(evidence.InPlace, id) {
+		isInPlace := v.continuityOf(id) >= MetadataKept || slices.Contains(evidence.InPlace, id)
+		if isInPlace && (!v.restore().Repeated || v.isDummy(id)) {
 			restored.InPlace = append(restored.InPlace, id)
 		}
 	}
@@ -163,7 +164,7 @@ func (c *partitionChange) excuseReplicas(e *bestlog.Election) {
 	}
 
 	t, _ := v.Image.Topic(c.topic)
-	if v.restore().SawLoss || down >= v.acknowledgingReplicas(t.Name, c.old) {
+	if v.restore().SawLoss || v.restore().Repeated || down >= v.acknowledgingReplicas(t.Name, c.old) {
 		return
 	}
 	for i := range e.Replicas {

@@ -250,6 +250,28 @@ func TestElectionAfterARestoreDoesWithoutTooFewToHaveAcknowledged(t *testing.T) 
 	}
 }
 
+// Brokers 0 and 2 have given up their replicas in the metadata that the first restore has lost.
+func TestSecondRestoreKeepsTheDoubtsOfTheFirst(t *testing.T) {
+	for name, logs := range map[string]map[int32]int64{"broker 1 is down": {0: 5, 2: 9}, "all logs are empty": {0: 0, 1: 0, 2: 0}} {
+		s := awaitingLogs(t, inSyncOnThree())
+		s.write(&records.Config{ResourceType: image.ConfigTopic, ResourceName: "orders", Name: "min.insync.replicas", Value: new("2")})
+		s.loseRecords(restoreTime.Add(time.Hour))
+		evidence := func(v *View) {
+			continuities(nil)(v)
+			s.logsOf(logs)(v)
+			v.Inquiry.Status = func(b *image.Broker) bestlog.BrokerStatus {
+				_, runs := logs[b.ID]
+				return bestlog.BrokerStatus{Askable: true, Runs: runs}
+			}
+		}
+		s.doAll(evidence, reviewWith(false))
+		s.doAll(evidence, electOrdersByLogs)
+		if p := s.orders(0); p.HasLeader() {
+			t.Errorf("%s: the partition is %s, expected no leader", name, partitionText(p))
+		}
+	}
+}
+
 func TestForcedElectionSkipsWhatCanStillBeSaved(t *testing.T) {
 	force := func(v *View) Result {
 		result, _ := ElectRestored(v, electOrders(electionTypePreferred), true)
