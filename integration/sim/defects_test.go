@@ -402,10 +402,55 @@ var defects = []struct {
 		Old:  "return p.suspension.stored || p.anyRepeatingLane",
 		New:  "return p.anyRepeatingLane",
 	}, "hung-disks-block-few-handlers"},
+	{harness.Defect{
+		Name: "withhold-nothing", // a broker that has discarded a newer log is served at once
+		File: "controller/internal/observers/withheld.go",
+		Old:  "state.loss.Withholds(replica, hasLog))",
+		New:  "false)",
+	}, "no-older-metadata-without-consent"},
+	{harness.Defect{
+		Name: "admit-without-a-log", // a broker is admitted although it may have discarded a newer log
+		File: "controller/plan/restore_admission.go",
+		Old:  "(hasLog || !loss.IsOpen())",
+		New:  "(hasLog || true)",
+	}, "no-older-metadata-without-consent"},
+	{harness.Defect{
+		Name: "admit-while-one-is-ahead", // the other brokers follow, and cannot follow a second restore
+		File: "controller/plan/restore_admission.go",
+		Old:  "if len(loss.Ahead) > 0 {",
+		New:  "if false {",
+	}, "all-wait-while-one-is-ahead"},
+	{harness.Defect{
+		Name: "ignore-witnesses", // no broker reveals a snapshot
+		File: "controller/internal/observers/witnesses.go",
+		Old:  "if log.Ahead && IsKafkaNode(from)",
+		New:  "if false && IsKafkaNode(from)",
+	}, "snapshots-are-noticed"},
+	{harness.Defect{
+		Name: "believe-clones", // a broker that the quorum has served counts as a witness
+		File: "controller/internal/observers/witnesses.go",
+		Old:  "s.run.served[log.Broker] || ",
+		New:  "",
+	}, "losses-need-a-witness"},
+	{harness.Defect{
+		Name: "repeat-producer-ids", // an observed loss skips no producer ids
+		File: "controller/plan/restore_admission.go",
+		Old:  ", lineage.Record(), producerIDs}}",
+		New:  ", lineage.Record(), producerIDs}[:3]}",
+	}, "producers-lose-nothing"},
+	{harness.Defect{
+		Name: "repeat-leader-epochs", // an observed loss skips no leader epochs
+		File: "controller/plan/restore_admission.go",
+		Old:  "lineage.MinLeaderEpoch = restore.Epoch + 1\n",
+		New:  "restore.Epoch, lineage.MinLeaderEpoch = img.HighestPartitionEpoch()+1, 0\n",
+	}, "leader-epochs-never-go-back"},
 }
 
 // testOf has the test that is meant to break an invariant, unless that is TestSeeds.
 var testOf = map[string]string{
+	"no-older-metadata-without-consent": tests[Rewinds], "all-wait-while-one-is-ahead": tests[Rewinds],
+	"snapshots-are-noticed": tests[Rewinds], "losses-need-a-witness": tests[Rewinds],
+	"producers-lose-nothing": tests[Rewinds], "leader-epochs-never-go-back": tests[Rewinds],
 	"deaths-keep-their-order": tests[Outages], "lost-records-have-an-event": tests[Outages],
 	"ok-means-it-works": tests[Judgements], "yes-means-no-harm": tests[Judgements],
 	"remedies-end-their-checks": tests[Judgements],

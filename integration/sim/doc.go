@@ -252,7 +252,7 @@
 //   - leader-epochs-never-go-back: No leader gets an epoch below one that a log of the partition's name has had, unless the
 //     present history has deleted that log's topic.
 //   - snapshots-are-noticed: A loss begins if a broker keeps fetching with lost records.
-//   - loss-waits-end: The operator's steps bring all brokers back.
+//   - loss-waits-end, loss-waits-name-their-step: The status fails while a loss is open, and its steps bring all brokers back.
 //     A broker without lost records gets no consent and no restart, also after a second restore.
 //
 // Nothing marks a snapshot, so only a witness reveals it: a registered broker that shows the active controller a position which

@@ -196,7 +196,7 @@ func (c *changeCheck) checkBalancer(now *image.Image) {
 		c.fail("moves-keep-partitions-safe", "a successor for each replica that goes")
 	case before.Reassigning() && op.foreign[key] && c.record.Replicas != nil:
 		c.fail("others-reassignments-stay", "no change of the replicas")
-	case len(added)+len(dropped) > 0 && (len(report.Goals(now)) == 0 || now.ContinuationAfter(op.asked) != nil):
+	case len(added)+len(dropped) > 0 && (len(report.Goals(now)) == 0 || now.ReplacedAfter(op.asked)):
 		c.fail("nothing-moves-unasked", "a goal that an operator has confirmed in this history")
 	case len(added) > 0 && (!limited || !slices.Contains(strings.Split(list, ","), fmt.Sprint(key.id, ":", added[0]))):
 		c.fail("moves-are-throttled", "a rate, and the new replica in the list "+list)

@@ -29,7 +29,7 @@ func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start i
 		}
 		o.createdAt[partitionKey{r.TopicID, r.PartitionID}] = o.w.now
 		first := now.Lineage().MinLeaderEpoch
-		if (r.LeaderEpoch != first && r.LeaderEpoch != 0) || r.PartitionEpoch != 0 {
+		if r.LeaderEpoch != first || r.PartitionEpoch != 0 {
 			violate("leader-epoch-rule",
 				"partition %d of %v begins with leader epoch %d and partition epoch %d, expected %d and 0",
 				r.PartitionID, r.TopicID, r.LeaderEpoch, r.PartitionEpoch, first)

@@ -76,7 +76,7 @@ func (w *world) survey() (health.Facts, *image.Image) {
 		m.ID, m.Role, m.Lag = n.id, "voter", -1
 		if m.Reachable = n == asked || asked.connected(n); m.Reachable {
 			m.Node = &health.Node{ID: n.id, ClusterID: clusterID, Active: n.ctl.Active(), Brokers: n.ctl.BrokerStatuses()}
-			m.Node.Recoveries = n.ctl.Recoveries()
+			m.Node.Recoveries, m.Node.ShownLogs = n.ctl.Recoveries(), n.ctl.ShownLogs()
 			if w.drains != nil || w.policies != nil {
 				m.Node.Goals = n.ctl.GoalProgress()
 				m.Node.Watch = n.ctl.Watched()

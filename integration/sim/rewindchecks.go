@@ -196,7 +196,7 @@ func (r *rewinds) checkRecord(w *world, now *image.Image, record records.Record,
 		}
 	case *records.Partition:
 		key := partitionKey{record.TopicID, record.PartitionID}
-		if by.API != restoreAPI && record.Leader >= 0 && w.partition(key) != nil {
+		if by.API != restoreAPI && record.Leader >= 0 {
 			r.checkLeaderEpoch(w, key, record.LeaderEpoch, by)
 		}
 		if r.isUnrevealed && len(w.ledger[key]) > 0 && r.misleadsFrom == 0 && by.API != reviewAPI {

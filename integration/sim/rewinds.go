@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/httpapi/health"
 	"yakt/records"
 )
 
@@ -212,7 +214,8 @@ func (w *world) rewind() {
 	if w.plot.IntN(4) == 0 {
 		c = r.saved[w.plot.IntN(len(r.saved))]
 	}
-	if w.plot.IntN(4) == 0 {
+	allCrash := w.plot.IntN(4) == 0
+	if allCrash {
 		w.tell("all brokers crash")
 		for _, b := range w.brokers {
 			b.kill(w.upToOneOf(3 * w.pace.session))
@@ -222,6 +225,10 @@ func (w *world) rewind() {
 	if w.plot.IntN(2) == 0 {
 		w.count("backups restored")
 		w.restore(c.clone(), 0)
+		if allCrash && w.plot.IntN(2) == 0 {
+			w.count("resets before any position was shown")
+			w.resetBrokers(without(w.brokers, []*broker{r.away}))
+		}
 	} else {
 		w.count("snapshots restored")
 		w.tell("the nodes start on their volumes of offset %d", c.oracle.head.EndOffset())
@@ -269,6 +276,9 @@ func (w *world) takeNextStep(preferred reaction) reaction {
 	}
 
 	loss := w.oracle.head.Loss()
+	if loss.IsOpen() {
+		w.checkStatusOfLoss(loss)
+	}
 	switch newest := w.brokerWithNewestLog(loss); {
 	case len(stranded) > 0 && preferred == resetWithoutConsent:
 		w.count("resets without consent")
@@ -289,6 +299,20 @@ func (w *world) takeNextStep(preferred reaction) reaction {
 		w.resetBrokers(stranded)
 	}
 	return preferred
+}
+
+// checkStatusOfLoss checks that the status fails while a loss is open, and names the commands that end it.
+func (w *world) checkStatusOfLoss(loss *image.Loss) {
+	if !w.leader().ctl.Image().Loss().IsOpen() {
+		return // The controller has yet to apply it.
+	}
+	checks := w.status().Checks
+	names := func(command string) bool {
+		return slices.ContainsFunc(checks, func(c health.Check) bool { return c.Code == "METADATA_LOST" && strings.Contains(c.Remedy, command) })
+	}
+	if !names("`yakt accept-loss") || len(loss.Ahead) > 0 && !names("`yakt restore") {
+		violate("loss-waits-name-their-step", "the loss %+v is open, but the status has: %+v", loss, checks)
+	}
 }
 
 // brokerWithNewestLog returns the broker that a loss names, or one whose log contains that one's. It returns nil if none of
