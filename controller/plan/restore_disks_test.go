@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -20,6 +21,8 @@ func (s *story) returnWithNewDisk(broker int32, evidence func(*View)) []events.C
 	registration := s.registration(broker)
 	registration.IncarnationID, registration.LogDirs = incarnation("second"), [][16]byte{dirID("new")}
 	request(s, RegisterBroker, registration)
+	s.do(AcceptLoss)
+	s.do(func(v *View) Result { return AdmitBrokers(v, []report.ShownLog{{Broker: broker}}) })
 
 	topic := kmsg.AssignReplicasToDirsRequestDirectoryTopic{
 		TopicID: ordersID, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{}},
