@@ -4,12 +4,14 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
+	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -132,6 +134,31 @@ func TestVolumesFromJustAfterARestoreAreRevealed(t *testing.T) {
 		}
 		if p := s.partition(); p.LeaderEpoch < lostEpoch+1_000_000 {
 			s.t.Errorf("the leader epoch is %d after %d", p.LeaderEpoch, lostEpoch)
+		}
+	})
+}
+
+func TestLeftoverOfOlderVolumesIsNotTruncatedAfterARestore(t *testing.T) {
+	inLossSite(t, func(s *lossSite) {
+		older := s.loseTopic()
+		leftover := s.brokers[2]
+		leftover.down = true
+		s.startOn(older)
+		s.runFor(4 * time.Second)
+		s.restore(s.copyOfLog())
+		s.acceptLoss()
+		s.runFor(4 * time.Second)
+
+		// A broker that has just started does not know its high watermark.
+		_, epoch := s.c.Leader()
+		req := fetchRequest(18, epoch, leftover.end.EndOffset, leftover.end.Epoch)
+		req.ReplicaState.ID, req.Topics[0].Partitions[0].HighWatermark = leftover.id, -1
+		if _, err := s.c.Handle(s.t.Context(), leftover.raftClient(), req); err != nil {
+			s.t.Fatal(err)
+		}
+		isAhead := func(log report.ShownLog) bool { return log.Broker == leftover.id && log.Ahead }
+		if shown := s.c.ShownLogs(); !slices.ContainsFunc(shown, isAhead) {
+			s.t.Errorf("the logs are %+v, want that of broker 103 to be ahead", shown)
 		}
 	})
 }

@@ -185,6 +185,9 @@ func (w *world) continueAlone(proven bool) *image.Image {
 // sendAhead gives brokers records above their high watermark, as Apache's controllers do before a
 // migration. They are of the old history, and the last one may never have been committed.
 func (w *world) sendAhead(old *oracle) {
+	if observedIn := old.head.Lineage().ObservedIn; observedIn > 0 && old.head.Epoch()-observedIn < records.RestoredGap {
+		return // Only YAKt observes a loss, and the epoch jumps before Apache's controllers take over.
+	}
 	shared := len(w.oracle.batches)
 	for !old.beginsWith(w.oracle.batches[:shared]) {
 		shared--

@@ -68,7 +68,10 @@ func (s *Server) treatmentOf(replica int32, from access.Caller, asked *kmsg.Fetc
 
 	// The observer has records that this log lacks. It may drop them only if they were never committed. That is
 	// certain if the old log is known to have all committed records of the observer's last epoch.
-	provenComplete := continuation != nil && continuation.Covers(at.Epoch)
+	// That says nothing about the epochs up to and around an observed loss, of which the old log itself lacked records.
+	observedIn := img.Lineage().ObservedIn
+	mayBeOfObservedLoss := observedIn > 0 && at.Epoch-observedIn < records.RestoredGap
+	provenComplete := continuation != nil && continuation.Covers(at.Epoch) && !mayBeOfObservedLoss
 
 	// Fetch has the observer's high watermark since version 18; before, the field is above any offset. A broker that
 	// has just started does not know it, and sends -1.
