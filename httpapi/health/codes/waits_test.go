@@ -18,17 +18,25 @@ const moduleRoot = "../../.."
 // wait is what the operator's table does not say about a row.
 type wait struct {
 	// row is how the row begins.
-	row string
-	// endsByItself says that the wait has a time limit. Any other needs a warning or a failure.
-	endsByItself bool
+	row  string
+	kind waitKind
 	// folder has the test, which shows that the wait ends.
 	folder, test string
 }
 
-const (
-	limited   = true
-	unlimited = false
+// waitKind says what `yakt status` must show of a wait.
+type waitKind int
 
+const (
+	// unlimited needs a warning or a failure.
+	unlimited waitKind = iota
+	// limited ends by itself.
+	limited
+	// intended needs a note. It withholds only a default, and a small cluster may stay like that for good.
+	intended
+)
+
+const (
 	balance  = "controller/internal/balance"
 	demotion = "controller/internal/brokers/demotion"
 	liveness = "controller/internal/brokers/liveness"
@@ -80,6 +88,9 @@ var waits = []wait{
 	{"The removal of a failed new replica", unlimited, balance, "TestRepairTriesAFewBrokersAndThenNamesARemedyThatWorks"},
 	{"All goals", unlimited, balance, "TestGoalsWaitAfterARestore"},
 
+	{"The other replicas of a topic", intended, balance, "TestGrowthWaitsForEachConditionAndThenGoesOn"},
+	{"A lower `min.insync.replicas`", intended, "controller", "TestAutomaticMinISRFollowsTheBrokersFileBothWays"},
+
 	{"The repair of a dead broker", limited, balance, "TestDeadBrokerIsDrainedAfterItsTime"},
 	{"Disk balancing", unlimited, balance, "TestReliefWaitsForTheSpaceOfADeletedTopic"},
 	{"Automatic moves", unlimited, balance, "TestRepairHoldsBackAndSaysWhy"},
@@ -117,8 +128,9 @@ func TestEachWaitHasATestAndEndsOrWarns(t *testing.T) {
 				t.Errorf("%q names the unknown check %s", w.row, code)
 			}
 			alerts = alerts || entry.severity == health.Warning || entry.severity == health.Failure || entry.except.severity == health.Warning
+			alerts = alerts || (w.kind == intended && entry.severity == health.Note)
 		}
-		if !w.endsByItself && !alerts {
+		if w.kind != limited && !alerts {
 			t.Errorf("%q has no time limit, and names no warning or failure", w.row)
 		}
 	}
