@@ -19,8 +19,8 @@ import (
 // Elections is the result of HoldElections.
 type Elections struct {
 	Response *kmsg.ElectLeadersResponse
-	// Records has one record for each election that has succeeded, or would succeed in a dry run.
-	Records []records.Record
+	// Changes has one record for each election that has succeeded, or would succeed in a dry run.
+	Changes []*records.PartitionChange
 	// Findings has what the brokers have told about the logs of a partition, or how long its election has to wait.
 	Findings map[image.Place]report.Finding
 }
@@ -64,5 +64,11 @@ func (c *Controller) runElections(
 	}
 
 	resp, _ := planned.Response.(*kmsg.ElectLeadersResponse)
-	return Elections{Response: resp, Records: planned.Records}, nil
+	held := Elections{Response: resp}
+	for _, record := range planned.Records {
+		if change, elects := record.(*records.PartitionChange); elects { // After a restore, another record may raise the epochs first.
+			held.Changes = append(held.Changes, change)
+		}
+	}
+	return held, nil
 }

@@ -280,3 +280,26 @@ func TestBrokerThatWasStartingAtTheLossDoesNotPassForAFollower(t *testing.T) {
 		}
 	})
 }
+
+// The older log knows nothing of a restore that the brokers have followed, so each election raises the epochs first.
+func TestPreviewHasOneChangeForEachElection(t *testing.T) {
+	inLossSite(t, func(s *lossSite) {
+		older := s.copyOfLog()
+		s.restore(older)
+		s.wantFollowers("after the first restore", 101, 102, 103)
+		s.restore(older)
+		s.runFor(2 * time.Second)
+		s.acceptLoss()
+		for _, b := range s.brokers {
+			b.discardLog()
+		}
+		s.wantFollowers("after the resets", 101, 102, 103)
+
+		const includeEmpty, dryRun = true, true
+		req := &kmsg.ElectLeadersRequest{Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
+		held, err := s.c.ElectRestored(s.t.Context(), access.Caller{}, req, includeEmpty, dryRun)
+		if err != nil || len(held.Changes) != 1 || held.Changes[0].Leader != 101 {
+			s.t.Errorf("the preview is %+v, want the election of broker 101: %v", held, err)
+		}
+	})
+}

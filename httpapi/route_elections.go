@@ -241,7 +241,7 @@ func (e *electionRun) send(req *kmsg.ElectLeadersRequest) (controller.Elections,
 // addOutcomes adds each partition of the controller's response to the result.
 func (e *electionRun) addOutcomes(held controller.Elections) {
 	after := e.server.config.Controller.Image()
-	planned := held.Records
+	planned := held.Changes
 
 	for _, topic := range held.Response.Topics {
 		for _, partition := range topic.Partitions {
@@ -261,7 +261,7 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 				// A dry run leaves the image as it is. Its winners are in the planned records, one for each success
 				// and in the order of the response.
 				if e.result.DryRun {
-					outcome.Leader = planned[0].(*records.PartitionChange).Leader
+					outcome.Leader = planned[0].Leader
 					planned = planned[1:]
 				}
 				outcome.Elected = true
