@@ -31,7 +31,7 @@ var (
 			"start that broker, or choose another one with `yakt elect TOPIC PARTITION --unclean --broker ID --yes`.")
 	errNoRestoredReplica = refuse(kerr.EligibleLeadersNotAvailable,
 		"No replica of the partition is running; start one of its brokers. If all are gone for good, start a broker with one of "+
-			"their ids on an empty disk, and add --include-empty.")
+			"their ids on an empty disk. If the partition had moved, copy its folder *-stray there; otherwise add --include-empty.")
 )
 
 // isInDoubt reports whether the partition's leader, ISR and ELR may be out of date.

@@ -51,7 +51,7 @@ func (c *cluster) checkOpenLoss(checks *checkList) {
 	if loss.Followed {
 		summary += " Brokers without a metadata log cannot start."
 	} else {
-		summary += " No broker gets metadata updates."
+		summary += " No broker gets metadata updates; running ones keep serving clients by the leaders that they know."
 	}
 	checks.add("METADATA_LOST", Failure, found, summary, c.remedyForLoss())
 }
@@ -132,6 +132,9 @@ func (c *cluster) remedyForUnknownLogs() (fix remedy) {
 		default:
 			fix.add(Wait, kindBroker, id)
 		}
+	}
+	fix.ownSentences = map[Action]string{
+		Wait: "Start NODES if not running. A running broker shows its metadata log within seconds.",
 	}
 	return fix.withHint("If a broker or its metadata log is gone for good, `yakt accept-loss` previews going on without it.")
 }

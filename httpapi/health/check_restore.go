@@ -108,6 +108,11 @@ func (c *cluster) checkRestoreWaits(checks *checkList) {
 
 // restoreHint ends the remedy of checkRestoreWaits. The ways that lose nothing come first.
 func (c *cluster) restoreHint(fix remedy) string {
+	// A second restore may make these elections unnecessary, and they can lose records.
+	if c.loss.IsOpen() && len(c.loss.Ahead) > 0 {
+		return "Resolve METADATA_LOST first."
+	}
+
 	waits := c.restoreWaits()
 	awaitsAnswer := fix.has(func(t task) bool { return t.action == Wait || t.action == AllowSizes })
 	awaitsReturn := fix.has(func(t task) bool { return slices.Contains([]Action{Start, Reconnect, RepairDisk}, t.action) })
@@ -131,7 +136,8 @@ func (c *cluster) restoreHint(fix remedy) string {
 	switch {
 	case awaitsReturn:
 		sentences = append(sentences, "If a broker or its disk is gone for good, "+forcedElection,
-			"If a partition has no other replica, first start a broker with the same id on an empty disk, and add --include-empty.")
+			"If a partition has no other replica, first start a broker with the same id on an empty disk. "+
+				"If the partition had moved, copy its folder *-stray there, as in "+restoreGuide+"; otherwise add --include-empty.")
 	case len(fix.tasks) > 0 || waits.MayHaveMoved == 0 || waits.Incomparable+waits.Purged > 0:
 		sentences = append(sentences, "As a last resort, "+forcedElection)
 	}

@@ -154,7 +154,7 @@ var sentences = []struct {
 	{RestoreMetadata, "Leave the brokers running. On NODES, save the metadata log with `yakt backup FILE --dir DIR`, " +
 		"where DIR has the folder __cluster_metadata-0. " + restoreCommands},
 	{ReturnMetadata, "If you have moved the folder __cluster_metadata-0 of NODES away, stop the broker, put the folder back, " +
-		"and start the broker again. If that log is newer, `yakt restore SOURCE -d DIR` can then save its metadata."},
+		"and start the broker again. If that log is newer, `yakt restore SOURCE -d DIR` previews a restore from it."},
 	{AcceptLoss, "Preview what the newer metadata has with `yakt accept-loss SOURCE`, and repeat the command with --yes."},
 	{ResetMetadata, `Do not restart NODES yet; see "A broker's metadata log is ahead" in docs/recover/disasters.md.`},
 	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other clusters, " +

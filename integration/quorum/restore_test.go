@@ -41,8 +41,11 @@ func TestOperatorEndsTheWaitAfterARestoreWithoutAccess(t *testing.T) {
 		})
 	}
 	awaitAdvice("yakt elect --restored")
+	succeed(t, "accept-loss", "--yes", "--server", y.Addr) // The fake brokers have kept no metadata log.
 	for _, b := range brokers {
+		b.Forget()
 		b.Start(t)
+		b.StartFetching(t)
 		b.WaitUnfenced(t)
 	}
 	awaitAdvice("give the controllers access")
