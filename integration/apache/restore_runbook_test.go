@@ -68,7 +68,9 @@ func TestSecuredQuorumIsRestoredFromRunningBrokers(t *testing.T) {
 	var brokers []*Broker
 	for id := int32(101); id <= 103; id++ {
 		secured := append(ca.Stores(t, "broker"), "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL")
-		brokers = append(brokers, StartBroker(t, Current, id, first, ByBootstrapServers(q.Nodes...), secured...))
+		b := StartBroker(t, Current, id, first, ByBootstrapServers(q.Nodes...), secured...)
+		b.login = harness.Login{} // Only the controllers demand a certificate.
+		brokers = append(brokers, b)
 	}
 	for _, b := range brokers {
 		b.WaitUnfenced(t)
