@@ -24,14 +24,6 @@ type transaction struct {
 	before    *image.Image
 }
 
-// imageBeforeOperation returns the image before the operation that is being replayed.
-func (o *oracle) imageBeforeOperation() *image.Image {
-	if o.transaction != nil {
-		return o.transaction.before
-	}
-	return o.head
-}
-
 // countCutOff counts unfinished transactions that the batch of an entry replaces.
 func (o *oracle) countCutOff(e *entry, whole int) {
 	switch {
