@@ -164,7 +164,7 @@ func (c *cluster) createTopic(name string, partitions ...[]int32) error {
 
 // createFixedTopics creates the topics that are there from the start.
 func (c *cluster) createFixedTopics() error {
-	topics := map[string][][]int32{copyPage: nil}
+	topics := map[string][][]int32{}
 	for _, m := range c.brokers {
 		topics[ownTopic(m)] = [][]int32{{m.id}}
 		replicas := []int32{m.id}
@@ -178,7 +178,9 @@ func (c *cluster) createFixedTopics() error {
 			return err
 		}
 	}
-	return nil
+
+	// All brokers have registered by now. A page from before that would grow, and its throttle would pass for a line.
+	return c.createTopic(copyPage)
 }
 
 // registerStandIn registers a broker without a process, on which a cluster without brokers places its topics.
