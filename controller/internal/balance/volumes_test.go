@@ -209,7 +209,9 @@ func (w *volumeWorld) DescribePartitions(
 			asked[image.Place{Topic: t.Topic, Partition: id}] = true
 		}
 	}
+	w.mu.Lock()
 	w.longestListing = max(w.longestListing, len(asked))
+	w.mu.Unlock()
 
 	resp, err := w.describe(ctx, b)
 	for i := range resp.Dirs {
