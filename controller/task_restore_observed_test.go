@@ -71,27 +71,33 @@ func TestWitnessCountsAlthoughItDiscardsItsLogAtOnce(t *testing.T) {
 }
 
 func TestAbsentBrokerIsAheadAlthoughTheLogHasReachedItsPosition(t *testing.T) {
-	inLossSite(t, func(s *lossSite) {
-		older := s.copyOfLog()
-		s.failOver()
-		for range 4 {
-			s.loseTopic()
-		}
-		absent := s.brokers[2]
-		absent.down = true
+	for laterRestores := range 3 {
+		inLossSite(t, func(s *lossSite) {
+			older := s.copyOfLog()
+			s.failOver()
+			for range 4 {
+				s.loseTopic()
+			}
+			absent := s.brokers[2]
+			absent.down = true
 
-		s.startOn(older) // It leads the epoch of the lost failover.
-		s.runFor(4 * time.Second)
-		s.acceptLoss()
-		s.brokers[0].discardLog()
-		s.brokers[1].discardLog()
-		for s.l.EndOffset() <= absent.end.EndOffset {
-			s.loseTopic()
-		}
+			s.startOn(older) // It leads the epoch of the lost failover.
+			s.runFor(4 * time.Second)
+			s.acceptLoss()
+			s.brokers[0].discardLog()
+			s.brokers[1].discardLog()
+			for s.l.EndOffset() <= absent.end.EndOffset {
+				s.loseTopic()
+			}
+			for range laterRestores {
+				s.restore(s.copyOfLog())
+				s.runFor(15 * time.Second) // The session of the absent broker ends.
+			}
 
-		absent.down = false
-		s.wantFollowers("after its return", 101, 102)
-	})
+			absent.down = false
+			s.wantFollowers(fmt.Sprintf("after %d more restores and its return", laterRestores), 101, 102)
+		})
+	}
 }
 
 func TestWitnessStaysAheadAlthoughTheLogReachesItsPositionBeforeTheLossBegins(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"slices"
 
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // LossKey is the config of OwnResource that holds the Loss, as JSON.
@@ -30,6 +31,9 @@ type Loss struct {
 	// Limit is set if a broker has revealed the loss, and no command has run. The quorum then uses offsets and epochs a second
 	// time, so a position after Limit is of the lost history even if this log has it too. That holds until a broker is admitted.
 	Limit *records.SnapshotID `json:"limit,omitempty"`
+	// EarlierLimits keeps the Limit of each earlier loss for the brokers that have been away since then. Without it, such a
+	// broker would go on from a position that both histories have, with other records before it.
+	EarlierLimits []EarlierLimit `json:"earlierLimits,omitempty"`
 
 	// Awaited has the brokers that were registered at the loss, and have not been admitted since.
 	Awaited []int32 `json:"awaited,omitempty"`
@@ -46,6 +50,12 @@ type Loss struct {
 	Accepted bool `json:"accepted,omitempty"`
 	// Fingerprint is that of the image at the loss.
 	Fingerprint uint32 `json:"fingerprint,omitempty"`
+}
+
+// EarlierLimit is the Limit of an earlier loss, and the brokers that have not been admitted since that loss.
+type EarlierLimit struct {
+	Limit   records.SnapshotID `json:"limit"`
+	Brokers []int32            `json:"brokers"`
 }
 
 // BrokerLog is the position of a broker's metadata log.
@@ -84,8 +94,37 @@ func (l *Loss) Excludes(img *Image, broker int32, end records.SnapshotID) bool {
 	if !l.Lists(broker) || end.EndOffset == 0 || l.HasReturned(img, broker) {
 		return false
 	}
-	isAfterLimit := l.Limit != nil && (end.EndOffset > l.Limit.EndOffset || end.Epoch > l.Limit.Epoch)
+	limit := l.limitFor(broker)
+	isAfterLimit := limit != nil && (end.EndOffset > limit.EndOffset || end.Epoch > limit.Epoch)
 	return isAfterLimit || slices.Contains(l.Leftovers, broker)
+}
+
+// limitFor returns the Limit of the first loss that a broker has missed, or nil.
+func (l *Loss) limitFor(broker int32) *records.SnapshotID {
+	for _, earlier := range l.EarlierLimits {
+		if slices.Contains(earlier.Brokers, broker) {
+			return &earlier.Limit
+		}
+	}
+	return l.Limit
+}
+
+// limitsOfAwaited returns the limits that a later loss has to keep, oldest first.
+func (l *Loss) limitsOfAwaited() (limits []EarlierLimit) {
+	all := slices.Clone(l.EarlierLimits)
+	if l.Limit != nil {
+		all = append(all, EarlierLimit{Limit: *l.Limit, Brokers: l.Awaited})
+	}
+
+	remaining := l.Awaited
+	for _, earlier := range all {
+		others := collections.Without(remaining, earlier.Brokers...)
+		if awaited := collections.Without(remaining, others...); len(awaited) > 0 {
+			limits = append(limits, EarlierLimit{Limit: earlier.Limit, Brokers: awaited})
+		}
+		remaining = others
+	}
+	return limits
 }
 
 // HasReturned reports whether a broker has started since the loss, and has caught up. So it follows this log, even if it was
@@ -116,10 +155,11 @@ func (i *Image) NewLoss() *Loss {
 	case earlier == nil:
 	case earlier.Followed || earlier.Accepted:
 		loss.Leftovers = slices.Concat(earlier.Leftovers, earlier.Ahead)
+		loss.EarlierLimits = earlier.limitsOfAwaited()
 	default:
 		// Nothing has happened since the earlier loss, so the brokers that were ahead of it still have the newest metadata.
 		loss.FromEpoch, loss.Limit, loss.Leftovers = earlier.FromEpoch, earlier.Limit, earlier.Leftovers
-		loss.Ahead, loss.Newest = earlier.Ahead, earlier.Newest
+		loss.Ahead, loss.Newest, loss.EarlierLimits = earlier.Ahead, earlier.Newest, earlier.EarlierLimits
 	}
 	return loss
 }
