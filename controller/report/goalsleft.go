@@ -33,6 +33,11 @@ func GoalsLeft(img *image.Image) (lines []string) {
 			"Add them with kafka-reassign-partitions.sh.", printed.Amount(topics, "topic")))
 	}
 
+	if held := HeldTopics(img); len(held) > 0 {
+		lines = append(lines, fmt.Sprintf("Apache's controller does not raise the min.insync.replicas that YAKt has lowered for a move "+
+			"in these topics: %s. Set it with kafka-configs.sh once their moves have ended.", strings.Join(held, ", ")))
+	}
+
 	if goals.HasPolicies(img) {
 		lines = append(lines, "Apache's controller does not enforce the stored policies: protected topics can be deleted, no limit "+
 			"applies, and neither dead brokers nor full disks are handled automatically. "+

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"yakt/cmd/internal/migration/leftovers"
 	"yakt/controller/image"
 	"yakt/records"
 )
@@ -26,6 +27,12 @@ func TestRollbackWaitsWhileAMinISRIsHeld(t *testing.T) {
 		problems := checkHeldTopics(edit.Image())
 		if strings.Contains(strings.Join(problems, " "), "topic orders") != isHeld {
 			t.Errorf("a topic that was held at 1 and sets %s has the problems %q", own, problems)
+		}
+
+		// A hold can begin between the last check and the last entry.
+		warnings := leftovers.Warnings(edit.Image())
+		if strings.Contains(strings.Join(warnings, " "), "topics: orders") != isHeld {
+			t.Errorf("a topic that was held at 1 and sets %s has the warnings %q", own, warnings)
 		}
 	}
 }
