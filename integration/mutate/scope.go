@@ -27,8 +27,8 @@ var scope = []part{
 			"broker_crashes.go", "broker_demotions.go", "broker_earlyfencing.go", "broker_heartbeats.go", "broker_registration.go",
 			"broker_transitions.go", "cluster_defaults.go", "config_minisrholds.go", "directory_assignment.go", "directory_lost.go",
 			"directory_new.go", "election.go", "election_request.go", "election_unclean.go", "elr_clear.go", "elr_lastknown.go",
-			"elr_recentisr.go", "partition_change.go", "partition_isr.go", "partition_reassignments.go", "restore_elections.go",
-			"restore_review.go",
+			"elr_recentisr.go", "partition_change.go", "partition_isr.go", "partition_reassignments.go", "restore_admission.go",
+			"restore_elections.go", "restore_review.go",
 		},
 		alsoTestedIn: []string{"controller", "controller/internal/recovery", "controller/internal/brokers/demotion", "controller/internal/balance"},
 	},
@@ -44,6 +44,10 @@ var scope = []part{
 			"controller/internal/recovery", "controller/internal/brokers/demotion", "controller/internal/balance", "controller",
 		},
 	},
+
+	// which brokers get records after a loss of metadata
+	{dir: "controller/image", files: []string{"loss.go"}, alsoTestedIn: []string{"controller/plan", "controller"}},
+	{dir: "controller/internal/observers", files: []string{"withheld.go", "witnesses.go"}, alsoTestedIn: []string{"controller"}},
 
 	{dir: "raftlog", alsoTestedIn: []string{"raftlog/migrate"}},
 	{dir: "raftlog/store", alsoTestedIn: []string{"raftlog/offline", "raftlog", "raftlog/migrate"}},
