@@ -72,9 +72,8 @@ func (c *Controller) isReviewDue(head *image.Image) bool {
 	}
 
 	loss := head.Loss()
-	noLeaderStays := plan.IsAnyAhead(loss, c.observers.ShownLogs()) && (loss == nil || !loss.Followed)
-	if noLeaderStays {
-		return true
+	if !plan.MayKeepLeaders(loss, c.observers.ShownLogs()) {
+		return true // No further broker could change the result.
 	}
 
 	isAccepted := loss != nil && loss.Accepted

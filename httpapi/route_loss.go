@@ -6,7 +6,6 @@ package httpapi
 import (
 	"errors"
 	"net/http"
-	"slices"
 
 	"yakt/controller/access"
 	"yakt/controller/image"
@@ -61,9 +60,7 @@ func describeMetadataLoss(img *image.Image) api.Loss {
 	}
 
 	described.Open, described.Accepted, described.Followed = loss.IsOpen(), loss.Accepted, loss.Followed
-	ahead := slices.Concat(loss.Ahead, loss.Leftovers)
-	slices.Sort(ahead)
-	described.Ahead = append(described.Ahead, slices.Compact(ahead)...)
+	described.Ahead = append(described.Ahead, collections.Union(loss.Ahead, loss.Leftovers)...)
 	described.Awaited = append(described.Awaited, collections.Without(loss.Awaited, described.Ahead...)...)
 	if newest := loss.Newest; newest != nil {
 		described.Newest = &api.BrokerLog{BrokerID: newest.Broker, EndOffset: newest.End.EndOffset, Epoch: newest.End.Epoch}

@@ -28,7 +28,7 @@ func BeginLoss(v *View, revealed report.RevealedLoss) Result {
 	restore := img.NewRestore(v.Now, highestEpochIn(revealed.Witness.End, loss))
 	restore.Observed = true
 	loss.Awaited = collections.Without(loss.Awaited, revealed.Served...)
-	restore.Unfenced = union(restore.Unfenced, loss.Awaited) // This quorum may have fenced them since it started.
+	restore.Unfenced = collections.Union(restore.Unfenced, loss.Awaited) // This quorum may have fenced them since it started.
 	recordAhead(loss, revealed.Witness)
 
 	lineage := img.Lineage()
@@ -47,10 +47,6 @@ func highestEpochIn(end records.SnapshotID, loss *image.Loss) int32 {
 		return 0
 	}
 	return min(end.Epoch, mostBelieved)
-}
-
-func union(a, b []int32) []int32 {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
 // AdmitBrokers stores what the waiting brokers have shown, and lets those follow the log that lose nothing by it, or whose
@@ -119,7 +115,7 @@ func recordAhead(loss *image.Loss, shown report.ShownLog) (isNewest bool) {
 		return false
 	}
 
-	loss.Ahead = union(loss.Ahead, []int32{log.Broker})
+	loss.Ahead = collections.Union(loss.Ahead, []int32{log.Broker})
 	if newest := loss.Newest; newest != nil {
 		order := cmp.Or(cmp.Compare(log.End.Epoch, newest.End.Epoch), cmp.Compare(log.End.EndOffset, newest.End.EndOffset))
 		if order <= 0 {
@@ -130,8 +126,8 @@ func recordAhead(loss *image.Loss, shown report.ShownLog) (isNewest bool) {
 	return true
 }
 
-// IsAnyAhead reports whether a broker has shown records of the latest loss. A restore by an older release has no image.Loss.
-func IsAnyAhead(loss *image.Loss, shown []report.ShownLog) bool {
+// isAnyAhead reports whether a broker has shown records of the latest loss. A restore by an older release has no image.Loss.
+func isAnyAhead(loss *image.Loss, shown []report.ShownLog) bool {
 	if loss != nil && len(loss.Ahead) > 0 {
 		return true
 	}

@@ -54,12 +54,16 @@ func (v *View) continuityOf(id int32) Continuity {
 // ReviewRestore decides for each unreviewed partition whether it keeps its leader, in steps. Only the controller calls it.
 func ReviewRestore(v *View, shown []report.ShownLog) Result {
 	loss := v.Image.Loss()
-	anyAhead := IsAnyAhead(loss, shown)
+	r := review{sawLoss: isAnyAhead(loss, shown), keepsLeaders: MayKeepLeaders(loss, shown)}
+	return reviewRestoreFrom(v, r, image.Place{})
+}
 
-	// The lost records may have moved a partition to other brokers, so no leader stays. But if brokers have followed this log
-	// already, one that is ahead only counts as away: it must not take their partitions offline.
+// MayKeepLeaders reports whether the review can leave any partition its leader. If a broker is ahead, the lost records may have
+// moved a partition to other brokers. But once brokers follow this log, one that is ahead only counts as away: it must not take
+// their partitions offline.
+func MayKeepLeaders(loss *image.Loss, shown []report.ShownLog) bool {
 	isFollowed := loss != nil && loss.Followed
-	return reviewRestoreFrom(v, review{sawLoss: anyAhead, keepsLeaders: isFollowed || !anyAhead}, image.Place{})
+	return isFollowed || !isAnyAhead(loss, shown)
 }
 
 // review is what all steps of ReviewRestore share.

@@ -1,7 +1,10 @@
 // Package collections has the operations on maps and slices that the standard library lacks.
 package collections
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Put sets an element of a map, and first makes the map if it is nil.
 func Put[M ~map[K]V, K comparable, V any](m *M, key K, value V) {
@@ -26,4 +29,11 @@ func Without[T comparable](list []T, values ...T) []T {
 		}
 	}
 	return kept
+}
+
+// Union returns the values of some lists in ascending order, each once. It changes none of the lists.
+func Union[T cmp.Ordered](lists ...[]T) []T {
+	all := slices.Concat(lists...)
+	slices.Sort(all)
+	return slices.Compact(all)
 }
