@@ -17,18 +17,17 @@ import (
 
 const healthSource = "../../httpapi/health"
 
-var (
-	checkCode = regexp.MustCompile(`^[A-Z]+(_[A-Z]+)+$`)
-	// buildsAdvice matches the signature of a function that contributes to a remedy.
-	buildsAdvice = regexp.MustCompile(`\bremedy\b|^howTo|Hint |Commands? `)
-)
+// buildsAdvice matches the signature of a function that contributes to a remedy.
+var buildsAdvice = regexp.MustCompile(`\bremedy\b|^howTo|Hint |Commands? `)
 
 // adviceSource has the declarations of package health from which remedies are made.
 type adviceSource struct {
 	// parts has the constants and functions by name. For an action, it has the row with the action's sentence.
 	parts map[string][]ast.Node
-	// checks has the statements that raise each code, or its row if it is in a table.
+	// checks has the statements that raise each check, or its row if it is in a table, by the name of its definition.
 	checks map[string][]ast.Node
+	// codes has the code of each definition, by its name.
+	codes map[string]string
 }
 
 // checksWithCommands returns the codes of all checks, each with whether its remedy can print a command.
@@ -38,7 +37,7 @@ func checksWithCommands(t *testing.T) map[string]bool {
 		t.Fatalf("%s has no source: %v", healthSource, err)
 	}
 
-	source := adviceSource{parts: map[string][]ast.Node{}, checks: map[string][]ast.Node{}}
+	source := adviceSource{parts: map[string][]ast.Node{}, checks: map[string][]ast.Node{}, codes: map[string]string{}}
 	for _, path := range files {
 		if strings.HasSuffix(path, "_test.go") {
 			continue
@@ -53,11 +52,8 @@ func checksWithCommands(t *testing.T) map[string]bool {
 	}
 
 	found := map[string]bool{}
-	for code, nodes := range source.checks {
-		if constant := source.parts[code]; constant != nil {
-			code, _ = textOf(constant[0].(ast.Expr))
-		}
-		found[code] = source.printsCommand(nodes, map[string]bool{})
+	for name, code := range source.codes {
+		found[code] = source.printsCommand(source.checks[name], map[string]bool{})
 	}
 	return found
 }
@@ -71,6 +67,9 @@ func (s adviceSource) add(declaration ast.Decl) {
 			for i, value := range node.Values {
 				if _, isText := textOf(value); isText {
 					s.parts[node.Names[i].Name] = append(s.parts[node.Names[i].Name], value)
+				}
+				if literal, isLiteral := value.(*ast.CompositeLit); isLiteral && types.ExprString(literal.Type) == "definition" {
+					s.codes[node.Names[i].Name], _ = textOf(literal.Elts[0].(*ast.KeyValueExpr).Value)
 				}
 			}
 		case *ast.CompositeLit:
@@ -95,9 +94,9 @@ func (s adviceSource) addFunction(function *ast.FuncDecl) {
 	for _, statement := range function.Body.List {
 		statements = append(statements, statement)
 		for node := range ast.Preorder(statement) {
-			if call, isCall := node.(*ast.CallExpr); isCall && codeAtStart(call.Args) != "" {
-				code := codeAtStart(call.Args)
-				s.checks[code] = append(s.checks[code], statements...)
+			if call, isCall := node.(*ast.CallExpr); isCall && definitionAtStart(call.Args) != "" {
+				name := definitionAtStart(call.Args)
+				s.checks[name] = append(s.checks[name], statements...)
 				statements = nil
 			}
 		}
@@ -106,30 +105,23 @@ func (s adviceSource) addFunction(function *ast.FuncDecl) {
 
 // addRow adds a row of a table of checks, or of the table of sentences.
 func (s adviceSource) addRow(row *ast.CompositeLit) {
-	if code := codeAtStart(row.Elts); code != "" {
-		s.checks[code] = append(s.checks[code], row)
+	if name := definitionAtStart(row.Elts); name != "" {
+		s.checks[name] = append(s.checks[name], row)
 	} else if action, isName := row.Elts[0].(*ast.Ident); isName && action.IsExported() {
 		s.parts[action.Name] = append(s.parts[action.Name], row.Elts[1])
 	}
 }
 
-// codeAtStart returns the code of a check that is the first of several arguments or fields, or the name of its constant,
-// or "".
-func codeAtStart(list []ast.Expr) string {
+// definitionAtStart returns the name of the check's definition that is the first of several arguments or fields, or "".
+func definitionAtStart(list []ast.Expr) string {
 	if len(list) < 2 {
 		return ""
 	}
-	first := list[0]
-	if field, isNamed := first.(*ast.KeyValueExpr); isNamed {
-		first = field.Value
+	name, _, _ := strings.Cut(types.ExprString(list[0]), ".exceptIf(")
+	if !strings.HasSuffix(name, "Check") {
+		return ""
 	}
-	if name, isName := first.(*ast.Ident); isName && strings.HasSuffix(name.Name, "Code") {
-		return name.Name
-	}
-	if text, _ := textOf(first); checkCode.MatchString(text) {
-		return text
-	}
-	return ""
+	return name
 }
 
 // printsCommand reports whether some nodes have a command, or use a part that has one.

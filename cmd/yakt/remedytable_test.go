@@ -243,6 +243,13 @@ var remediesNotRun = map[string]string{
 	"STOP_LOSES_MAJORITY":     repeatsSteps,
 	"STOP_NEEDS_FAILOVER":     repeatsSteps,
 	"ISR_UNCERTAIN":           repeatsSteps,
+	"BROKER_ADDRESS_SHARED":   repeatsSteps,
+	"BROKER_CRASHED":          repeatsSteps,
+	"BROKER_LAGGING":          repeatsSteps,
+	"BROKER_SILENT":           repeatsSteps,
+	"BROKER_STOPPING":         repeatsSteps,
+	"BROKER_UNKNOWN":          repeatsSteps,
+	"BROKER_UNRESPONSIVE":     repeatsSteps,
 
 	"BROKER_THROTTLES_CONTROLLER": onlyShows,
 	"CONTROLLER_NOT_ADMITTED":     onlyShows,

@@ -14,8 +14,9 @@
 //	stop     whether nodes can stop, and the checks against it
 //	words    parts of sentences
 //
-// A check is one method of cluster, which adds its code to a checkList if it finds something. To add a check, write
-// that method, call it from statusChecks or judgeStop, and add its code to the table in package codes.
+// A check is a definition, with its code, severity and description, and one method of cluster beside it that tests the facts.
+// diskLowCheck is a small example. To add a check, write both, and call the method from the list of its subject, such as
+// checkBrokers at the top of check_brokers.go, or from judgeStop. A new fact about a controller is a field of Node.
 package health
 
 // This file has the answers as HTTP sends them. The tags doc and enum go into the OpenAPI description. An ISR is the

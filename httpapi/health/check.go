@@ -1,7 +1,8 @@
 package health
 
-// This file has the tools with which each check is written. A check collects what is wrong in a finding, and what
-// to do about it in a remedy. It then passes both to checkList.add, which drops the check if it has found nothing.
+// This file has the tools with which each check is written. A check is a definition, followed by the function that tests
+// the facts. That function collects what is wrong in a finding, and what to do about it in a remedy. It then passes all three to
+// checkList.add, which drops the check if it has found nothing.
 
 import (
 	"cmp"
@@ -12,6 +13,37 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 )
+
+// definition is the part of a check that never changes. docs/health.md is generated from the definitions:
+//
+//	go test ./httpapi/health -run ReferencePage -rewrite
+type definition struct {
+	code string
+	// severity is the usual severity. Among the reasons against a stop, a failure means no and a warning means unknown.
+	severity Severity
+	// except is another severity that the check has in some cases, if any.
+	except exception
+	// meaning says what the check has found and what the consequences are, and action says what to do. Both are Markdown for the
+	// page, with links relative to docs/. A raw string cannot contain a backquote, so {braces} mark code, or link to another check.
+	meaning, action string
+	// kafkaHint replaces the hint of the remedy on a shadow, whose operator can only use Kafka's tools.
+	kafkaHint string
+}
+
+// exception is a severity that applies only in some cases.
+type exception struct {
+	severity Severity
+	// when names the case, as in "if the user was deleted".
+	when string
+}
+
+// exceptIf returns the definition with the severity of its exception, if that applies.
+func (d definition) exceptIf(applies bool) definition {
+	if applies {
+		d.severity = d.except.severity
+	}
+	return d
+}
 
 // finding collects the objects that one check has found, such as brokers or partitions. Its zero value is empty.
 type finding struct {
@@ -63,26 +95,27 @@ type checkList []checkResult
 // checkResult is a check whose remedy may still change. Its Steps and its Remedy stay empty; see checkList.render.
 type checkResult struct {
 	Check
-	fix remedy
+	fix       remedy
+	kafkaHint string
 }
 
 // add adds the result of a check, unless its finding is empty.
-func (l *checkList) add(code string, severity Severity, found finding, summary string, fix remedy) {
+func (l *checkList) add(d definition, found finding, summary string, fix remedy) {
 	if found.total > 0 {
-		l.addAlways(code, severity, found, summary, fix)
+		l.addAlways(d, found, summary, fix)
 	}
 }
 
 // addAlways adds the result of a check even if its finding is empty, as for something that is missing.
-func (l *checkList) addAlways(code string, severity Severity, found finding, summary string, fix remedy) {
+func (l *checkList) addAlways(d definition, found finding, summary string, fix remedy) {
 	check := Check{
-		Code:     code,
-		Severity: severity,
+		Code:     d.code,
+		Severity: d.severity,
 		Summary:  summary,
 		Objects:  append([]Object{}, found.objects...), // JSON is to show an empty list, and not null.
 		Total:    found.total,
 	}
-	*l = append(*l, checkResult{Check: check, fix: fix})
+	*l = append(*l, checkResult{Check: check, fix: fix, kafkaHint: d.kafkaHint})
 }
 
 // sorted returns the checks with the worst first; equally bad ones keep their order.

@@ -7,6 +7,18 @@ import (
 	"yakt/controller/report"
 )
 
+var authorizerMissingCheck = definition{
+	code: "AUTHORIZER_MISSING", severity: Warning,
+	meaning: `Brokers have an authorizer, but a controller has none. Brokers do not check the requests that they forward, so
+		while that controller is active, any user can create and delete topics, and change configs, quotas and users.
+
+		The active controller [reads each broker's configs](operate/security.md#connect-the-controllers-to-the-brokers). If it cannot,
+		a denied request or a stored ACL counts as evidence of an authorizer.`,
+	action: `[Turn on authorization](reference/access-control.md#authorization) on every controller. First add the principals of all
+		brokers and controllers to {super.users}, because a broker that is denied shuts down. YAKt cannot load a plug-in: if the
+		brokers use one, grant the forwarded requests with Kafka's ACLs.`,
+}
+
 // checkAuthorizerMissing warns of the controllers without an authorizer, while a broker has one. A standby counts too, because
 // it may become active at any time.
 func (c *cluster) checkAuthorizerMissing(checks *checkList) {
@@ -30,10 +42,19 @@ func (c *cluster) checkAuthorizerMissing(checks *checkList) {
 	for id, evidence := range byNode(c.active.AuthorizingBrokers) {
 		found.addNode(kindBroker, id, evidence)
 	}
-	checks.add("AUTHORIZER_MISSING", Warning, found, summary, fix)
+	checks.add(authorizerMissingCheck, found, summary, fix)
 }
 
-// checkBrokerAuthorizerMissing reports the brokers that enforce no ACLs, although the active controller does.
+var brokerAuthorizerMissingCheck = definition{
+	code: "BROKER_AUTHORIZER_MISSING", severity: Note,
+	meaning: `The active controller has an authorizer, but a broker reports none. That broker lets any user produce and consume,
+		whatever the ACLs say. The controller still checks the requests that the broker forwards, such as DeleteTopics.
+
+		The check names the brokers only to a caller with DescribeConfigs on the cluster.`,
+	action: `[Turn on authorization](reference/access-control.md#authorization) on each broker, with the settings of the controllers, and
+		restart one at a time. First create the ACLs that the applications need, and add the brokers' principals to {super.users}.`,
+}
+
 func (c *cluster) checkBrokerAuthorizerMissing(checks *checkList) {
 	if c.active.NoAuthorizer || len(c.active.BrokersWithoutAuthorizer) == 0 {
 		return
@@ -52,5 +73,5 @@ func (c *cluster) checkBrokerAuthorizerMissing(checks *checkList) {
 	}
 	summary := subject + " no authorizer, although the active controller has one. Any user can read and write the topics there, " +
 		"whatever the ACLs say."
-	checks.add("BROKER_AUTHORIZER_MISSING", Note, found, summary, fix)
+	checks.add(brokerAuthorizerMissingCheck, found, summary, fix)
 }

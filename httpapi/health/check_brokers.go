@@ -7,7 +7,6 @@ package health
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +16,40 @@ import (
 	"yakt/records/text/printed"
 )
 
-// checkFencedBrokers warns of fenced brokers, and says since when they are fenced.
+// checkBrokers runs the checks of whether the brokers serve.
+func (c *cluster) checkBrokers(checks *checkList, partitions *scanResult) {
+	c.checkStalledBrokers(checks, &partitions.blocked[leaderStalled])
+	c.checkIsolatedLeaders(checks, &partitions.blocked[leaderIsolated])
+	c.checkFencedBrokers(checks)
+	c.checkCrashedBrokers(checks)
+	c.checkSilentBrokers(checks)
+	c.checkUnresponsiveBrokers(checks)
+	c.checkQueriesSuspended(checks)
+	c.checkLaggingBrokers(checks)
+	c.checkSharedAddresses(checks)
+	c.checkStoppingBrokers(checks)
+	c.checkUnknownBrokers(checks)
+	c.checkFailedDisks(checks, &partitions.blocked[leaderOnFailedDisk])
+	c.checkSlowBrokers(checks)
+	c.checkEarlyFencing(checks)
+	c.checkMonitoringOff(checks)
+	c.checkELROff(checks)
+	c.checkLogsUnchecked(checks)
+	c.checkNoBrokers(checks)
+}
+
+var brokerFencedCheck = definition{
+	code: "BROKER_FENCED", severity: Warning,
+	meaning: `A registered broker leads no partitions and is hidden from clients. It has shut down, crashed, lost its session,
+		or is still starting. {yakt events --broker ID} shows which.`,
+	action: `If it is starting, wait: log recovery after a crash can take long. Otherwise start it with its data, or
+		[decommission it](operate/balancing.md#decommission-a-broker). If it is running and makes no progress, check its log and its
+		network path to the controllers. If it is running and also listed under {BROKER_KNOWS_LOST_RECORDS}, {BROKER_REFUSED} or
+		{BROKER_LOGIN_FAILED}, follow that check instead. If you have drained and stopped it, finish with {yakt unregister ID}.`,
+	kafkaHint: "If a broker will not return, move its replicas with `kafka-reassign-partitions.sh`, and then run " +
+		"`kafka-cluster.sh unregister`.",
+}
+
 func (c *cluster) checkFencedBrokers(checks *checkList) {
 	found := c.findBrokers(func(b *image.Broker) bool { return b.Fenced })
 	c.addFencingTimes(&found)
@@ -32,7 +64,7 @@ func (c *cluster) checkFencedBrokers(checks *checkList) {
 	if len(c.logins.ofUnknownBrokers)+len(c.logins.suspected) > 0 {
 		fix.hint = strings.TrimSpace("If the broker is running, see BROKER_LOGIN_FAILED first. " + fix.hint)
 	}
-	checks.add("BROKER_FENCED", Warning, found, c.brokersWith(found.ids, "is", "are")+" fenced.", fix)
+	checks.add(brokerFencedCheck, found, c.brokersWith(found.ids, "is", "are")+" fenced.", fix)
 }
 
 // howToDecommission says what is left to do for fenced brokers that will not return. The emptied ones have a step of their own.
@@ -73,119 +105,16 @@ func (c *cluster) addFencingTimes(found *finding) {
 	}
 }
 
-// unfencedBrokerChecks has the checks for brokers that are not fenced, and yet are not known to serve.
-var unfencedBrokerChecks = []struct {
-	code string
-	// conditions has the conditions of the brokers that the check finds.
-	conditions []report.Condition
-	// singular and plural follow the names of those brokers in the summary.
-	singular, plural string
-	// hint ends the remedy.
-	hint string
-}{
-	{
-		code:       "BROKER_CRASHED",
-		conditions: []report.Condition{report.Crashed},
-		singular:   "has crashed",
-		plural:     "have crashed",
-		hint: "A crashed broker is fenced when its session expires, at the latest. Until then, its partitions that lack two other " +
-			"live in-sync replicas acknowledge no write with acks=all, so that none rests on a single copy.",
-	},
-	{
-		code:       "BROKER_SILENT",
-		conditions: []report.Condition{report.Silent},
-		singular:   "has stopped sending heartbeats",
-		plural:     "have stopped sending heartbeats",
-		hint: "Make sure that controller.quorum.bootstrap.servers on the broker lists every controller. " +
-			"A silent broker is fenced when its session expires.",
-	},
-	{
-		code:       "BROKER_UNRESPONSIVE",
-		conditions: []report.Condition{report.Unresponsive},
-		singular:   "accepts connections, but does not answer: its request handlers are blocked, or it is at its connection limit",
-		plural:     "accept connections, but do not answer: their request handlers are blocked, or they are at their connection limit",
-	},
-	{
-		code:       "BROKER_QUERIES_SUSPENDED",
-		conditions: []report.Condition{report.QueriesSuspended},
-		singular:   "has left two requests unanswered and is no longer queried, so it is unknown whether a disk still hangs",
-		plural:     "have left two requests unanswered and are no longer queried, so it is unknown whether a disk still hangs",
-		hint:       "Writes to the partitions that the broker leads may hang meanwhile.",
-	},
-	{
-		code:       "BROKER_LAGGING",
-		conditions: []report.Condition{report.Lagging},
-		singular:   "is behind on metadata",
-		plural:     "are behind on metadata",
-		hint: "Heartbeats still arrive, so look for a network path that drops large packets (MTU), a slow disk or an " +
-			"overloaded process.",
-	},
-	{
-		code:       "BROKER_ADDRESS_SHARED",
-		conditions: []report.Condition{sharedAddress},
-		singular:   "advertises the address of another node",
-		plural:     "advertise the address of another node",
-	},
-	{
-		code:       "BROKER_STOPPING",
-		conditions: []report.Condition{report.Stopping},
-		singular:   "is shutting down",
-		plural:     "are shutting down",
-		hint:       "Let the shutdown finish first. A controlled shutdown waits until all other brokers have fetched the new leaders.",
-	},
-	{
-		code:       "BROKER_UNKNOWN",
-		conditions: []report.Condition{report.Unheard, report.Disconnected, report.QueryPending},
-		singular:   "is in an unknown state",
-		plural:     "are in an unknown state",
-		hint:       "After a controller failover, this clears within seconds. If it lasts, check the network in both directions.",
-	},
-}
-
-// checkUnfencedBrokers runs the unfencedBrokerChecks. Each is a warning, unless requests fail because of a broker that it
-// finds.
-func (c *cluster) checkUnfencedBrokers(checks *checkList) {
-	for _, check := range unfencedBrokerChecks {
-		found := c.findBrokers(func(b *image.Broker) bool {
-			// Without an active controller all brokers are unheard, which says nothing about any of them.
-			condition := c.brokerConditions[b.ID]
-			if condition == report.Unheard && !c.hasLeader() {
-				return false
-			}
-			return !b.Fenced && slices.Contains(check.conditions, condition) && !c.isStalled(b.ID)
-		})
-
-		severity := Warning
-		if slices.ContainsFunc(found.ids, c.makesRequestsFail) {
-			severity = Failure
-		}
-		summary := c.brokersWith(found.ids, check.singular, check.plural) + "."
-		checks.add(check.code, severity, found, summary, c.remedyForBrokers(found.ids).withHint(check.hint))
-	}
-}
-
-// makesRequestsFail reports whether clients suffer from an unfenced broker, although no partition counts as offline yet.
-// The partitions of a crashed leader serve nobody. A silent broker counts if all others are out of service too. Then
-// either all are dead, or none can pass a change to the controllers.
-func (c *cluster) makesRequestsFail(broker int32) bool {
-	noneIsLeft := c.brokerConditions[broker] == report.Silent && len(c.unusableBrokers) == c.img.NumBrokers()
-	turnsAwayClients := c.brokerConditions[broker] == report.Unresponsive && c.img.NumLed(broker) > 0
-	return noneIsLeft || turnsAwayClients || c.isCrashedLeader(broker) || c.leadsAtAddressOfOtherLeader(broker)
-}
-
-// leadsAtAddressOfOtherLeader reports whether two leaders share their only address, so that clients miss one of them. With
-// several listeners, the shared one may be unused.
-func (c *cluster) leadsAtAddressOfOtherLeader(broker int32) bool {
-	leadsAtSameAddress := func(id int32) bool {
-		sameAddress := normalizeAddress(c.sharedAddresses[id]) == normalizeAddress(c.sharedAddresses[broker])
-		return c.brokerConditions[id] == sharedAddress && sameAddress && c.img.NumLed(id) > 0 &&
-			len(c.hosts.at(id).registration.EndPoints) == 1 && !c.hosts.at(id).registration.Manual()
-	}
-	return leadsAtSameAddress(broker) && len(filter(slices.Collect(maps.Keys(c.sharedAddresses)), leadsAtSameAddress)) > 1
-}
-
 // earlyFencingKey is the controller's setting that turns early fencing on or off.
 const earlyFencingKey = "yakt.early.fencing.enable"
+
+var earlyFencingOffCheck = definition{
+	code: "EARLY_FENCING_OFF", severity: Note,
+	meaning: `A crashed broker would be fenced only when its session expires, because {yakt.early.fencing.enable} is false or the
+		active controller cannot reach any of the broker's listeners.`,
+	action: `For a [faster failover](reference/failures.md#what-early-fencing-needs), enable the setting, and let the controllers
+		connect to one of the broker's {advertised.listeners}.`,
+}
 
 // checkEarlyFencing reports that a crashed broker would not be fenced before its session ends. Either the active controller's
 // settings turn that off, or it cannot reach the broker's listeners, and so could not tell that the broker has crashed.
@@ -194,7 +123,7 @@ func (c *cluster) checkEarlyFencing(checks *checkList) {
 		var found finding
 		found.add(kindSetting, earlyFencingKey, "it is false")
 		summary := "Early fencing is off, so a crashed broker is fenced only when its session expires."
-		checks.add("EARLY_FENCING_OFF", Note, found, summary, newRemedy(EnableFencing, noNode))
+		checks.add(earlyFencingOffCheck, found, summary, newRemedy(EnableFencing, noNode))
 		return
 	}
 
@@ -202,11 +131,17 @@ func (c *cluster) checkEarlyFencing(checks *checkList) {
 
 	summary := "The active controller cannot reach any listener of " + nameAll(kindBroker, found.ids) +
 		", so it would detect a crash only when the session expires."
-	checks.add("EARLY_FENCING_OFF", Note, found, summary, found.remedyForAll(OpenListener))
+	checks.add(earlyFencingOffCheck, found, summary, found.remedyForAll(OpenListener))
 }
 
 // monitoringKey is the controller's setting that turns the periodic queries to brokers on or off.
 const monitoringKey = "yakt.broker.monitoring.enable"
+
+var brokerMonitoringOffCheck = definition{
+	code: "BROKER_MONITORING_OFF", severity: Note,
+	meaning: `The controller sends no [periodic queries](reference/failures.md#queries-to-brokers) to the brokers.`,
+	action:  `Monitor their disks and certificates in another way, or remove {yakt.broker.monitoring.enable=false}.`,
+}
 
 // checkMonitoringOff says what a healthy verdict does not cover without the periodic queries.
 func (c *cluster) checkMonitoringOff(checks *checkList) {
@@ -217,7 +152,14 @@ func (c *cluster) checkMonitoringOff(checks *checkList) {
 	found.add(kindSetting, monitoringKey, "it is false")
 	summary := "Broker monitoring is off, so full or hung disks, unresponsive brokers, changed configs and expiring broker certificates " +
 		"are not checked. The policies relieve.above and demote.after lack their evidence, and do not act."
-	checks.add("BROKER_MONITORING_OFF", Note, found, summary, newRemedy(EnableMonitoring, noNode))
+	checks.add(brokerMonitoringOffCheck, found, summary, newRemedy(EnableMonitoring, noNode))
+}
+
+var noBrokersCheck = definition{
+	code: "NO_BROKERS", severity: Note,
+	meaning: `No broker has registered, as in a new cluster.`,
+	action: `Format a broker with the cluster id from {yakt status}, and list the controllers in its
+		{controller.quorum.bootstrap.servers}.`,
 }
 
 // checkNoBrokers reports that no broker has registered. A node without any metadata cannot know that. After a loss
@@ -225,11 +167,24 @@ func (c *cluster) checkMonitoringOff(checks *checkList) {
 func (c *cluster) checkNoBrokers(checks *checkList) {
 	hasMetadata := c.facts.Offset > 0
 	if hasMetadata && c.img.NumBrokers() == 0 && len(c.lostMetadata) == 0 {
-		checks.addAlways("NO_BROKERS", Note, finding{}, "No broker is registered.", newRemedy(AddBroker, noNode))
+		checks.addAlways(noBrokersCheck, finding{}, "No broker is registered.", newRemedy(AddBroker, noNode))
 	}
 }
 
-// checkRefusedBrokers warns of brokers that a controller has lately refused.
+var brokerRefusedCheck = definition{
+	code: "BROKER_REFUSED", severity: Warning,
+	meaning: `A controller rejected a broker's registration within the last minute, or keeps rejecting its requests. The warning
+		clears when the broker registers or the rejections stop.`,
+	action: `| reason | what to do |
+		| --- | --- |
+		| different cluster id, or {INCONSISTENT_CLUSTER_ID} in the broker's log | The id is in each log directory's {meta.properties}. If the broker has data, point it to its own cluster. Only if it has none, empty and reformat its directories. |
+		| Kafka release too old | Upgrade the broker. If the cluster is new and empty, you can instead [create it again](migrate/kafka-3.9.md#start-a-new-cluster) with a lower {--metadata-version}. |
+		| duplicate broker id ({DUPLICATE_BROKER_REGISTRATION}) | Stop one of the two processes. After a crash, this clears when the previous session expires. |
+		| {STALE_BROKER_EPOCH} | The id was unregistered or taken by another process, or a restore has lost the registration. Restart the broker, or stop it permanently. |
+		| {CLUSTER_AUTHORIZATION_FAILED} | [Grant](reference/access-control.md#authorization) its principal {ClusterAction}. |
+		| {PRINCIPAL_DESERIALIZATION_FAILURE} | The broker cannot forward requests. Its {principal.builder.class} must serialize principals as Kafka's default builder does. |`,
+}
+
 func (c *cluster) checkRefusedBrokers(checks *checkList) {
 	var refusals []report.RefusedBroker
 	for _, node := range c.reports() {
@@ -262,7 +217,7 @@ func (c *cluster) checkRefusedBrokers(checks *checkList) {
 	}
 
 	summary := found.subjectWith("is", "are") + " being rejected by the controllers."
-	checks.add("BROKER_REFUSED", Warning, found, summary, fix)
+	checks.add(brokerRefusedCheck, found, summary, fix)
 }
 
 // needsRestart reports whether a broker runs, but cannot register without a restart.
@@ -318,7 +273,13 @@ func describeLocation(b *image.Broker) string {
 
 // The next part reports the controlled shutdowns that the policy max.shutdown.delay holds back.
 
-// checkShutdownsDelayed reports the brokers that keep serving although they have asked to shut down.
+var shutdownDelayedCheck = definition{
+	code: "SHUTDOWN_DELAYED", severity: Note,
+	meaning: `A broker has asked to shut down, but its partitions would be left with too few in-sync replicas. The policy
+		{max.shutdown.delay} [keeps it serving](reference/policy-rules.md#delayed-shutdowns) while other replicas catch up.`,
+	action: `Wait, and do not kill the broker. {yakt policy set max.shutdown.delay=off} lets it stop now, but writes may then fail.`,
+}
+
 func (c *cluster) checkShutdownsDelayed(checks *checkList) {
 	var found finding
 	for b := range c.img.Brokers() {
@@ -332,10 +293,24 @@ func (c *cluster) checkShutdownsDelayed(checks *checkList) {
 		", because partitions would be left with too few in-sync replicas."
 	fix := remedy{}.withHint("Wait, and do not kill the process. The shutdown continues by itself. " +
 		"To let it continue now, although writes may fail, run `yakt policy set max.shutdown.delay=off`.")
-	checks.add("SHUTDOWN_DELAYED", Note, found, summary, fix)
+	checks.add(shutdownDelayedCheck, found, summary, fix)
 }
 
 // The next part reports the brokers that answer the controller late. Unlike hung ones, they still serve their clients.
+
+var brokerSlowCheck = definition{
+	code: "BROKER_SLOW", severity: Note,
+	meaning: `A broker takes half a second or more for each request of the controller. Its leader changes take longer, and may
+		[rely on a steady ISR](reference/balancer.md#no-leader-loses-records).`,
+	action: `Check the broker's request queue, CPU and garbage collection, and the network from the controllers.`,
+}
+
+var brokerThrottlesControllerCheck = definition{
+	code: "BROKER_THROTTLES_CONTROLLER", severity: Note,
+	meaning: `The controller's user exceeds its quota {request_percentage} or {consumer_byte_rate} on a broker, usually because clients
+		share that user. The broker is then slow for the controller, and may keep unclean recovery from learning the leader epochs of its logs.`,
+	action: `Give the controller a user of its own in {yakt.broker.client.config}, or raise the quota.`,
+}
 
 // checkSlowBrokers reports the brokers that are overloaded, and those that throttle the controller.
 func (c *cluster) checkSlowBrokers(checks *checkList) {
@@ -355,12 +330,12 @@ func (c *cluster) checkSlowBrokers(checks *checkList) {
 	const consequence = " Leader changes there take longer, and may rely on a steady ISR."
 	summary := slow.subjectWith("answers", "answer") + " the controller slowly." + consequence
 	fix := remedy{}.withHint("Check the broker's request queue, CPU and garbage collection, and the network from the controllers.")
-	checks.add("BROKER_SLOW", Note, slow, summary, fix)
+	checks.add(brokerSlowCheck, slow, summary, fix)
 
 	summary = throttling.subjectWith("throttles", "throttle") + " the controller, whose user exceeds a quota." + consequence
 	fix = remedy{}.withHint("`yakt quotas` lists the quotas. Give the controller a user of its own in yakt.broker.client.config, " +
 		"or raise request_percentage and consumer_byte_rate for the user that it shares with clients.")
-	checks.add("BROKER_THROTTLES_CONTROLLER", Note, throttling, summary, fix)
+	checks.add(brokerThrottlesControllerCheck, throttling, summary, fix)
 }
 
 // roundMillis returns a measured time with no more digits than matter, so that the check's text does not change all the time.

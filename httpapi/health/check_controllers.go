@@ -22,6 +22,31 @@ const (
 	lowDiskBytes = 1 << 30
 )
 
+// checkMembers runs the checks of whether each controller keeps up with the leader.
+func (c *cluster) checkMembers(checks *checkList) {
+	if c.canJudgeMembers() {
+		c.checkControllersDown(checks)
+		c.checkControllersUnknown(checks)
+		c.checkControllersBehind(checks)
+		c.checkControllersJoining(checks)
+		c.checkControllersUnchecked(checks)
+	}
+}
+
+// checkControllerRisks runs the checks of what else threatens the controllers.
+func (c *cluster) checkControllerRisks(checks *checkList) {
+	c.checkDiskFull(checks)
+	c.checkDiskLow(checks)
+	c.checkCertificateExpired(checks)
+	c.checkCertificateExpiring(checks)
+	c.checkFailingTasks(checks)
+	c.checkOldControllers(checks)
+	c.checkPanics(checks)
+	if c.canJudgeMembers() {
+		c.checkNextControllerFailure(checks)
+	}
+}
+
 // removeControllerHint ends the remedy for controllers that may never come back.
 func removeControllerHint(ids []int32) string {
 	return fillInFirst("If NODES will not return, run `yakt quorum remove ID`.", kindController, ids)
@@ -41,7 +66,16 @@ func (c *cluster) lostDiskHint() string {
 		`see "Replace a disk or a machine" in docs/operate/quorum.md.`, shell.Word(strings.Join(peers, ",")))
 }
 
-// checkControllersDown warns of voters that do not answer, while the others have a leader.
+var controllerDownCheck = definition{
+	code: "CONTROLLER_DOWN", severity: Warning,
+	meaning: `A voter did not respond within three seconds, or is still starting. The cluster still has a majority.`,
+	action: `Start it with its data, or repair the network. If it is running, {curl HOST:PORT/readyz} shows what it is waiting
+		for. If authentication fails, compare {sasl.jaas.config}, key stores and trust stores with those of the reporting controller.
+
+		If its disk or machine is lost, [replace it](operate/quorum.md#replace-a-disk-or-a-machine), or remove it with {yakt quorum remove ID}.`,
+	kafkaHint: "If a controller of a dynamic quorum will not return, run `kafka-metadata-quorum.sh remove-controller`.",
+}
+
 func (c *cluster) checkControllersDown(checks *checkList) {
 	var found finding
 	var fix remedy
@@ -69,7 +103,14 @@ func (c *cluster) checkControllersDown(checks *checkList) {
 	if fix.has(func(t task) bool { return t.action == Start }) {
 		fix.hint = c.lostDiskHint() + " " + fix.hint
 	}
-	checks.add("CONTROLLER_DOWN", Warning, found, summary, fix)
+	checks.add(controllerDownCheck, found, summary, fix)
+}
+
+var controllerBehindCheck = definition{
+	code: "CONTROLLER_BEHIND", severity: Warning,
+	meaning: `A voter has had metadata lag for over five seconds, does not know yet that it votes, or has just been elected and
+		is not active yet. This is normal briefly after a restart.`,
+	action: `If the lag in {yakt quorum status} does not shrink, check its disk and its connection to the active controller.`,
 }
 
 // checkControllersBehind warns of voters that answer, but have not caught up with the log. That includes a new leader
@@ -98,7 +139,7 @@ func (c *cluster) checkControllersBehind(checks *checkList) {
 
 	summary := found.subjectWith("has", "have") + " not caught up with the log."
 	fix := found.remedyForAll(Wait).withHint("If the lag does not shrink, check the disk and the connection to the active controller.")
-	checks.add("CONTROLLER_BEHIND", Warning, found, summary, fix)
+	checks.add(controllerBehindCheck, found, summary, fix)
 }
 
 // snapshotProgress says how far a controller is with a snapshot, as the end of a sentence about it, or returns "".
@@ -114,7 +155,12 @@ func (c *cluster) snapshotProgress(id int32) string {
 // getsSnapshot reports whether a member is receiving or loading a snapshot.
 func (c *cluster) getsSnapshot(m Member) bool { return c.snapshotProgress(m.ID) != "" }
 
-// checkControllersJoining warns of new members that do not vote yet, because they are still copying the log.
+var controllerJoiningCheck = definition{
+	code: "CONTROLLER_JOINING", severity: Warning,
+	meaning: `A new member, or one with a new directory, is replicating the log.`,
+	action:  `Wait until it becomes a voter, or cancel with {yakt quorum remove ID}.`,
+}
+
 func (c *cluster) checkControllersJoining(checks *checkList) {
 	var found finding
 	for _, m := range c.facts.Members {
@@ -128,7 +174,14 @@ func (c *cluster) checkControllersJoining(checks *checkList) {
 	}
 
 	summary := found.subjectWith("does", "do") + " not vote yet."
-	checks.add("CONTROLLER_JOINING", Warning, found, summary, found.remedyForAll(Wait).withHint(removeControllerHint(found.ids)))
+	checks.add(controllerJoiningCheck, found, summary, found.remedyForAll(Wait).withHint(removeControllerHint(found.ids)))
+}
+
+var controllerUncheckedCheck = definition{
+	code: "CONTROLLER_UNCHECKED", severity: Warning,
+	meaning: `A working voter does not report its disk and certificate status, so other checks may miss problems.`,
+	action: `If it runs an older YAKt, [finish the upgrade](operate/upgrade.md). If it denies the request, grant the controllers'
+		principal Describe on the cluster.`,
 }
 
 // checkControllersUnchecked warns of voters that work, but give no report, so that other checks may miss something.
@@ -143,7 +196,15 @@ func (c *cluster) checkControllersUnchecked(checks *checkList) {
 	}
 
 	summary := found.subjectWith("does", "do") + " not report disk, certificate and heartbeat status."
-	checks.add("CONTROLLER_UNCHECKED", Warning, found, summary, found.remedyForAll(Upgrade))
+	checks.add(controllerUncheckedCheck, found, summary, found.remedyForAll(Upgrade))
+}
+
+var controllerStuckCheck = definition{
+	code: "CONTROLLER_STUCK", severity: Warning, except: exception{Failure, "for the active controller"},
+	meaning: `A disk write or a queued change has been blocked for five seconds, or all changes have failed for ten.
+		The controller fails {/readyz}. If its disk hangs and a majority is healthy,
+		[a standby takes over](reference/failures.md#when-the-active-controller-is-lost).`,
+	action: `Check its disk and load. If the active controller does not resume, run {yakt quorum transfer}.`,
 }
 
 // checkStuck warns of controllers whose work stands still. It fails if the leader is one of them, because all changes
@@ -158,19 +219,24 @@ func (c *cluster) checkStuck(checks *checkList) {
 		}
 	}
 
-	severity := Warning
+	leaderIsStuck := slices.Contains(found.ids, c.facts.LeaderID)
 	fix := found.remedyForAll(CheckDisk)
-	if slices.Contains(found.ids, c.facts.LeaderID) {
-		severity = Failure
-		if c.spareControllers() >= 0 {
-			fix.hint = "If the active controller stays stuck, let another one lead with `yakt quorum transfer`."
-		}
+	if leaderIsStuck && c.spareControllers() >= 0 {
+		fix.hint = "If the active controller stays stuck, let another one lead with `yakt quorum transfer`."
 	}
 	summary := found.subjectWith("is", "are") + " stuck."
-	checks.add("CONTROLLER_STUCK", severity, found, summary, fix)
+	checks.add(controllerStuckCheck.exceptIf(leaderIsStuck), found, summary, fix)
 }
 
-// checkDiskFull fails if the disk of a controller is full.
+var diskFullCheck = definition{
+	code: "DISK_FULL", severity: Failure,
+	meaning: `Disk full: a controller has less than 64 MiB free, and gives up leadership if it can. While active, it rejects users' changes
+		except topic deletions. Below 4 MiB it rejects all changes, including the fencing of dead brokers. If all controllers are
+		that full, leadership keeps moving and a dead broker may show as unknown.`,
+	action: `Free space or [grow the volume](reference/deployment.md#sizing); the controller resumes automatically.
+		**Never delete its log or snapshots.**`,
+}
+
 func (c *cluster) checkDiskFull(checks *checkList) {
 	var found finding
 	for id, node := range c.reports() {
@@ -181,10 +247,15 @@ func (c *cluster) checkDiskFull(checks *checkList) {
 
 	summary := found.subjectWith("has", "have") +
 		" a full disk. While a controller with a full disk is active, it refuses most changes."
-	checks.add("DISK_FULL", Failure, found, summary, found.remedyForAll(FreeDisk))
+	checks.add(diskFullCheck, found, summary, found.remedyForAll(FreeDisk))
 }
 
-// checkDiskLow warns of controllers whose disk is nearly full.
+var diskLowCheck = definition{
+	code: "DISK_LOW", severity: Warning,
+	meaning: `A controller has less than 1 GiB free.`,
+	action:  `Free space as for {DISK_FULL}.`,
+}
+
 func (c *cluster) checkDiskLow(checks *checkList) {
 	var found finding
 	for id, node := range c.reports() {
@@ -195,7 +266,7 @@ func (c *cluster) checkDiskLow(checks *checkList) {
 	}
 
 	summary := found.subjectWith("has", "have") + " less than 1 GiB of free disk space."
-	checks.add("DISK_LOW", Warning, found, summary, found.remedyForAll(FreeDisk))
+	checks.add(diskLowCheck, found, summary, found.remedyForAll(FreeDisk))
 }
 
 // describeFreeSpace says how much room a controller has whose disk is full, or nearly so.
@@ -204,6 +275,14 @@ func describeFreeSpace(node *Node) string {
 		return "only YAKt's emergency reserve is left"
 	}
 	return fmt.Sprintf("%d MiB are free", *node.FreeBytes/mebibyte)
+}
+
+var oldControllerCheck = definition{
+	code: "OLD_CONTROLLER", severity: Warning,
+	meaning: `An Apache controller [is running after the migration](migrate/offline.md#when-an-old-controller-starts-again).
+		Changes that reach it succeed but have no effect.`,
+	action: `Stop it. Then run {yakt server --config FILE --take-over} on its host, or {yakt migrate seal DIR} if you no longer
+		need the host.`,
 }
 
 // checkOldControllers warns if one of Apache's controllers runs after a migration. Tools and forwarded requests may
@@ -222,7 +301,16 @@ func (c *cluster) checkOldControllers(checks *checkList) {
 	}
 
 	summary := printed.Amount(found.total, "old Apache controller") + english.PluralWord(found.total, " is", " are") + " still running alongside YAKt."
-	checks.add("OLD_CONTROLLER", Warning, found, summary, newRemedy(StopOld, noNode))
+	checks.add(oldControllerCheck, found, summary, newRemedy(StopOld, noNode))
+}
+
+var requestPanickedCheck = definition{
+	code: "REQUEST_PANICKED", severity: Warning,
+	meaning: `A request hit a controller bug within the last hour. [Only that request failed](architecture.md#what-a-panic-ends), for example
+		with UNKNOWN_SERVER_ERROR. Earlier steps of a multi-step change stay applied. If a broker sent the request,
+		it may be unable to change its ISRs.`,
+	action: `Find {request panicked} in the controller's log, stop the sender from repeating the request, and
+		[report the bug](recover/troubleshooting.md#report-a-bug). A restart clears the warning, but is not required.`,
 }
 
 // checkPanics warns of controllers on which a request has met a bug lately. Each controller decides by
@@ -238,7 +326,7 @@ func (c *cluster) checkPanics(checks *checkList) {
 	summary := found.subjectWith("has", "have") + " failed on a request because of a bug. Other requests are not affected."
 	fix := found.remedyForAll(ReportPanic)
 	fix.hint = "The warning clears an hour after the last panic, or when the controller restarts."
-	checks.add("REQUEST_PANICKED", Warning, found, summary, fix)
+	checks.add(requestPanickedCheck, found, summary, fix)
 }
 
 // The next part checks for controllers whose files have vanished while they run. Such a node is quarantined. Do not stop it:
@@ -246,6 +334,14 @@ func (c *cluster) checkPanics(checks *checkList) {
 
 // hasLostFiles reports whether the member says that it has lost a file of its data directory.
 func (m Member) hasLostFiles() bool { return m.Node != nil && m.Node.LostFile != "" }
+
+var controllerFilesLostCheck = definition{
+	code: "CONTROLLER_FILES_LOST", severity: Failure,
+	meaning: `A data file of a running controller was deleted, emptied or replaced. Within a minute, the controller stops
+		leading, voting and answering Kafka clients. It fails {/readyz} but passes {/livez}.`,
+	action: `**Do not stop it while there is no active controller**: its memory may hold the only copy of the metadata. See
+		[A controller has lost files](recover/disasters.md#a-controller-has-lost-files).`,
+}
 
 // checkFilesLost fails if a controller has lost a file. With a leader the node can join again, and without one its
 // metadata has to be saved.
@@ -270,11 +366,33 @@ func (c *cluster) checkFilesLost(checks *checkList) {
 	}
 	summary := found.subjectWith("has lost a data file and takes",
 		"have lost data files and take") + " no part in the quorum."
-	checks.add("CONTROLLER_FILES_LOST", Failure, found, summary, fix)
+	checks.add(controllerFilesLostCheck, found, summary, fix)
 }
 
 // The next part checks for periodic tasks that keep failing. Each process decides that for its own tasks, so a new task needs
 // no change here.
+
+var taskFailingCheck = definition{
+	code: "TASK_FAILING", severity: Warning,
+	meaning: `Every attempt of a periodic task has failed for at least ten seconds, on a controller or on a shadow. The check
+		shows the latest error, and clears after the next success.
+
+		| the node fails to | consequence |
+		| --- | --- |
+		| take a snapshot, or delete an old one | The disk fills up. Without snapshots, restarts also take longer. |
+		| store the leader's changes | The standby [lacks disk space](reference/failures.md#when-a-controllers-disk-fills-up), and falls behind. |
+		| check its data files or its free disk space | {CONTROLLER_FILES_LOST} or {DISK_FULL} cannot warn you. |
+		| derive, write or compact the event history | {yakt events} loses events. |
+		| fetch the OAuth signing keys, or store their copy | Logins fail after a key rotation, or after a restart while the issuer is down. |
+		| reload the certificates of its broker client | It keeps using the previous ones until they expire. |
+		| register itself | Tools do not see its current listeners and features. |
+		| become the active controller, or commit a change | Metadata cannot change. |
+		| store the list of brokers that are ahead | After a restart, it may not recognize a broker that has lost metadata records. |
+		| store the shadow's results | {yakt shadow report} is incomplete after a restart. |
+		| run an operation, such as {BalanceLeaders} | That work is not done. This is a bug. |`,
+	action: `Fix the reported error, usually the permissions or the disk of the data directory. The node retries automatically.
+		If an operation fails, [report the bug](recover/troubleshooting.md#report-a-bug).`,
+}
 
 // checkFailingTasks warns of the controllers on which a task keeps failing, or of the shadow's own tasks.
 func (c *cluster) checkFailingTasks(checks *checkList) {
@@ -299,7 +417,7 @@ func (c *cluster) checkFailingTasks(checks *checkList) {
 	}
 
 	summary := subject + " failing to " + english.WordSeries(slices.Sorted(maps.Keys(allTasks)), "and") + "."
-	checks.add("TASK_FAILING", Warning, found, summary, fix)
+	checks.add(taskFailingCheck, found, summary, fix)
 }
 
 func describeTask(task, failure string) string {

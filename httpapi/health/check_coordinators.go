@@ -15,6 +15,17 @@ import (
 // coordinatorTopics has the topics whose number of partitions must never change.
 var coordinatorTopics = []string{image.OffsetsTopic, image.TransactionsTopic, image.ShareGroupsTopic}
 
+var internalTopicExpandedCheck = definition{
+	code: "INTERNAL_TOPIC_EXPANDED", severity: Warning,
+	meaning: `Partitions were added to {__consumer_offsets}, {__transaction_state} or {__share_group_state}. A broker maps
+		groups and transactional ids to partitions by the number that it read at its start, so after a restart it no longer finds
+		most committed offsets and open transactions. The check relies on the [history](operate/audit-log.md). It clears once all brokers
+		have restarted and the addition is a day old.`,
+	action: `Partitions cannot be removed. Stop the consumers and transactional producers, and save the offsets of each group
+		with {kafka-consumer-groups.sh --reset-offsets --all-topics --to-current --dry-run --export}. Restart all brokers, and
+		load the offsets with {--reset-offsets --from-file FILE --execute}.`,
+}
+
 // checkCoordinatorTopics warns while a broker that still uses the old number of partitions runs, because the state can be
 // saved until then. It also warns of a recent addition, which explains why that state has just vanished.
 func (c *cluster) checkCoordinatorTopics(checks *checkList) {
@@ -50,7 +61,7 @@ func (c *cluster) checkCoordinatorTopics(checks *checkList) {
 
 	summary := fmt.Sprintf("Partitions were added to %s, so %s lose their committed offsets or other state when the brokers restart.",
 		english.WordSeries(names, "and"), english.WordSeries(users, "and"))
-	checks.add("INTERNAL_TOPIC_EXPANDED", Warning, found, summary, newRemedy(SaveOffsets, noNode))
+	checks.add(internalTopicExpandedCheck, found, summary, newRemedy(SaveOffsets, noNode))
 }
 
 // runningSinceBefore returns the unfenced brokers whose process has registered before an offset.

@@ -14,12 +14,20 @@ import (
 // same limit.
 const expiryWarningPeriod = 7 * 24 * time.Hour
 
+var credentialRefusedCheck = definition{
+	code: "CREDENTIAL_REFUSED", severity: Warning, except: exception{Note, "while all other voters accept the credential"},
+	meaning: `A controller connects to its peers with a credential that its own configuration rejects, such as a server-only
+		certificate or an unlisted password.`,
+	action: `Correct the key store or {sasl.jaas.config}. Do not restart more controllers with this configuration, because none
+		of them could be elected.`,
+}
+
 // checkCredentialRefused finds controllers that call the others with a credential that their own settings refuse,
 // such as a certificate for servers only. If all were restarted with those settings, none could be elected.
 // It is only a note while all other voters accept the credential, since their settings may differ.
 func (c *cluster) checkCredentialRefused(checks *checkList) {
 	var found finding
-	severity := Note
+	allAccept := true
 	for id, node := range c.reports() {
 		if node.Credential == "" {
 			continue
@@ -29,13 +37,20 @@ func (c *cluster) checkCredentialRefused(checks *checkList) {
 		callsFail := len(node.Uncalled) > 0
 		votersAreMissing := node.NamedVoters > len(c.facts.Members)
 		if callsFail || votersAreMissing {
-			severity = Warning
+			allAccept = false
 		}
 	}
 
 	summary := found.subjectWith("connects", "connect") + " to other controllers with a credential that the node's own listener " +
 		"would reject."
-	checks.add("CREDENTIAL_REFUSED", severity, found, summary, found.remedyForAll(FixCredential))
+	checks.add(credentialRefusedCheck.exceptIf(allAccept), found, summary, found.remedyForAll(FixCredential))
+}
+
+var certificateNotLoadedCheck = definition{
+	code: "CERTIFICATE_NOT_LOADED", severity: Warning,
+	meaning: `A controller rejected a changed key store or trust store, and keeps its previous certificates. A restart would
+		load the changed files, so {can-stop} also answers unknown for that controller.`,
+	action: `Correct the files, unless the reported reason asks for a restart.`,
 }
 
 // checkCertificateNotLoaded warns of controllers that refuse a changed key store or trust store. Such a node keeps
@@ -50,10 +65,16 @@ func (c *cluster) checkCertificateNotLoaded(checks *checkList, concerns func(con
 
 	summary := found.subjectWith("has", "have") + " rejected a changed key store or trust store. Correct it before a restart, " +
 		"which would load the rejected file."
-	checks.add("CERTIFICATE_NOT_LOADED", Warning, found, summary, found.remedyForAll(FixCredential))
+	checks.add(certificateNotLoadedCheck, found, summary, found.remedyForAll(FixCredential))
 }
 
-// checkCertificateExpired fails if the certificate of a listener has expired.
+var certificateExpiredCheck = definition{
+	code: "CERTIFICATE_EXPIRED", severity: Failure,
+	meaning: `The certificate of a broker or controller, or an intermediate CA in its chain, has expired. Only new
+		connections fail, so the cluster degrades as nodes reconnect.`,
+	action: `[Renew the certificate](operate/security.md#certificate-rotation).`,
+}
+
 func (c *cluster) checkCertificateExpired(checks *checkList) {
 	var controllers finding
 
@@ -67,11 +88,21 @@ func (c *cluster) checkCertificateExpired(checks *checkList) {
 
 	for _, found := range []finding{controllers, c.findBrokerCertificates(c.hasExpired)} {
 		summary := found.subjectWith("has", "have") + " an expired certificate, so new connections fail."
-		checks.add("CERTIFICATE_EXPIRED", Failure, found, summary, renewal(found))
+		checks.add(certificateExpiredCheck, found, summary, renewal(found))
 	}
 }
 
-// checkCertificateExpiring warns of certificates that are still valid, but expire soon.
+var certificateExpiringCheck = definition{
+	code: "CERTIFICATE_EXPIRING", severity: Warning,
+	meaning: `The certificate of a broker or controller, or a CA in its chain, expires within a week.
+
+		The active controller reads each broker's certificates with a TLS handshake on every TLS listener that it can reach: after
+		the broker's start, then hourly, and every minute in the last week. It is anonymous except on the listeners
+		[that get its credentials](reference/access-control.md#credentials-for-the-brokers), so others that require a client certificate
+		log it as a failed login.`,
+	action: `[Renew it](operate/security.md#certificate-rotation).`,
+}
+
 func (c *cluster) checkCertificateExpiring(checks *checkList) {
 	expiresSoon := func(expiry time.Time) bool {
 		return !c.hasExpired(expiry) && expiry.Sub(c.facts.Time) < expiryWarningPeriod
@@ -81,7 +112,7 @@ func (c *cluster) checkCertificateExpiring(checks *checkList) {
 
 	for _, found := range []finding{controllers, c.findBrokerCertificates(expiresSoon)} {
 		summary := found.subjectWith("has", "have") + " a certificate that expires within a week."
-		checks.add("CERTIFICATE_EXPIRING", Warning, found, summary, renewal(found))
+		checks.add(certificateExpiringCheck, found, summary, renewal(found))
 	}
 }
 

@@ -7,6 +7,15 @@ package health
 // lacksDirectory reports whether the member's node runs, but not on the member's directory.
 func (m Member) lacksDirectory() bool { return m.EmptyDirectory || m.OtherDirectory }
 
+var controllerOtherDirectoryCheck = definition{
+	code: "CONTROLLER_OTHER_DIRECTORY", severity: Warning,
+	meaning: `A controller runs on a different data directory than the quorum has recorded. An earlier directory
+		[may rejoin automatically](operate/quorum.md#return-to-an-older-volume). If it has not after a minute, the active controller's log says why.`,
+	action: `Start the controller on its original volume, or stop it, move the directory away and
+		[start with an empty one](operate/quorum.md#replace-a-disk-or-a-machine). **Never delete the directory.** If topics are missing,
+		you may need it to [recover the quorum](recover/disasters.md#recover-from-quorum-loss).`,
+}
+
 // checkOtherDirectories warns of nodes that run on another directory beside a leader. One whose log the leader can
 // verify rejoins within seconds. Any other may have changes that the quorum lacks.
 func (c *cluster) checkOtherDirectories(checks *checkList) {
@@ -18,10 +27,15 @@ func (c *cluster) checkOtherDirectories(checks *checkList) {
 	}
 
 	summary := found.subjectWith("is", "are") + " running on a different data directory than the quorum has recorded."
-	checks.add("CONTROLLER_OTHER_DIRECTORY", Warning, found, summary, found.remedyForAll(ReplaceDirectory))
+	checks.add(controllerOtherDirectoryCheck, found, summary, found.remedyForAll(ReplaceDirectory))
 }
 
-// checkOutdatedMembers warns of controllers whose logs are so old that they take the present members for strangers.
+var controllerOutdatedCheck = definition{
+	code: "CONTROLLER_OUTDATED", severity: Warning,
+	meaning: `A controller's log is too old to contain the current members and their addresses, so the controller rejects them.`,
+	action:  `Add the members to its configuration as the check describes, and restart only this controller, with the same data.`,
+}
+
 func (c *cluster) checkOutdatedMembers(checks *checkList) {
 	var found finding
 	for id, node := range c.reports() {
@@ -33,7 +47,7 @@ func (c *cluster) checkOutdatedMembers(checks *checkList) {
 	}
 
 	summary := found.subjectWith("has an outdated log that is", "have outdated logs that are") + " missing the current members."
-	checks.add("CONTROLLER_OUTDATED", Warning, found, summary, found.remedyForAll(ListMembers))
+	checks.add(controllerOutdatedCheck, found, summary, found.remedyForAll(ListMembers))
 }
 
 // refusesPresentMember reports whether a controller that does not follow the leader refuses one that does, at the

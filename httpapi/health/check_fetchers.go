@@ -22,7 +22,17 @@ type Fetcher struct {
 	AdvertisedPort uint16 `json:"advertisedPort"`
 }
 
-// checkOnlyFetching warns of brokers from which only fetches arrive.
+var brokerOnlyFetchesCheck = definition{
+	code: "BROKER_ONLY_FETCHES", severity: Warning,
+	meaning: `A broker has fetched metadata for 15 seconds without a registration or heartbeat. Brokers fetch from the address in
+		their static config, but send other requests to the active controller's advertised address. That address is often
+		{localhost}, from Kafka's sample file. After a controller failover, the check can also list a broker that is
+		recovering its logs, if no other broker is healthy. That broker only needs time.`,
+	action: `Put a reachable address into the controller's {advertised.listeners} and its entry in {controller.quorum.voters}.
+		Restart the controller, then any brokers that still try the old address. If the address is correct, check DNS and firewalls
+		on the broker's machine.`,
+}
+
 func (c *cluster) checkOnlyFetching(checks *checkList) {
 	var found finding
 	for _, fetcher := range c.active.OnlyFetching {
@@ -65,7 +75,7 @@ func (c *cluster) checkOnlyFetching(checks *checkList) {
 	if slices.ContainsFunc(found.ids, c.isStarting) {
 		fix.caution = "Read the broker's log first: if it is recovering its logs, it only needs time."
 	}
-	checks.add("BROKER_ONLY_FETCHES", Warning, found, summary, fix)
+	checks.add(brokerOnlyFetchesCheck, found, summary, fix)
 }
 
 // anyRealBrokerServes reports whether the heartbeats of some healthy broker reach the active controller.
@@ -78,7 +88,15 @@ func (c *cluster) anyRealBrokerServes() bool {
 	return false
 }
 
-// checkBrokersCutOff warns of brokers that the active controller misses, but that reach a standby.
+var brokerCutOffCheck = definition{
+	code: "BROKER_CUT_OFF", severity: Warning,
+	meaning: `A broker is fenced or silent, but has kept asking a standby controller for metadata for 15 seconds. It is running, and
+		cannot reach the active controller, for example because the link between two sites is down. The check clears when the
+		broker is back, or 45 seconds after its last attempt.`,
+	action: `Repair the network, or the address that the active controller advertises. Meanwhile, {yakt quorum transfer ID} makes a
+		controller active that the broker does reach. First make sure that the other brokers reach it too, or they are fenced instead.`,
+}
+
 func (c *cluster) checkBrokersCutOff(checks *checkList) {
 	var found finding
 	reachedByAll := c.servingStandbys()
@@ -96,7 +114,7 @@ func (c *cluster) checkBrokersCutOff(checks *checkList) {
 			reachedByAll[0])
 	}
 	summary := fmt.Sprintf("%s running, but cannot reach controller %d, the active one.", found.subjectWith("is", "are"), c.active.ID)
-	checks.add("BROKER_CUT_OFF", Warning, found, summary, fix)
+	checks.add(brokerCutOffCheck, found, summary, fix)
 }
 
 // servingStandbys returns the voters that could become the active controller now.

@@ -36,13 +36,18 @@ func (c *cluster) checkBalancer(checks *checkList) {
 	}
 }
 
+var goalsPausedCheck = definition{
+	code: "GOALS_PAUSED", severity: Note, except: exception{Warning, "after a restore, recovery or migration"},
+	meaning: `The balancer is paused and starts no moves.`,
+	action:  `Review the goals with {yakt goals}, then undo them or run {yakt goals --resume}.`,
+}
+
 // checkGoalsPaused reports on a balancer that is paused. It warns if a restore, a recovery or a migration has paused
 // the goals. An operator's pause is only a note: it may be for a rolling restart, which waits for the verdict ok.
 func (c *cluster) checkGoalsPaused(checks *checkList, progress *report.Progress) {
-	severity := Note
+	isContinued := report.GoalsContinued(c.img)
 	hint := progress.Reason
-	if report.GoalsContinued(c.img) {
-		severity = Warning
+	if isContinued {
 		// The balancer's own reason would repeat the step.
 		hint = "The balancer's goals, such as drains and rebalances, were set before a restore, recovery or migration. " +
 			"They stay paused until you run `yakt goals --resume`."
@@ -50,7 +55,14 @@ func (c *cluster) checkGoalsPaused(checks *checkList, progress *report.Progress)
 
 	summary := "The balancer is paused: " + nameGoals(progress.Goals) + "."
 	fix := newRemedy(ResumeGoals, noNode).withHint(hint)
-	checks.add("GOALS_PAUSED", severity, goalsAsFinding(progress.Goals), summary, fix)
+	checks.add(goalsPausedCheck.exceptIf(isContinued), goalsAsFinding(progress.Goals), summary, fix)
+}
+
+var goalsReachedCheck = definition{
+	code: "GOALS_REACHED", severity: Note,
+	meaning: `A drain or demotion is complete and still in effect: the broker is skipped for new partitions or in elections.`,
+	action: `Stop and unregister the broker, or repeat the drain or demote command with {--undo}. A
+		[policy's drain](reference/policy-rules.md#repairs) does not accept {--undo}, but ends automatically if the broker returns.`,
 }
 
 // checkGoalsReached reports on a balancer that has nothing left to do. It reports the goals that stay in force, such as
@@ -67,7 +79,7 @@ func checkGoalsReached(checks *checkList, progress *report.Progress) {
 		fix.hint = "An automatic drain (repair.after) cannot be undone, and ends if the broker returns. " +
 			fillInFirst("If NODES will not return, run `yakt unregister ID`.", kindBroker, repaired)
 	}
-	checks.add("GOALS_REACHED", Note, goalsAsFinding(progress.Goals), summary, fix)
+	checks.add(goalsReachedCheck, goalsAsFinding(progress.Goals), summary, fix)
 }
 
 // howToEndGoals says how to end an operator's drains and demotions. It returns "" if there are none.
@@ -117,7 +129,12 @@ func areAllAutomatic(goals []report.Goal) bool {
 	return len(goals) > 0 && !slices.ContainsFunc(goals, func(goal report.Goal) bool { return goal.Policy == "" })
 }
 
-// checkGoalsRunning reports that the balancer is working, and how far it is.
+var goalsRunningCheck = definition{
+	code: "GOALS_RUNNING", severity: Note,
+	meaning: `The balancer is working.`,
+	action:  `Follow its progress with {yakt goals --wait}.`,
+}
+
 func checkGoalsRunning(checks *checkList, progress *report.Progress) {
 	if progress.State != report.GoalsPlanning && progress.State != report.GoalsMoving {
 		return
@@ -126,18 +143,30 @@ func checkGoalsRunning(checks *checkList, progress *report.Progress) {
 	_, done := progress.Done()
 	summary := fmt.Sprintf("The balancer is working on %s: %s.", nameGoals(progress.Goals), done)
 	fix := newRemedy(FollowGoals, noNode).withHint(progress.Reason)
-	checks.add("GOALS_RUNNING", Note, goalsAsFinding(progress.Goals), summary, fix)
+	checks.add(goalsRunningCheck, goalsAsFinding(progress.Goals), summary, fix)
 }
 
-// checkGoalsSlow reports the running moves that the balancer itself calls slow.
+var goalsSlowCheck = definition{
+	code: "GOALS_SLOW", severity: Note,
+	meaning: `A move is much slower than its throttle allows, or is waiting to remove the old replica. A move with no progress
+		appears under {GOALS_BLOCKED}.`,
+	action: `If the check lists throttles left by another tool, delete them with {yakt topics alter TOPIC --delete KEY}
+		and {yakt brokers alter ID --delete KEY}.`,
+}
+
 func checkGoalsSlow(checks *checkList, progress *report.Progress) {
 	found := partitionsAsFinding(progress.Slow())
 
 	summary := "The balancer is making slow progress on " + printed.Amount(found.total, "partition") + "."
-	checks.add("GOALS_SLOW", Note, found, summary, newRemedy(FollowGoals, noNode))
+	checks.add(goalsSlowCheck, found, summary, newRemedy(FollowGoals, noNode))
 }
 
-// checkRateTooLow warns if producers write to a moving partition faster than its new replica may copy.
+var goalsRateTooLowCheck = definition{
+	code: "GOALS_RATE_TOO_LOW", severity: Warning,
+	meaning: `A new replica cannot catch up, because producers write faster than the replication throttle allows.`,
+	action:  `Run {yakt goals --rate RATE} with the suggested rate, or wait for less traffic.`,
+}
+
 func checkRateTooLow(checks *checkList, progress *report.Progress) {
 	if progress.RateNeeded <= 0 {
 		return
@@ -148,7 +177,14 @@ func checkRateTooLow(checks *checkList, progress *report.Progress) {
 	fix := newRemedy(RaiseRate, noNode)
 	fix.ownSentences = map[Action]string{RaiseRate: fmt.Sprintf("Raise the balancer's rate with `yakt goals --rate %dMiB`.", advisedMiB)}
 	summary := fmt.Sprintf("A new replica cannot catch up at the balancer's throttle of %s/s.", printed.ExactBytes(progress.Rate))
-	checks.add("GOALS_RATE_TOO_LOW", Warning, goalsAsFinding(progress.Goals), summary, fix)
+	checks.add(goalsRateTooLowCheck, goalsAsFinding(progress.Goals), summary, fix)
+}
+
+var goalsBlockedCheck = definition{
+	code: "GOALS_BLOCKED", severity: Warning,
+	meaning: `The balancer cannot move some or all partitions, for example because of a full disk or a missing leader. Other
+		partitions keep moving.`,
+	action: `Fix the cause, and the balancer resumes automatically. To cancel your goal, repeat its command with {--undo}.`,
 }
 
 // checkGoalsBlocked warns of partitions that the balancer cannot move. If the balancer cannot go on, and no partition
@@ -171,7 +207,7 @@ func checkGoalsBlocked(checks *checkList, progress *report.Progress) {
 	if areAllAutomatic(progress.Goals) {
 		fix = remedy{}.withHint("Fix the cause, and the automatic repair or disk balancing resumes.")
 	}
-	checks.add("GOALS_BLOCKED", Warning, found, summary, fix)
+	checks.add(goalsBlockedCheck, found, summary, fix)
 }
 
 // goalMeanings explains each kind of goal to an operator.
@@ -247,6 +283,13 @@ func (c *cluster) cancelHint(p *partition) string {
 	return "To cancel the reassignment of " + p.name() + ", run `" + command + "`."
 }
 
+var brokerWithoutRackCheck = definition{
+	code: "BROKER_WITHOUT_RACK", severity: Note,
+	meaning: `Only some brokers have a rack. As with Apache's controller, the others count as one more rack, so they can get a
+		replica of every new partition. {yakt rebalance} refuses to run.`,
+	action: `Set their {broker.rack}, and restart them.`,
+}
+
 // checkRacks finds brokers without a rack, while others have one. It is only a note, because a rolling restart that
 // sets the racks waits for the verdict ok.
 func (c *cluster) checkRacks(checks *checkList) {
@@ -256,7 +299,7 @@ func (c *cluster) checkRacks(checks *checkList) {
 	}
 
 	summary := found.subjectWith("has", "have") + " no broker.rack, although other brokers do."
-	checks.add("BROKER_WITHOUT_RACK", Note, found, summary, found.remedyForAll(SetRack))
+	checks.add(brokerWithoutRackCheck, found, summary, found.remedyForAll(SetRack))
 }
 
 // A broker is only worth a note if it has far fewer replicas than the fullest one in its rack, by both these limits.
@@ -266,6 +309,13 @@ const (
 	// imbalanceDivisor makes the least difference a fifth of the fullest broker's replicas.
 	imbalanceDivisor = 5
 )
+
+var brokersUnevenCheck = definition{
+	code: "BROKERS_UNEVEN", severity: Note,
+	meaning: `A broker, usually a new one, has at least 20% and ten replicas fewer than another in its rack. The check compares
+		only counts, and is skipped while replicas are moving or a broker is not healthy.`,
+	action: `Preview a rebalance with {yakt rebalance}.`,
+}
 
 // checkUnevenBrokers reports the brokers that have far fewer replicas than others. It compares them only within a rack,
 // because racks of different sizes force different counts.
@@ -296,7 +346,7 @@ func (c *cluster) checkUnevenBrokers(checks *checkList, partitions *scanResult) 
 	}
 
 	summary := found.subjectWith("has", "have") + " far fewer replicas than other brokers."
-	checks.add("BROKERS_UNEVEN", Note, found, summary, newRemedy(Rebalance, noNode))
+	checks.add(brokersUnevenCheck, found, summary, newRemedy(Rebalance, noNode))
 }
 
 // couldRebalanceNow reports whether a rebalance would neither be refused nor have to wait: no replica is moving, the

@@ -139,6 +139,22 @@ func (g *guaranteeCensus) describe(numTopics int, afterMigration bool) string {
 	return text + "."
 }
 
+var topicsOutsideGuaranteeCheck = definition{
+	code: "TOPICS_OUTSIDE_GUARANTEE", severity: Note,
+	meaning: `The listed topics lack a [condition of the guarantee](reference/failures.md#conditions-of-the-guarantee), so the loss
+		of one replica's data can lose acknowledged messages. That is often true of migrated topics. The check lists
+		only the topics whose configs you may describe. A shadow counts the topics that would be outside after a migration.`,
+	action: `Ignore the note for topics whose messages you can afford to lose. Otherwise follow the remedy, and check again until
+		the note clears. It begins with ELR, then adds replicas, and then raises {min.insync.replicas}.
+
+		It prints a command that raises the minimum only while each affected partition has three replicas in sync, and all
+		unfenced brokers are healthy. A topic with two replicas and a minimum of 2 is covered too, but rejects writes with
+		{acks=all} whenever one of its brokers restarts.
+
+		If an ACL keeps the controllers from reading a topic's logs, the remedy grants them Read on a pattern that has ACLs already.
+		An ACL for all topics would lock out the users who rely on {allow.everyone.if.no.acl.found}.`,
+}
+
 // checkGuarantee reports the topics in which one failure can lose acknowledged messages. That may be intended, so it is no
 // warning. Dummy brokers have no messages to lose.
 func (c *cluster) checkGuarantee(checks *checkList, census *guaranteeCensus) {
@@ -150,5 +166,5 @@ func (c *cluster) checkGuarantee(checks *checkList, census *guaranteeCensus) {
 	if census.unknown > 0 && !c.facts.Shadow {
 		summary += fmt.Sprintf(" For %d more, a condition is not confirmed.", census.unknown)
 	}
-	checks.add("TOPICS_OUTSIDE_GUARANTEE", Note, census.outside, summary, c.guaranteeRemedy(census))
+	checks.add(topicsOutsideGuaranteeCheck, census.outside, summary, c.guaranteeRemedy(census))
 }

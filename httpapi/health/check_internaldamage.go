@@ -18,6 +18,17 @@ import (
 	"yakt/controller/image"
 )
 
+var internalTopicDeletedCheck = definition{
+	code: "INTERNAL_TOPIC_DELETED", severity: Warning,
+	meaning: `An internal topic was deleted within the last 12 hours. Brokers create it again, but without its records: the
+		committed offsets, the state of transactions or share groups, or the list of segments in tiered storage. The check relies
+		on the [history](operate/audit-log.md).`,
+	action: `The records cannot be restored. Running consumers commit their offsets again as they consume. Before you start a stopped
+		one, set its offsets with {kafka-consumer-groups.sh --reset-offsets}; otherwise {auto.offset.reset} decides. Restart
+		transactional producers, and look for hanging transactions with {kafka-transactions.sh find-hanging}.
+		{yakt events --topic TOPIC} shows who deleted the topic, and [protection](operate/policies.md#protect-topics-from-deletion) prevents a repeat.`,
+}
+
 // checkInternalTopicsDeleted warns of recent deletions, even if the topic exists again. The new topic lacks the old state.
 func (c *cluster) checkInternalTopicsDeleted(checks *checkList) {
 	if c.facts.LastDeletion == nil {
@@ -45,10 +56,26 @@ func (c *cluster) checkInternalTopicsDeleted(checks *checkList) {
 		english.PluralWord(len(names), "topic", "topics"), english.WordSeries(names, "and"), english.PluralWord(len(names), "was", "were"), english.WordSeries(users, "and"))
 	fix := newRemedy(RestoreState, noNode)
 	fix.hint = fmt.Sprintf("The warning clears %.0f hours after the deletion.", lossReportPeriod.Hours())
-	checks.add("INTERNAL_TOPIC_DELETED", Warning, found, summary, fix)
+	checks.add(internalTopicDeletedCheck, found, summary, fix)
 }
 
-// checkInternalTopicConfigs warns of internal topics whose cleanup would delete records that the brokers still need.
+var internalTopicMisconfiguredCheck = definition{
+	code: "INTERNAL_TOPIC_MISCONFIGURED", severity: Warning,
+	meaning: `An internal topic lacks a config that keeps its records, so brokers can delete committed offsets or other state.
+		The loss shows when a coordinator next moves or restarts. A common cause is a tool that uses the old AlterConfigs
+		request, which drops every config that it does not repeat.
+
+		| topic | needs |
+		| --- | --- |
+		| {__consumer_offsets}, {__transaction_state} | {cleanup.policy=compact}, without {delete} |
+		| {__share_group_state} | {retention.ms=-1}, and no compaction |
+		| {__remote_log_metadata} | its own {retention.ms}, above that of each tiered topic; no {retention.bytes} beside such topics; no {remote.storage.enable} |
+
+		For a retention that a topic inherits from the brokers' files, the check assumes Kafka's default.`,
+	action: `Run the command in the remedy. {yakt events --topic TOPIC} shows who changed the configs, and which others were dropped.
+		Before you restart a broker, save the offsets of idle groups as for {INTERNAL_TOPIC_EXPANDED}, and load them again afterwards.`,
+}
+
 func (c *cluster) checkInternalTopicConfigs(checks *checkList) {
 	var found finding
 	var names, users []string
@@ -66,7 +93,7 @@ func (c *cluster) checkInternalTopicConfigs(checks *checkList) {
 
 	summary := fmt.Sprintf("The cleanup configs of %s are wrong, so the stored state of %s can be deleted.",
 		english.WordSeries(names, "and"), english.WordSeries(users, "and"))
-	checks.add("INTERNAL_TOPIC_MISCONFIGURED", Warning, found, summary, fix)
+	checks.add(internalTopicMisconfiguredCheck, found, summary, fix)
 }
 
 // missingCleanupConfigs returns the configs that an existing internal topic needs and lacks, as KEY=VALUE.

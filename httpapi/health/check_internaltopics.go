@@ -32,7 +32,15 @@ var internalTopics = map[string]internalTopic{
 	image.RemoteLogTopic:    {"tiered storage", "rlmm.config.remote.log.metadata.topic.replication.factor"},
 }
 
-// checkRefusedTopics fails while brokers ask in vain for an internal topic.
+var internalTopicRefusedCheck = definition{
+	code: "INTERNAL_TOPIC_REFUSED", severity: Failure,
+	meaning: `The controller keeps refusing to create an internal topic, such as {__consumer_offsets} or {__transaction_state}, so
+		clients wait for a coordinator indefinitely. Usually fewer than three brokers are running and [uncordoned](#brokers_cordoned).
+		The check clears when the topic exists, or a minute after the last refusal.`,
+	action: `Start more brokers, or lower the broker config that the remedy lists, such as {offsets.topic.replication.factor}, and
+		restart the brokers. For other causes, such as a missing permission, follow the error message.`,
+}
+
 func (c *cluster) checkRefusedTopics(checks *checkList) {
 	var found finding
 	var users, factorKeys []string
@@ -57,7 +65,15 @@ func (c *cluster) checkRefusedTopics(checks *checkList) {
 		fix.hint = "If the cluster will stay this small, lower " + english.WordSeries(factorKeys, "and") +
 			" on each broker, and restart the brokers."
 	}
-	checks.add("INTERNAL_TOPIC_REFUSED", Failure, found, summary, fix)
+	checks.add(internalTopicRefusedCheck, found, summary, fix)
+}
+
+var topicNeedsBrokersCheck = definition{
+	code: "TOPIC_NEEDS_BROKERS", severity: Note,
+	meaning: `Clients keep requesting a topic with more replicas than there are available brokers. Producers that rely on
+		auto-creation time out. The note clears when the topic exists, or a minute after the last refusal.`,
+	action: `Start more brokers, or lower {default.replication.factor}. The broker's value takes precedence over the active
+		controller's.`,
 }
 
 // checkUnplacedTopics reports the topics that brokers keep asking for with more replicas than the cluster can place. The
@@ -74,7 +90,7 @@ func (c *cluster) checkUnplacedTopics(checks *checkList) {
 	}
 
 	summary := "Clients keep requesting " + printed.Amount(found.total, "topic") + " with more replicas than there are available brokers."
-	checks.add("TOPIC_NEEDS_BROKERS", Note, found, summary, newRemedy(FitReplicas, noNode))
+	checks.add(topicNeedsBrokersCheck, found, summary, newRemedy(FitReplicas, noNode))
 }
 
 // describe says who was refused, when and why.
@@ -105,6 +121,15 @@ func (c *cluster) stillRefused(listOf func(*Node) []RefusedTopic) map[string]Ref
 
 // This file checks that automatic topics get the controller's default replication factor.
 
+var autoTopicsUnreplicatedCheck = definition{
+	code: "AUTO_TOPICS_UNREPLICATED", severity: Note,
+	meaning: `Before Kafka 4.3, a broker creates automatic topics with its own {default.replication.factor}, which is 1 unless you set
+		it. Such topics are outside [the guarantee](../README.md#the-guarantee). A broker whose configs the controller cannot read is
+		listed too.`,
+	action: `Set {default.replication.factor=3} or {auto.create.topics.enable=false} in the brokers' static config, and restart them
+		one at a time. Existing topics keep their replicas.`,
+}
+
 // checkAutomaticTopics reports the brokers that ask for one replica themselves. The controller cannot tell that from a user's choice.
 func (c *cluster) checkAutomaticTopics(checks *checkList) {
 	if !c.sight.ClusterConfigs {
@@ -116,5 +141,5 @@ func (c *cluster) checkAutomaticTopics(checks *checkList) {
 		found.addNode(kindBroker, id, "it runs a release before Kafka 4.3, and is not known to set default.replication.factor")
 	}
 	summary := found.subjectWith("gives", "give") + " automatically created topics only one replica, so one failure can lose their messages."
-	checks.add("AUTO_TOPICS_UNREPLICATED", Note, found, summary, found.remedyForAll(SetDefaultFactor))
+	checks.add(autoTopicsUnreplicatedCheck, found, summary, found.remedyForAll(SetDefaultFactor))
 }

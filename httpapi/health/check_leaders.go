@@ -260,7 +260,18 @@ func (c *cluster) remedyForBlocked(blocked *blockedWrites) remedy {
 	return fix
 }
 
-// checkIsolatedLeaders fails if partitions reject writes because healthy followers do not replicate from their leader.
+var leaderIsolatedCheck = definition{
+	code: "LEADER_ISOLATED", severity: Failure,
+	meaning: `A leader has removed its followers from the ISR, although they are healthy and no other leader misses them.
+		They probably cannot connect to it. Its partitions are below {min.insync.replicas}, so producers with {acks=all} fail.`,
+	action: `If the remedy says so, restart the broker, and run {yakt demote ID --yes} so that it does not lead again. A demotion
+		alone does not help, because it elects only from the ISR. The stop lets an eligible leader replica take over, which has all
+		{acks=all} messages. The {acks=1} messages since the followers last fetched are lost.
+
+		Without eligible leader replicas, no election is safe. In either case, repair the leader's listener, certificate or firewall,
+		and then run {yakt demote ID --undo}.`,
+}
+
 func (c *cluster) checkIsolatedLeaders(checks *checkList, blocked *blockedWrites) {
 	var found finding
 	for _, id := range blocked.byLeader.ids() {
@@ -272,7 +283,21 @@ func (c *cluster) checkIsolatedLeaders(checks *checkList, blocked *blockedWrites
 
 	summary := found.subjectWith("has", "have") + " lost followers that are healthy, so producers with acks=all fail on " +
 		printed.Amount(blocked.total, "partition") + "."
-	checks.add("LEADER_ISOLATED", Failure, found, summary, c.remedyForBlocked(blocked))
+	checks.add(leaderIsolatedCheck, found, summary, c.remedyForBlocked(blocked))
+}
+
+var brokerDiskFailedCheck = definition{
+	code: "BROKER_DISK_FAILED", severity: Warning, except: exception{Failure, "if a leader's replica is or may be on that disk"},
+	meaning: `A broker's log directory has failed, and its replicas are offline. The broker's other directories still work.
+		The check shows the directory's path, or its {directory.id} from {meta.properties} if the controller cannot ask the broker.`,
+	action: `Repair or replace the disk, and restart the broker. If
+		{PARTITIONS_OFFLINE} is also raised, try to save the disk first: it may hold the only complete replicas, and
+		[those partitions stay offline](recover/offline-partitions.md#when-a-broker-returns-with-a-new-disk) with a new disk.
+
+		The check also reports an in-sync replica that cannot lead because it is assigned to a directory that the broker no longer
+		has. The active controller corrects such assignments once it has heard
+		from all brokers, unless this broker has a failed disk. In that case, restart the broker while the partitions have a
+		leader, so that it reports its directories again.`,
 }
 
 // checkFailedDisks warns of unfenced brokers with a failed log directory. It fails if one of them leads a partition from
@@ -285,16 +310,14 @@ func (c *cluster) checkFailedDisks(checks *checkList, blocked *blockedWrites) {
 		}
 	}
 
-	severity := Warning
 	summary := found.subjectWith("has", "have") + " a failed log directory."
 	if blocked.total > 0 {
-		severity = Failure
 		summary += " Writes fail on " + printed.Amount(blocked.total, "partition") + " whose leader's replica is or may be there."
 	}
 	fix := c.remedyForBlocked(blocked)
 	fix.add(RepairDisk, kindBroker, found.ids...)
 	fix.hint = strings.TrimSpace(fix.hint + " " + c.howToLeaveFailedDisk(found.ids))
-	checks.add("BROKER_DISK_FAILED", severity, found, summary, fix)
+	checks.add(brokerDiskFailedCheck.exceptIf(blocked.total > 0), found, summary, fix)
 }
 
 // describeFailedDirs names the failed log directories of a broker after a semicolon, or returns "". Only the broker knows
@@ -317,6 +340,25 @@ func (c *cluster) describeFailedDirs(broker int32) string {
 // The next part shows what the policy demote.after has done to a sick broker, or is about to do. Whether clients can write is
 // the business of the checks of brokers and partitions, which do not depend on the policy.
 
+var brokerDemotedCheck = definition{
+	code: "BROKER_DEMOTED", severity: Warning,
+	meaning: `The policy {demote.after} has [taken leadership from a sick broker](reference/policy-rules.md#demotions).`,
+	action: `Follow {BROKER_STALLED} if it is raised too. Repair the broker's disk or network. It leads again once it has been
+		healthy for a while. If the repair takes longer, keep it demoted with {yakt demote ID --yes}.`,
+}
+
+var demotionBlockedCheck = definition{
+	code: "DEMOTION_BLOCKED", severity: Note,
+	meaning: `A broker looks sick, but the policy {demote.after} [does not act](reference/policy-rules.md#when-no-broker-is-demoted).`,
+	action:  `Follow the remedies of the other checks, such as {BROKER_STALLED} or {LEADER_ISOLATED}.`,
+}
+
+var demotionPendingCheck = definition{
+	code: "DEMOTION_PENDING", severity: Warning,
+	meaning: `A broker looks sick, and the policy {demote.after} will demote it unless it recovers.`,
+	action:  `Check the broker's disks and its network. To prevent the demotion, open a maintenance window with {yakt policy hold 2h}.`,
+}
+
 // checkDemotions warns of the broker that the policy has demoted or is about to demote. It reports the other suspects.
 func checkDemotions(checks *checkList, watch *report.Watch) {
 	var demoted, blocked, pending finding
@@ -332,17 +374,33 @@ func checkDemotions(checks *checkList, watch *report.Watch) {
 	}
 
 	const checkCause = "If BROKER_STALLED names the broker, follow that remedy first. Check the broker's disks and its network. "
-	checks.add("BROKER_DEMOTED", Warning, demoted,
+	checks.add(brokerDemotedCheck, demoted,
 		"The policy demote.after has demoted "+nameAll(kindBroker, demoted.ids)+", so elections choose it last.",
 		remedy{hint: checkCause + "If the fault remains, the broker blocks writes again once it leads. " +
 			fillInFirst("To keep it demoted during a longer repair, run `yakt demote ID --yes`.", kindBroker, demoted.ids)})
-	checks.add("DEMOTION_BLOCKED", Note, blocked, "The policy demote.after does not demote "+nameAll(kindBroker, blocked.ids)+".", remedy{})
-	checks.add("DEMOTION_PENDING", Warning, pending,
+	checks.add(demotionBlockedCheck, blocked, "The policy demote.after does not demote "+nameAll(kindBroker, blocked.ids)+".", remedy{})
+	checks.add(demotionPendingCheck, pending,
 		"The policy demote.after is about to demote "+nameAll(kindBroker, pending.ids)+", which may be blocking writes.",
 		remedy{hint: checkCause + "A maintenance window would prevent the demotion."})
 }
 
 // The next part reports the leaders that have yet to return to a running broker.
+
+var leadersOverdueCheck = definition{
+	code: "LEADERS_OVERDUE", severity: Warning,
+	meaning: `A broker is in the ISRs of partitions whose preferred leader it is, but their periodic election has been withheld for 15 minutes.
+		For example, its replicas keep lagging, so that the election would lose {acks=1} messages, or a broker keeps pausing.`,
+	action: `Remove the cause that the check names, and wait for the next periodic election or run {yakt elect}. To leave the leaders
+		where they are, run {yakt demote ID --yes}.`,
+}
+
+var leadersAwayCheck = definition{
+	code: "LEADERS_AWAY", severity: Note,
+	meaning: `A running broker does not lead all partitions whose preferred leader it is, usually after a restart. The check shows
+		how many are left, and [what they wait for](reference/balancer.md#the-return-of-leaders). It leaves out the partitions
+		whose preferred replica is on a failed disk; see {BROKER_DISK_FAILED}.`,
+	action: `Wait, or run {yakt elect}.`,
+}
 
 // checkLeadersAway reports the brokers that wait for automatic preferred leader elections, and warns of those that have waited too long.
 func checkLeadersAway(checks *checkList, returns []report.LeaderReturn) {
@@ -357,12 +415,12 @@ func checkLeadersAway(checks *checkList, returns []report.LeaderReturn) {
 		}
 	}
 
-	checks.add("LEADERS_OVERDUE", Warning, overdue, overdue.subjectWith("has", "have")+" waited too long for preferred leader elections.",
+	checks.add(leadersOverdueCheck, overdue, overdue.subjectWith("has", "have")+" waited too long for preferred leader elections.",
 		remedy{}.withHint("Remove the cause, such as a replica that lags or a broker that keeps pausing; the next periodic election "+
 			"then returns the leaders. "+
 			fillInFirst("To keep the leaders away from NODES, run `yakt demote ID --yes`.", kindBroker, overdue.ids)))
 
 	summary := found.subjectWith("is", "are") + " waiting for preferred leader elections."
 	fix := remedy{}.withHint("The leaders return automatically. To return them now, run `yakt elect`.")
-	checks.add("LEADERS_AWAY", Note, found, summary, fix)
+	checks.add(leadersAwayCheck, found, summary, fix)
 }

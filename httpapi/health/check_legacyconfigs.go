@@ -15,6 +15,14 @@ import (
 // levelKafka41 is 4.1-IV0. Brokers that support this metadata.version do not start beside a small segment.bytes.
 const levelKafka41 records.MetadataVersion = 26
 
+var legacyConfigsCheck = definition{
+	code: "LEGACY_CONFIGS", severity: Note, except: exception{Warning, "if a registered broker cannot start because of one"},
+	meaning: `Some topics or brokers have configs from Kafka 3.9 that newer brokers reject or ignore. Brokers of Kafka 4.1 and
+		later exit at startup while any topic has a {segment.bytes} below 1 MiB. The check clears once {metadata.version} is 4.1 or later.`,
+	action: `Raise or delete each small {segment.bytes}, as in {yakt topics alter TOPIC --delete segment.bytes}, before you
+		[upgrade the brokers](migrate/kafka-3.9.md#upgrade-the-brokers). If a broker has already exited, do the same and start it again.`,
+}
+
 // checkLegacyConfigs reports the configs that newer brokers reject or ignore. It warns once such a broker is registered and a
 // value prevents its start, because that broker usually registers before it exits.
 func (c *cluster) checkLegacyConfigs(checks *checkList) {
@@ -31,15 +39,12 @@ func (c *cluster) checkLegacyConfigs(checks *checkList) {
 	c.addLegacyTopicConfigs(&found, &fix, configs.Ignored, "is ignored by Kafka 4")
 	c.addLegacyBrokerConfigs(&found, &fix)
 
-	severity := Note
+	blocksRegistered := blocksStart && c.hasBrokerSince(levelKafka41)
 	summary := printed.Amount(found.total, "config") + " from an older Kafka release will not work on newer brokers."
 	if blocksStart {
 		summary += " Brokers of Kafka 4.1 and later do not start while a topic has a segment.bytes below 1 MiB."
-		if c.hasBrokerSince(levelKafka41) {
-			severity = Warning
-		}
 	}
-	checks.add("LEGACY_CONFIGS", severity, found, summary, fix)
+	checks.add(legacyConfigsCheck.exceptIf(blocksRegistered), found, summary, fix)
 }
 
 // addLegacyTopicConfigs adds the topic configs on which an upgrade has an effect.

@@ -46,16 +46,32 @@ func (w *accessWaits) add(topic string, answer *guarantee.Answer, sight Sight) {
 	}
 }
 
+var brokerLogsUncheckedCheck = definition{
+	code: "BROKER_LOGS_UNCHECKED", severity: Warning,
+	except: exception{Note, "if no partition could come to wait"},
+	meaning: `A voter cannot read the logs of a broker, or lacks the permission for those of a topic. If all replicas of a partition crash,
+		[unclean recovery](reference/failures.md#unclean-recovery) needs those logs, and the partition stays offline until the
+		controller can read them or you elect a leader.
+		Each controller [tests its own access](reference/failures.md#how-the-controllers-test-their-access) while the broker runs.
+
+		A partition with one replica or with unclean elections does not wait. Neither does any partition if
+		{yakt.unclean.recovery.enable} is false. Such an election may skip the most complete replica.`,
+	action: `[Connect the controllers to the brokers](operate/security.md#connect-the-controllers-to-the-brokers). Restart a controller
+		after you correct its file. The check clears in about a minute, but stays while the brokers are down.
+
+		Or set {yakt.unclean.recovery.enable=false} on each controller, and restart them one at a time. They then elect as
+		Apache's controller does, and all topics are outside the guarantee.`,
+}
+
 // checkLogsUnchecked reports that the active controller does not compare logs, or what some voter cannot read. It warns if a
 // partition could come to wait for that, so that nobody learns of it in an outage.
 func (c *cluster) checkLogsUnchecked(checks *checkList) {
-	const uncheckedCode = "BROKER_LOGS_UNCHECKED"
 	const effect = ", so if all replicas crash, the election could skip the most complete one."
 
 	var found finding
 	if c.active.RecoveryOff && c.hasRealReplicas() {
 		found.add("setting", "yakt.unclean.recovery.enable", "it is false")
-		checks.add(uncheckedCode, Note, found, "Unclean recovery is off"+effect, newRemedy(EnableRecovery, noNode))
+		checks.add(brokerLogsUncheckedCheck.exceptIf(true), found, "Unclean recovery is off"+effect, newRemedy(EnableRecovery, noNode))
 	}
 	if c.active.Recoveries == nil {
 		return
@@ -68,7 +84,7 @@ func (c *cluster) checkLogsUnchecked(checks *checkList) {
 	fix := newRemedy(AllowSizes, noNode)
 	subject := "The logs of " + printed.Amount(found.total, "broker")
 	if !waits.exist {
-		checks.add(uncheckedCode, Note, found, subject+" cannot be compared"+effect, fix)
+		checks.add(brokerLogsUncheckedCheck.exceptIf(true), found, subject+" cannot be compared"+effect, fix)
 		return
 	}
 
@@ -82,7 +98,7 @@ func (c *cluster) checkLogsUnchecked(checks *checkList) {
 	}
 	c.addStepsToGrantRead(&fix, waits.firstDenied)
 	summary := subject + " cannot be read by a controller, so if all replicas of a partition crash, it stays offline until an operator acts."
-	checks.add(uncheckedCode, Warning, found, summary, fix.withHint(WithoutRecoveryHint))
+	checks.add(brokerLogsUncheckedCheck, found, summary, fix.withHint(WithoutRecoveryHint))
 }
 
 // deniesTopic reports whether a broker denies the active controller the logs of a topic.

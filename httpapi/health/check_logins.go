@@ -36,6 +36,16 @@ type reportedFailure struct {
 	controller int32
 }
 
+// checkRefusals runs the checks of whether the controllers keep refusing a broker or a client.
+func (c *cluster) checkRefusals(checks *checkList) {
+	c.checkBrokerLoginsFail(checks)
+	c.checkRefusedBrokers(checks)
+	c.checkOnlyFetching(checks)
+	c.checkBrokersCutOff(checks)
+	c.checkOutdatedLogins(checks)
+	c.checkClientLoginsFail(checks)
+}
+
 // describe says who has failed, where, when and why.
 func (f reportedFailure) describe() string {
 	as := ""
@@ -208,6 +218,14 @@ func advertisesHost(b *image.Broker, ip string) bool {
 	return false
 }
 
+var brokerLoginFailedCheck = definition{
+	code: "BROKER_LOGIN_FAILED", severity: Warning,
+	meaning: `A broker keeps failing to authenticate with a controller, because of its password, certificate, SASL mechanism or
+		security protocol. The check [may identify only the host](reference/status.md#whose-login-has-failed). It clears after a
+		successful login, or 20 seconds after the last failure.`,
+	action: `[Correct the broker's settings](operate/security.md#change-the-brokers-password) for the controller listener, and restart it.`,
+}
+
 // checkBrokerLoginsFail warns of brokers that cannot log in, whether they have ever registered or not.
 func (c *cluster) checkBrokerLoginsFail(checks *checkList) {
 	var found finding
@@ -239,7 +257,15 @@ func (c *cluster) checkBrokerLoginsFail(checks *checkList) {
 	if len(found.ids) == 0 {
 		summary = "A broker cannot log in at the controllers."
 	}
-	checks.add("BROKER_LOGIN_FAILED", Warning, found, summary, fix)
+	checks.add(brokerLoginFailedCheck, found, summary, fix)
+}
+
+var brokerLoginOutdatedCheck = definition{
+	code: "BROKER_LOGIN_OUTDATED", severity: Note, except: exception{Warning, "if the user was deleted"},
+	meaning: `Since a broker connected, its SCRAM password was reset, its user was deleted, or its certificate expired or lost
+		its CA. If it cannot authenticate again, the next controller failover fences it.`,
+	action: `Give the broker the current credential, and restart it. If you set the same password again, or the broker has
+		reloaded its key store, nothing is wrong; the controller cannot see that until the broker reconnects.`,
 }
 
 // checkOutdatedLogins finds the brokers that are connected with a credential that has changed since. That is only a
@@ -247,7 +273,7 @@ func (c *cluster) checkBrokerLoginsFail(checks *checkList) {
 // works for a user that was deleted.
 func (c *cluster) checkOutdatedLogins(checks *checkList) {
 	var found finding
-	severity := Note
+	userIsDeleted := false
 	for b := range c.img.Brokers() {
 		login := c.logins.ofBroker[b.ID]
 		_, lockedOut := c.logins.lockedOut[b.ID]
@@ -256,16 +282,14 @@ func (c *cluster) checkOutdatedLogins(checks *checkList) {
 		}
 
 		found.addNode(kindBroker, b.ID, login.describeOutdated())
-		if login.UserDeleted {
-			severity = Warning
-		}
+		userIsDeleted = userIsDeleted || login.UserDeleted
 	}
 
 	summary := found.subjectWith("is", "are") + " connected with a credential that has since changed or expired, " +
 		"and may be unable to log in again."
 	fix := found.remedyForAll(FixLogin).withHint("After a controller failover, the broker must authenticate again, " +
 		"and is fenced if that fails.")
-	checks.add("BROKER_LOGIN_OUTDATED", severity, found, summary, fix)
+	checks.add(brokerLoginOutdatedCheck.exceptIf(userIsDeleted), found, summary, fix)
 }
 
 // describeOutdated says what has happened to the credential of a login.
@@ -273,7 +297,13 @@ func (l BrokerLogin) describeOutdated() string {
 	return fmt.Sprintf("it logged in as %s, but since then: %s", l.Principal, l.Outdated)
 }
 
-// checkClientLoginsFail reports the logins that keep failing, but affect no broker as far as the controllers can tell.
+var loginsFailingCheck = definition{
+	code: "LOGINS_FAILING", severity: Note,
+	meaning: `Logins or TLS handshakes from a host keep failing at a controller, but [no broker](#broker_login_failed) appears to
+		be affected. HTTP logins are not covered. The note clears 20 seconds after the last failure.`,
+	action: `Correct or stop the client, or block its host.`,
+}
+
 func (c *cluster) checkClientLoginsFail(checks *checkList) {
 	var found finding
 	for _, failure := range c.logins.ofClients {
@@ -281,7 +311,16 @@ func (c *cluster) checkClientLoginsFail(checks *checkList) {
 	}
 
 	summary := "Logins at the controllers keep failing."
-	checks.add("LOGINS_FAILING", Note, found, summary, newRemedy(FixLoginAtHost, noNode))
+	checks.add(loginsFailingCheck, found, summary, newRemedy(FixLoginAtHost, noNode))
+}
+
+var stopNeedsLoginCheck = definition{
+	code: "STOP_NEEDS_LOGIN", severity: Warning,
+	meaning: `A broker with {BROKER_LOGIN_OUTDATED} or {BROKER_LOGIN_FAILED} would have to authenticate again. This applies to the
+		brokers that you stop, and to all running brokers if you stop the active controller.`,
+	action: `Correct the broker's credentials, and restart it before you stop a controller. The controllers cannot see the
+		corrected files, so confirm the fix with {yakt can-stop ID --credentials-fixed}.
+		That flag covers only brokers that you stop.`,
 }
 
 // checkStopNeedsLogin warns if a stop forces a broker to log in again, and there is evidence that it cannot. That holds
@@ -305,7 +344,7 @@ func (c *cluster) checkStopNeedsLogin(checks *checkList, controllers, brokers []
 	fix := found.remedyForAll(FixLogin)
 	fix.hint = fillInFirst("After you have corrected the JAAS config or key store of NODES, "+
 		"check that a restart is safe with `yakt can-stop ID --credentials-fixed`.", kindBroker, found.ids)
-	checks.add("STOP_NEEDS_LOGIN", Warning, found, summary, fix)
+	checks.add(stopNeedsLoginCheck, found, summary, fix)
 }
 
 // doubtAboutLogin returns the evidence that a broker could not log in again, or "".

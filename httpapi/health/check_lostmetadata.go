@@ -12,6 +12,14 @@ import (
 	"yakt/controller/report"
 )
 
+// checkLosses runs the checks of whether messages or metadata have been lost.
+func (c *cluster) checkLosses(checks *checkList) {
+	c.checkUncleanElections(checks)
+	c.checkOpenLoss(checks)
+	c.checkLostMetadata(checks)
+	c.checkRestoreWaits(checks)
+}
+
 // findLostMetadata returns the brokers that know records which the controllers lack, each with the evidence in words.
 // They need not be registered.
 func (c *cluster) findLostMetadata() map[int32]string {
@@ -87,7 +95,18 @@ func describeAhead(broker report.BrokerAhead) string {
 // knowsLostRecords reports whether a broker has metadata records that the controllers lack.
 func (c *cluster) knowsLostRecords(broker int32) bool { return c.lostMetadata[broker] != "" }
 
-// checkLostMetadata fails if brokers have metadata records that the controllers lack.
+var brokerKnowsLostRecordsCheck = definition{
+	code: "BROKER_KNOWS_LOST_RECORDS", severity: Failure,
+	meaning: `A broker's metadata log is ahead of the quorum's, for example after a restore from a backup or a start on empty
+		volumes. The broker keeps serving clients, but receives no more metadata.
+
+		The check includes unregistered brokers seen by any controller. A broker with another cluster id counts only while no real
+		broker is registered; otherwise it appears under {BROKER_REFUSED}.`,
+	action: `**Do not restart the broker yet**: it may hold the only copy of that metadata. Other checks withhold remedies that
+		would restart it. [Decide whether to keep the metadata](recover/disasters.md#a-brokers-metadata-log-is-ahead).
+		Once you have accepted the loss, [reset the broker](recover/disasters.md#reset-the-brokers).`,
+}
+
 func (c *cluster) checkLostMetadata(checks *checkList) {
 	var found finding
 	for id, evidence := range byNode(c.lostMetadata) {
@@ -104,7 +123,7 @@ func (c *cluster) checkLostMetadata(checks *checkList) {
 			"If this is meant to be a new cluster, the listed brokers belong to another one; " +
 			"correct their controller.quorum.bootstrap.servers."
 	}
-	checks.add("BROKER_KNOWS_LOST_RECORDS", Failure, found, summary, fix)
+	checks.add(brokerKnowsLostRecordsCheck, found, summary, fix)
 }
 
 // stoppingActions are the actions whose sentences ask to stop or restart a broker.

@@ -12,7 +12,17 @@ import (
 	"yakt/records/text/printed"
 )
 
-// checkMinISRNotApplied warns of the brokers that apply a lower min.insync.replicas than the stored one.
+var minISRNotAppliedCheck = definition{
+	code: "MIN_ISR_NOT_APPLIED", severity: Warning,
+	meaning: `A broker applies a lower {min.insync.replicas} than the cluster stores. As leader, it can acknowledge {acks=all}
+		writes with too few replicas, so one failed disk can lose them. Topics with their own value are not affected.
+
+		The active controller reads a broker's configs at its start and then once a minute. Brokers get ten seconds to apply a
+		changed value.`,
+	action: `Set the stored value in the broker's properties file, and restart it. This warning does not make {can-stop} refuse
+		that restart.`,
+}
+
 func (c *cluster) checkMinISRNotApplied(checks *checkList) {
 	var found finding
 	for _, id := range c.brokersWithLowMinISR() {
@@ -21,10 +31,17 @@ func (c *cluster) checkMinISRNotApplied(checks *checkList) {
 
 	summary := found.subjectWith("applies", "apply") + " a lower min.insync.replicas than the dynamic cluster default. " +
 		"Elections rely on that default, so records written with acks=all can be lost."
-	checks.add("MIN_ISR_NOT_APPLIED", Warning, found, summary, found.remedyForAll(ApplyMinISR))
+	checks.add(minISRNotAppliedCheck, found, summary, found.remedyForAll(ApplyMinISR))
 }
 
-// checkConfigsUnchecked reports the brokers whose configs the active controller cannot read.
+var brokerConfigsUncheckedCheck = definition{
+	code: "BROKER_CONFIGS_UNCHECKED", severity: Note,
+	meaning: `The cluster stores a {min.insync.replicas} above 1, but the active controller cannot read a broker's configs to
+		verify it. This does not affect {can-stop}.`,
+	action: `[Connect the controllers to the brokers](operate/security.md#connect-the-controllers-to-the-brokers), with DescribeConfigs
+		on the cluster. The controller retries at least every five minutes.`,
+}
+
 func (c *cluster) checkConfigsUnchecked(checks *checkList) {
 	var found finding
 	for _, id := range slices.Sorted(maps.Keys(c.active.BrokerMinISRs)) {
@@ -35,7 +52,14 @@ func (c *cluster) checkConfigsUnchecked(checks *checkList) {
 
 	summary := "The controller cannot fetch the configs of " + printed.Amount(found.total, "broker") + ", " +
 		"so it is unknown whether the dynamic cluster default of min.insync.replicas is in effect."
-	checks.add("BROKER_CONFIGS_UNCHECKED", Note, found, summary, newRemedy(AllowSizes, noNode))
+	checks.add(brokerConfigsUncheckedCheck, found, summary, newRemedy(AllowSizes, noNode))
+}
+
+var stopNeedsMinISRCheck = definition{
+	code: "STOP_NEEDS_MIN_ISR", severity: Warning,
+	meaning: `Partitions would have no spare in-sync replica, and a remaining broker has {MIN_ISR_NOT_APPLIED}. After one more
+		failure, that broker would wrongly accept {acks=all} writes. The check does not apply if you stop only such brokers.`,
+	action: `Fix and restart the listed brokers first.`,
 }
 
 // checkStopNeedsMinISR warns if a stop would leave a partition without a spare in-sync replica, and one of the remaining
@@ -58,7 +82,7 @@ func (c *cluster) checkStopNeedsMinISR(checks *checkList, stopping []int32) {
 
 	summary := "After this stop, one more failure could let a broker acknowledge writes with too few replicas, " +
 		"because it applies a lower min.insync.replicas than the dynamic cluster default."
-	checks.add("STOP_NEEDS_MIN_ISR", Warning, found, summary, found.remedyForAll(ApplyMinISR))
+	checks.add(stopNeedsMinISRCheck, found, summary, found.remedyForAll(ApplyMinISR))
 }
 
 // stopReliesOnMinISROf reports whether a stop takes the last spare in-sync replica of a partition that a broker could

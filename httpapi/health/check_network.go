@@ -12,6 +12,14 @@ import (
 	"strings"
 )
 
+var controllerNotAdmittedCheck = definition{
+	code: "CONTROLLER_NOT_ADMITTED", severity: Warning, except: exception{Failure, "on that controller itself"},
+	meaning: `A controller runs at a new address that the quorum has not accepted. It knows only the old addresses of its peers,
+		so if it is a clone, the rest of its status describes the original cluster.`,
+	action: `In a [cloned cluster](operate/quorum.md#clone-a-cluster), or if all controllers have moved, configure only the
+		new addresses and restart the controllers. If only one has moved, see {CONTROLLER_MOVED}.`,
+}
+
 // checkNotAdmitted warns of controllers that say themselves that they run at a new address, which no leader has
 // admitted. It fails if the node that answers is one of them. That node may be a copy, and the other members in its
 // answer are then those of its original. For the same reason, this check comes before all others.
@@ -23,16 +31,22 @@ func (c *cluster) checkNotAdmitted(checks *checkList) {
 		}
 	}
 
-	severity := Warning
+	isThisNode := slices.Contains(found.ids, c.facts.NodeID)
 	summary := found.subjectWith("has", "have") + " a new address that the quorum has not accepted."
-	if slices.Contains(found.ids, c.facts.NodeID) {
-		severity = Failure
+	if isThisNode {
 		summary += " The rest of this report describes the controllers at the old addresses."
 	}
 	fix := found.remedyForAll(ListAddresses)
 	fix.hint = "If only this node has moved, run `yakt status --server HOST:PORT` with the address of another controller, " +
 		"and follow its remedy for CONTROLLER_MOVED."
-	checks.add("CONTROLLER_NOT_ADMITTED", severity, found, summary, fix)
+	checks.add(controllerNotAdmittedCheck.exceptIf(isThisNode), found, summary, fix)
+}
+
+var controllerMovedCheck = definition{
+	code: "CONTROLLER_MOVED", severity: Warning,
+	meaning: `A voter is missing at its old address, and a controller with its ids runs at a new one. The quorum cannot tell a
+		move from a clone.`,
+	action: `[Confirm the new address](operate/quorum.md#move-a-controller), or stop the clone.`,
 }
 
 // checkMoved warns of strangers that may be members at a new address, which the quorum lacks.
@@ -64,7 +78,7 @@ func (c *cluster) checkMoved(checks *checkList) {
 		"give the brokers the new address, or redirect them by running " +
 		"`yakt signpost -a OLD-HOST:PORT --to HOST:PORT,...` at the old address."
 
-	checks.add("CONTROLLER_MOVED", Warning, found, describeMoves(moves), fix)
+	checks.add(controllerMovedCheck, found, describeMoves(moves), fix)
 }
 
 // describeMoves returns the summary of CONTROLLER_MOVED. Several controllers may report the same stranger.
@@ -93,6 +107,14 @@ func admitHint(commands []string) string {
 	return fmt.Sprintf("Run the matching command for each node that has moved; no restart is needed: `%s`. ", list)
 }
 
+var controllerCopyCheck = definition{
+	code: "CONTROLLER_COPY", severity: Note,
+	meaning: `The quorum rejected a clone of a voter, because the voter is still running or the clone is missing acknowledged
+		changes. The clone does no harm.`,
+	action: `Stop or isolate the clone. To replace the voter with it, move its directory away and
+		[start it with an empty one](operate/quorum.md#replace-a-disk-or-a-machine).`,
+}
+
 // checkCopies reports the strangers that checkMoved leaves out. A copy beside a whole quorum does no harm.
 func (c *cluster) checkCopies(checks *checkList) {
 	var found finding
@@ -105,7 +127,7 @@ func (c *cluster) checkCopies(checks *checkList) {
 	}
 
 	summary := "A clone of a controller is running at another address, and the quorum has rejected it."
-	checks.add("CONTROLLER_COPY", Note, found, summary, newRemedy(StopCopy, noNode))
+	checks.add(controllerCopyCheck, found, summary, newRemedy(StopCopy, noNode))
 }
 
 // isHarmlessCopy reports whether a stranger should simply stay refused. That is so if no change of the settings would
@@ -126,6 +148,13 @@ func describeRefusal(refusedBy int32, stranger Stranger) string {
 	return fmt.Sprintf("controller %d rejects node %d at this address: %s", refusedBy, stranger.ID, stranger.Why)
 }
 
+var nameUnresolvedCheck = definition{
+	code: "NAME_UNRESOLVED", severity: Warning,
+	meaning: `A controller cannot resolve a peer's host name. It uses the last working IP address until it restarts. An
+		unreachable peer is reported as {CONTROLLER_DOWN} instead, because stopped containers lose their names.`,
+	action: `Fix the name or DNS before you restart a controller.`,
+}
+
 // checkUnresolvedNames warns of controllers that cannot resolve the host name of another one. Such a node uses the
 // last IP address that has worked, but forgets that when it restarts.
 //
@@ -143,7 +172,7 @@ func (c *cluster) checkUnresolvedNames(checks *checkList) {
 
 	summary := found.subjectWith("cannot", "cannot") + " resolve the name of another controller."
 	fix := found.remedyForAll(RepairDNS).withHint("Until then, the controller uses the last working IP address.")
-	checks.add("NAME_UNRESOLVED", Warning, found, summary, fix)
+	checks.add(nameUnresolvedCheck, found, summary, fix)
 }
 
 // isUnresolved reports whether any node cannot resolve the host name of a controller.
@@ -154,6 +183,16 @@ func (c *cluster) isUnresolved(id int32) bool {
 		}
 	}
 	return false
+}
+
+var controllerCutOffCheck = definition{
+	code: "CONTROLLER_CUT_OFF", severity: Warning,
+	meaning: `A controller cannot open a connection to another one. Existing connections may still work, but the next election
+		may fail. A controller that is cut off from a majority, in either direction, fails {/readyz} and gives up leadership if it can.
+
+		The alert {KafkaControllerCutOff} also fires for a removed controller that is still running. Stop that controller.`,
+	action: `Check credentials, DNS, firewalls and the MTU, and do not stop another controller meanwhile. After a pod gets a new
+		IP address, the warning lasts until DNS has caught up.`,
 }
 
 // checkCutOff warns of controllers that cannot call another one. Changes may go on over the leader's open connections,
@@ -194,7 +233,7 @@ func (c *cluster) checkCutOff(checks *checkList) {
 	}
 
 	summary := found.subjectWith("cannot", "cannot") + " connect to one or more other controllers."
-	checks.add("CONTROLLER_CUT_OFF", Warning, found, summary, found.remedyForAll(RepairCalls))
+	checks.add(controllerCutOffCheck, found, summary, found.remedyForAll(RepairCalls))
 }
 
 // seemsToRun reports whether a failed call to a controller has another cause than that the controller is down.

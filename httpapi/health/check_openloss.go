@@ -32,6 +32,15 @@ func (c *cluster) shownLog(broker int32) (_ report.ShownLog, found bool) {
 	return c.active.ShownLogs[i], true
 }
 
+var metadataLostCheck = definition{
+	code: "METADATA_LOST", severity: Failure,
+	meaning: `The controllers have been restored, or have started on older volumes. A broker has newer metadata, or may have, because
+		it is down or has no metadata log. [Some or all brokers](recover/disasters.md#a-brokers-metadata-log-is-ahead) get no metadata
+		meanwhile. The check lists what each broker has shown, also if it has exited since.`,
+	action: `If a broker is ahead, [restore the metadata](recover/disasters.md#restore-the-metadata) from its log. Start the brokers that
+		are down, with their directories as they are. As a last resort, [accept the loss](recover/disasters.md#accept-the-loss).`,
+}
+
 // checkOpenLoss fails until all brokers have shown that they have no newer metadata, or an operator has accepted its loss.
 func (c *cluster) checkOpenLoss(checks *checkList) {
 	loss := c.loss
@@ -53,7 +62,7 @@ func (c *cluster) checkOpenLoss(checks *checkList) {
 	} else {
 		summary += " No broker gets metadata updates; running ones keep serving clients by the leaders that they know."
 	}
-	checks.add("METADATA_LOST", Failure, found, summary, c.remedyForLoss())
+	checks.add(metadataLostCheck, found, summary, c.remedyForLoss())
 }
 
 // brokersOfLoss returns the brokers that an open loss waits for, or that wait for it.

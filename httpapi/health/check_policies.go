@@ -41,6 +41,15 @@ func (c *cluster) checkDisksAndPolicies(checks *checkList) {
 	c.checkPoliciesPaused(checks)
 }
 
+var brokerDiskFillingCheck = definition{
+	code: "BROKER_DISK_FILLING", severity: Warning,
+	meaning: `A broker's disk has reached [the warning threshold](reference/policy-rules.md#disks), by default 85%.
+		A full log directory fails, and a broker stops when it has none left.`,
+	action: `Grow the disk, shorten the retention of large topics, or move replicas away with {yakt rebalance --yes} or the
+		policy {relieve.above}. On a broker with several disks, see [A disk is full](operate/disks.md#a-disk-is-full).
+		To accept the usage, raise the policy {warn.above}.`,
+}
+
 // checkDisksFilling warns of the brokers' disks that are above the threshold, the fullest first.
 func (c *cluster) checkDisksFilling(checks *checkList, watch *report.Watch) {
 	disks := slices.Clone(watch.Disks)
@@ -59,7 +68,7 @@ func (c *cluster) checkDisksFilling(checks *checkList, watch *report.Watch) {
 	if slices.ContainsFunc(watch.Intents, isPendingRelief) {
 		fix.hint = "Disk balancing is already waiting for space to be freed on the brokers listed under RELIEF_PENDING."
 	}
-	checks.add("BROKER_DISK_FILLING", Warning, found, summary, fix)
+	checks.add(brokerDiskFillingCheck, found, summary, fix)
 }
 
 // describeDisk says how full a disk is and, if it grows, when it will be full.
@@ -71,7 +80,15 @@ func describeDisk(disk report.Disk) string {
 	return text + "; at its current growth rate it will be full in about " + printed.Roughly(disk.FullInSeconds)
 }
 
-// checkDisksUnchecked reports the brokers that do not tell how full their disks are, so that nothing would warn of that.
+var brokerDisksUncheckedCheck = definition{
+	code: "BROKER_DISKS_UNCHECKED", severity: Note,
+	meaning: `The controller cannot get the disk usage of some brokers, so it cannot warn of full disks there, and no policy
+		moves replicas.`,
+	action: `[Connect the controllers to the brokers](operate/security.md#connect-the-controllers-to-the-brokers). If
+		[the wrong broker responds](reference/access-control.md#who-answers-at-a-brokers-address), give each broker its own address in
+		{advertised.listeners}, or select such a listener with {yakt.broker.client.listener.name}.`,
+}
+
 func checkDisksUnchecked(checks *checkList, watch *report.Watch) {
 	var found finding
 	for id, reason := range byNode(watch.Unchecked) {
@@ -79,10 +96,16 @@ func checkDisksUnchecked(checks *checkList, watch *report.Watch) {
 	}
 
 	summary := "The controller cannot fetch the disk usage of " + printed.Amount(found.total, "broker") + "."
-	checks.add("BROKER_DISKS_UNCHECKED", Note, found, summary, newRemedy(AllowSizes, noNode))
+	checks.add(brokerDisksUncheckedCheck, found, summary, newRemedy(AllowSizes, noNode))
 }
 
-// checkPoliciesUnknown warns of voters whose release would not enforce the stored policies after a failover.
+var policiesUnknownCheck = definition{
+	code: "POLICIES_UNKNOWN", severity: Warning,
+	meaning: `A voter has not registered with a release that supports the stored policies. As the active controller, it would
+		ignore the policies that it does not know, such as topic protection or {max.shutdown.delay}.`,
+	action: `Upgrade the voter, or turn off those policies.`,
+}
+
 func checkPoliciesUnknown(checks *checkList, watch *report.Watch) {
 	var found finding
 	for _, id := range watch.Outdated {
@@ -90,11 +113,17 @@ func checkPoliciesUnknown(checks *checkList, watch *report.Watch) {
 	}
 
 	summary := found.subjectWith("runs", "run") + " a release that does not support all stored policies."
-	checks.add("POLICIES_UNKNOWN", Warning, found, summary, found.remedyForAll(Upgrade))
+	checks.add(policiesUnknownCheck, found, summary, found.remedyForAll(Upgrade))
 }
 
 // repairPolicy is the name of the policy that drains dead brokers.
 const repairPolicy = "repair.after"
+
+var repairPendingCheck = definition{
+	code: "REPAIR_PENDING", severity: Note,
+	meaning: `A broker is down, and the policy {repair.after} will drain it after [a countdown](reference/policy-rules.md#repairs).`,
+	action:  `For planned work, open a maintenance window with {yakt policy hold 2h}.`,
+}
 
 // checkRepairPending reports the dead brokers that will be drained at the end of a countdown. An intent has a reason while
 // its countdown pauses.
@@ -107,11 +136,17 @@ func checkRepairPending(checks *checkList, watch *report.Watch) {
 	}
 
 	summary := "Automatic repair (repair.after) will move all replicas off " + nameAll(kindBroker, found.ids) + " unless it returns."
-	checks.add("REPAIR_PENDING", Note, found, summary, newRemedy(HoldPolicies, noNode))
+	checks.add(repairPendingCheck, found, summary, newRemedy(HoldPolicies, noNode))
 }
 
 // isPendingRelief reports whether an intent is that of a relief which waits for space that is about to be freed.
 func isPendingRelief(intent report.Intent) bool { return !intent.Held && intent.Policy != repairPolicy }
+
+var reliefPendingCheck = definition{
+	code: "RELIEF_PENDING", severity: Note,
+	meaning: `A disk is above {relieve.above}, but pending deletions or moves should free enough space.`,
+	action:  `No action is needed. Disk balancing waits [for a limited time](reference/policy-rules.md#temporary-delays).`,
+}
 
 // checkReliefPending reports the full brokers for which the policy counts on deletions, or on moves that are running. Such
 // a wait ends by itself, or becomes a warning.
@@ -125,7 +160,14 @@ func checkReliefPending(checks *checkList, watch *report.Watch) {
 
 	summary := "Disk balancing (relieve.above) is waiting for space to be freed on " +
 		nameAll(kindBroker, found.ids) + "."
-	checks.add("RELIEF_PENDING", Note, found, summary, remedy{})
+	checks.add(reliefPendingCheck, found, summary, remedy{})
+}
+
+var policyHeldBackCheck = definition{
+	code: "POLICY_HELD_BACK", severity: Warning,
+	meaning: `A broker is down or its disk is full, but the policy is blocked or has waited too long. Typical causes are a second
+		broker that is down, too little free space, or a stuck move.`,
+	action: `Fix the reported cause, and the policy resumes automatically.`,
 }
 
 // checkPolicyHeldBack warns of brokers that are dead or full, while the policy for that may not act, cannot
@@ -144,10 +186,15 @@ func checkPolicyHeldBack(checks *checkList, watch *report.Watch) {
 	}
 
 	summary := "Automatic repair or disk balancing needs to move replicas off " + nameAll(kindBroker, found.ids) + ", but is blocked."
-	checks.add("POLICY_HELD_BACK", Warning, found, summary, fix)
+	checks.add(policyHeldBackCheck, found, summary, fix)
 }
 
-// checkPoliciesPaused reports that no policy starts a move, either until the goals are resumed or until a time.
+var policiesPausedCheck = definition{
+	code: "POLICIES_PAUSED", severity: Note,
+	meaning: `The policies start no moves, because of a maintenance window, {yakt goals --pause}, or a restore, recovery or migration.`,
+	action:  `End a maintenance window early with {yakt policy hold off}. End a pause with {yakt goals --resume}.`,
+}
+
 func (c *cluster) checkPoliciesPaused(checks *checkList) {
 	policies := report.PoliciesOf(c.img, c.facts.Time, c.sight.Topic)
 
@@ -160,5 +207,5 @@ func (c *cluster) checkPoliciesPaused(checks *checkList) {
 		found.add("goal", "automatic moves", detail)
 	}
 
-	checks.add("POLICIES_PAUSED", Note, found, "Automatic repairs, disk balancing and demotions are paused.", remedy{})
+	checks.add(policiesPausedCheck, found, "Automatic repairs, disk balancing and demotions are paused.", remedy{})
 }

@@ -21,6 +21,33 @@ import (
 // minSafeQuorum is the size of the smallest quorum that survives the failure of a controller.
 const minSafeQuorum = 3
 
+// checkQuorum runs the checks of whether the controllers form one quorum with one log, and can work together.
+func (c *cluster) checkQuorum(checks *checkList) {
+	c.checkFilesLost(checks)
+	c.checkNotAdmitted(checks)
+	c.checkStaleAnswer(checks)
+	c.checkNoQuorum(checks)
+	c.checkSetAside(checks)
+	c.checkLogsDiffer(checks)
+	c.checkOtherClusters(checks)
+	c.checkStuck(checks)
+	c.checkOtherDirectories(checks)
+	c.checkOutdatedMembers(checks)
+	c.checkMoved(checks)
+	c.checkCopies(checks)
+	c.checkCredentialRefused(checks)
+	c.checkCertificateNotLoaded(checks, func(int32) bool { return true })
+	c.checkUnresolvedNames(checks)
+	c.checkCutOff(checks)
+}
+
+var staleAnswerCheck = definition{
+	code: "STALE_ANSWER", severity: Warning,
+	meaning: `The command could not reach the active controller. The responding node is behind or was removed from the quorum,
+		so the result may be out of date. A [shadow](migrate/shadow.md) reports why it is behind.`,
+	action: `Retry with the active controller's address in {--server}.`,
+}
+
 // checkStaleAnswer warns if there is a leader, but the node that answers may lack its newest metadata.
 func (c *cluster) checkStaleAnswer(checks *checkList) {
 	if !c.hasLeader() || !c.facts.Stale {
@@ -35,7 +62,7 @@ func (c *cluster) checkStaleAnswer(checks *checkList) {
 	found.addNode(kindController, c.facts.NodeID, fmt.Sprintf("its metadata ends at offset %d", c.facts.Offset))
 
 	summary := found.subjectWith("has", "have") + " answered with stale metadata."
-	checks.add("STALE_ANSWER", Warning, found, summary, newRemedy(AskLeader, kindController, c.facts.LeaderID))
+	checks.add(staleAnswerCheck, found, summary, newRemedy(AskLeader, kindController, c.facts.LeaderID))
 }
 
 // leaderAwaitsSnapshot reports whether the leader can commit nothing until a voter has installed a snapshot. That voter
@@ -45,7 +72,22 @@ func (c *cluster) leaderAwaitsSnapshot() bool {
 	return c.hasLeader() && c.countVoters(c.getsSnapshot) > 0 && c.countVoters(storesEntries) < majority(c.numVoters())
 }
 
-// checkNoQuorum fails if the controllers have no leader that can commit, and names the voters that do not answer.
+var noQuorumCheck = definition{
+	code: "NO_QUORUM", severity: Failure,
+	meaning: `Quorum loss: there is no active controller, usually because a majority of the voters is down. Brokers keep
+		serving their partitions, but topics, leaders and ISRs cannot change, and no broker can start. The same holds while the
+		active controller needs a voter that is still receiving a snapshot.`,
+	action: `Leave the brokers running. Start the listed controllers **with their data directories**, or repair their network.
+		If a majority is reachable, an election takes seconds; if it takes longer, read the controllers' logs.
+
+		Voters with an empty or different data directory do not count, because only an active controller can admit them. Mount
+		their original volumes. Use [Recovery](recover/disasters.md) only if most directories are damaged, lost or quarantined.
+
+		A shorter {controller.quorum.voters} does not shrink the quorum. Start the stopped voters again, and
+		[remove them one at a time](operate/quorum.md#remove-a-controller).`,
+	kafkaHint: "The controllers' logs show why no election succeeds.",
+}
+
 func (c *cluster) checkNoQuorum(checks *checkList) {
 	if c.hasLeader() && !c.leaderAwaitsSnapshot() {
 		return
@@ -111,7 +153,7 @@ func (c *cluster) checkNoQuorum(checks *checkList) {
 		fix.hint = strings.TrimSpace(c.shortenedVoterListHint() + " " + fix.hint)
 	}
 	summary := reason + ", so no topic, leader or ISR can change. "
-	checks.addAlways("NO_QUORUM", Failure, found, summary+caveat, fix)
+	checks.addAlways(noQuorumCheck, found, summary+caveat, fix)
 }
 
 // shortenedVoterListHint explains a quorum loss that follows an attempt to shrink the quorum by editing the settings. It
@@ -141,6 +183,19 @@ func (c *cluster) needsRecovery() bool {
 	return voters-withOtherLog-withoutDirectory < majority(voters)
 }
 
+var controllerSetAsideCheck = definition{
+	code: "CONTROLLER_SET_ASIDE", severity: Failure,
+	meaning: `A controller has quarantined itself. It runs, but does not lead, vote or answer clients, even after a restart.`,
+	action: `**Keep its data directory until you know which log is right**, because the majority may be the damaged side.
+		{/readyz} and the log give the reason:
+
+		| reason | what to do |
+		| --- | --- |
+		| Its committed log has diverged from the majority's, or the active controller is missing changes that it committed. | [Choose a side](recover/disasters.md#resolve-a-split-brain). |
+		| A backup was restored on several controllers, and another one runs the cluster. | Choose a side in the same way. |
+		| It is a clone: the majority reaches another process with the same ids at its address. | Stop it, and [clone with other addresses](operate/quorum.md#clone-a-cluster). If it is the real voter, [readmit it](operate/quorum.md#readmit-a-voter). |`,
+}
+
 // checkSetAside fails if a controller is quarantined. A member that was taken for a copy by mistake can return with
 // its data. Any other node has to join again with an empty directory.
 func (c *cluster) checkSetAside(checks *checkList) {
@@ -166,7 +221,7 @@ func (c *cluster) checkSetAside(checks *checkList) {
 	}
 
 	summary := found.subjectWith("is quarantined and takes", "are quarantined and take") + " no part in the quorum."
-	checks.add("CONTROLLER_SET_ASIDE", Failure, found, summary, fix)
+	checks.add(controllerSetAsideCheck, found, summary, fix)
 }
 
 // quorumCommand returns a command of yakt whose argument is a controller, written as ID/HOST:PORT.
@@ -179,6 +234,14 @@ func quorumCommand(name string, id int32, address string) string {
 func (r *remedy) addReadmission(m Member) {
 	r.add(Readmit, kindController, m.ID)
 	r.addCommand(Readmit, quorumCommand("quorum readmit", m.ID, m.Address))
+}
+
+var logsDifferCheck = definition{
+	code: "LOGS_DIFFER", severity: Failure,
+	meaning: `Split brain: the committed logs of two controllers have diverged, and neither has a majority. Both keep running
+		and may give different answers. A standby that differs from the active controller fails {/readyz}.`,
+	action: `Run {yakt backup FILE}, and start the controllers that are down so that a majority can decide. If all are running and
+		still disagree, stop them, copy each directory, and [recover the quorum](recover/disasters.md#recover-from-quorum-loss) from the one you trust.`,
 }
 
 // checkLogsDiffer fails if two controllers have committed different records, and neither is quarantined yet.
@@ -199,7 +262,15 @@ func (c *cluster) checkLogsDiffer(checks *checkList) {
 	}
 
 	summary := "Split brain: the controllers' committed logs have diverged."
-	checks.add("LOGS_DIFFER", Failure, found, summary, newRemedy(CompareLogs, noNode))
+	checks.add(logsDifferCheck, found, summary, newRemedy(CompareLogs, noNode))
+}
+
+var otherClusterCheck = definition{
+	code: "OTHER_CLUSTER", severity: Failure,
+	meaning: `A controller in this node's configuration has a different cluster id. For example, each node was first started
+		without the voter list and formed its own cluster. A controller whose cluster has no brokers also fails {/readyz}.`,
+	action: `If the address is a mistake, correct it. Otherwise keep the cluster whose id is in the brokers' {meta.properties}.
+		Stop the other controllers, move their data directories away, and start them with empty directories and {-e}.`,
 }
 
 // checkOtherClusters fails if a controller in this node's settings belongs to another cluster. That happens if nodes
@@ -212,7 +283,13 @@ func (c *cluster) checkOtherClusters(checks *checkList) {
 
 	summary := fmt.Sprintf("%s in this node's configuration %s to another cluster.",
 		printed.Amount(found.total, "controller"), english.PluralWord(found.total, "belongs", "belong"))
-	checks.add("OTHER_CLUSTER", Failure, found, summary, newRemedy(Rejoin, noNode))
+	checks.add(otherClusterCheck, found, summary, newRemedy(Rejoin, noNode))
+}
+
+var nextControllerFailureCheck = definition{
+	code: "NEXT_CONTROLLER_FAILURE", severity: Warning, except: exception{Note, "if only one controller is configured"},
+	meaning: `One more controller failure would cause {NO_QUORUM}.`,
+	action:  `Do not stop any controller. Bring back the missing ones, or add controllers until there are three or five voters.`,
 }
 
 // checkNextControllerFailure warns if the majority needs every voter that still serves. For a single controller that
@@ -236,13 +313,12 @@ func (c *cluster) checkNextControllerFailure(checks *checkList) {
 		fix.add(AddControllers, noNode)
 	}
 
-	severity := Warning
-	if c.intendedQuorumSize() == 1 {
-		severity = Note
+	isMeantToBeAlone := c.intendedQuorumSize() == 1
+	if isMeantToBeAlone {
 		fix.hint = "One controller is enough for development."
 	}
 	summary := fmt.Sprintf("If %s fails, no topic, leader or ISR can change.", nameAny(kindController, found.ids))
-	checks.add("NEXT_CONTROLLER_FAILURE", severity, found, summary, fix)
+	checks.add(nextControllerFailureCheck.exceptIf(isMeantToBeAlone), found, summary, fix)
 }
 
 // intendedQuorumSize returns the number of members, or that of the voters in a member's settings if it is higher.

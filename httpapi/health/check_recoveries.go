@@ -291,7 +291,15 @@ func (c *cluster) hasRealReplicas() bool {
 	return false
 }
 
-// checkELROff reports that the guarantee does not apply, for lack of eligible leader replicas.
+var elrOffCheck = definition{
+	code: "ELR_OFF", severity: Note,
+	meaning: `[Eligible leader replicas](reference/configuration.md#eligible-leader-replicas) (ELR) are disabled, so
+		[the guarantee](../README.md#the-guarantee) does not apply. If the last in-sync replica loses acknowledged messages, its election
+		[does not wait](reference/failures.md#how-long-an-election-waits) for a replica that left the ISR long before.`,
+	action: `Once all brokers support ELR, store the {min.insync.replicas} that they use, and then
+		[enable the feature](reference/configuration.md#eligible-leader-replicas). The remedy has the commands.`,
+}
+
 func (c *cluster) checkELROff(checks *checkList) {
 	if c.img.ELREnabled() || c.facts.Shadow || !c.hasRealReplicas() {
 		return
@@ -299,7 +307,7 @@ func (c *cluster) checkELROff(checks *checkList) {
 
 	var found finding
 	found.add("feature", "eligible.leader.replicas.version", "its level is 0")
-	checks.add("ELR_OFF", Note, found, "Eligible leader replicas (ELR) are off, so YAKt's durability guarantee does not apply: "+
+	checks.add(elrOffCheck, found, "Eligible leader replicas (ELR) are off, so YAKt's durability guarantee does not apply: "+
 		"if the last in-sync replica loses records, its election does not wait for a replica that left the ISR long before.",
 		c.remedyForELR())
 }

@@ -29,6 +29,16 @@ type listenerGroup struct {
 	ofBroker map[int32]records.Endpoint
 }
 
+// checkRegistrations runs the checks of whether clients will trip over something that the brokers have registered.
+func (c *cluster) checkRegistrations(checks *checkList) {
+	c.checkDummies(checks)
+	c.checkListenersDiffer(checks)
+	c.checkLocalAddresses(checks)
+	c.checkReusedAddresses(checks)
+	c.checkCordons(checks)
+	c.checkFeaturesBehind(checks)
+}
+
 // brokersWhere returns the ids of the brokers whose listener meets a condition, in ascending order.
 func (g listenerGroup) brokersWhere(condition func(records.Endpoint) bool) []int32 {
 	var ids []int32
@@ -81,6 +91,15 @@ func groupListeners(brokers []*image.Broker) []listenerGroup {
 	return groups
 }
 
+var brokersMixedCheck = definition{
+	code: "BROKERS_MIXED", severity: Warning,
+	meaning: `The cluster has both real brokers and dummies from [{--dummy-brokers}](start/test-cluster.md) or {POST /register_broker}. An
+		unfenced dummy counts as healthy, but accepts no writes and stores no messages. Dummies registered over HTTP even get
+		replicas of new topics.`,
+	action: `Run {yakt unregister ID} for each dummy. If a partition has only dummies in sync, the command fails. Delete
+		that topic, unless you need its other partitions, and retry.`,
+}
+
 // checkDummies warns of brokers without a process in a cluster that also has real ones. The other checks count a dummy as a
 // broker that serves, although nobody can write to its partitions, and its replicas hold nothing.
 func (c *cluster) checkDummies(checks *checkList) {
@@ -100,10 +119,16 @@ func (c *cluster) checkDummies(checks *checkList) {
 
 	summary := found.subjectWith("is a dummy", "are dummies") + " in a cluster with real brokers. " +
 		"A dummy broker is only a registration for tests, and stores no messages."
-	checks.add("BROKERS_MIXED", Warning, found, summary, found.remedyForAll(RemoveDummies))
+	checks.add(brokersMixedCheck, found, summary, found.remedyForAll(RemoveDummies))
 }
 
-// checkListenersDiffer reports the brokers that lack a listener of the others, or have another protocol under its name.
+var listenersDifferCheck = definition{
+	code: "LISTENERS_DIFFER", severity: Note,
+	meaning: `A broker is missing a listener that other brokers have, or uses another security protocol for it. Clients of that
+		listener cannot use the partitions that the broker leads. This is normal while you roll out a new listener.`,
+	action: `Correct {listeners}, {advertised.listeners} and {listener.security.protocol.map}, and restart the broker.`,
+}
+
 func (c *cluster) checkListenersDiffer(checks *checkList) {
 	var found finding
 	brokers := c.advertisedBrokers()
@@ -126,7 +151,14 @@ func (c *cluster) checkListenersDiffer(checks *checkList) {
 
 	summary := "The brokers' listeners differ. Clients of an affected listener cannot use the partitions that " +
 		nameAny(kindBroker, found.ids) + " leads."
-	checks.add("LISTENERS_DIFFER", Note, found, summary, found.remedyForAll(AlignListeners))
+	checks.add(listenersDifferCheck, found, summary, found.remedyForAll(AlignListeners))
+}
+
+var brokerAddressLocalCheck = definition{
+	code: "BROKER_ADDRESS_LOCAL", severity: Note,
+	meaning: `A broker advertises a loopback or wildcard address on a listener where other brokers have real addresses. Remote
+		clients and followers connect to themselves instead.`,
+	action: `Correct its {advertised.listeners}, and restart it.`,
 }
 
 // checkLocalAddresses reports the brokers that advertise the local host on a listener where others have a real address.
@@ -144,7 +176,7 @@ func (c *cluster) checkLocalAddresses(checks *checkList) {
 	}
 
 	summary := found.subjectWith("advertises", "advertise") + " an address that clients on other machines cannot reach."
-	checks.add("BROKER_ADDRESS_LOCAL", Note, found, summary, found.remedyForAll(FixAddress))
+	checks.add(brokerAddressLocalCheck, found, summary, found.remedyForAll(FixAddress))
 }
 
 // isLocalHost reports whether each client would take a host for its own machine.
@@ -159,6 +191,13 @@ func isLocalHost(host string) bool {
 // addressOf returns the host and port of a listener. The broker has chosen the host, so its length is limited.
 func addressOf(endpoint records.Endpoint) string {
 	return fmt.Sprintf("%.255s:%d", endpoint.Host, endpoint.Port)
+}
+
+var brokerAddressReusedCheck = definition{
+	code: "BROKER_ADDRESS_REUSED", severity: Note,
+	meaning: `A broker with a new {node.id} runs at the address of a fenced broker, for example after a machine was rebuilt. It
+		does not inherit the replicas.`,
+	action: `[Decommission the old id](operate/balancing.md#decommission-a-broker) to move them.`,
 }
 
 // checkReusedAddresses reports the fenced brokers at whose address a broker with another id runs. That happens when a
@@ -189,7 +228,14 @@ func (c *cluster) checkReusedAddresses(checks *checkList) {
 	emptied := filter(found.ids, c.isEmptied)
 	fix := newRemedy(RemoveBroker, kindBroker, without(found.ids, emptied...)...)
 	fix.add(Unregister, kindBroker, emptied...)
-	checks.add("BROKER_ADDRESS_REUSED", Note, found, summary, fix)
+	checks.add(brokerAddressReusedCheck, found, summary, fix)
+}
+
+var brokersCordonedCheck = definition{
+	code: "BROKERS_CORDONED", severity: Note,
+	meaning: `All of a broker's log directories are in {cordoned.log.dirs}, so it gets no new replicas. A topic that needs more
+		brokers than remain cannot be created. If all running brokers are cordoned, the first line of the status says so.`,
+	action: `Remove the key from the static config and restart the broker, or delete the dynamic config with {yakt brokers alter ID --delete KEY}.`,
 }
 
 // checkCordons reports the brokers that get no new replicas, because all their log directories are cordoned (KIP-1066).
@@ -200,7 +246,7 @@ func (c *cluster) checkCordons(checks *checkList) {
 	if c.allAreCordoned() {
 		summary = allCordonedSummary
 	}
-	checks.add("BROKERS_CORDONED", Note, found, summary, found.remedyForAll(Uncordon))
+	checks.add(brokersCordonedCheck, found, summary, found.remedyForAll(Uncordon))
 }
 
 // allCordonedSummary describes a cluster for which allAreCordoned holds.
@@ -221,6 +267,14 @@ func (c *cluster) allAreCordoned() bool {
 	return anyRuns
 }
 
+var featuresBehindCheck = definition{
+	code: "FEATURES_BEHIND", severity: Note,
+	meaning: `A feature is below the default level for this {metadata.version}, although all brokers support that level. This
+		happens when an upgrade raises only {metadata.version}. For example, consumers with {group.protocol=consumer} are rejected
+		without {group.version}.`,
+	action: `Unless that is intended, run the command in the remedy.`,
+}
+
 // checkFeaturesBehind reports the features that are below the level of a new cluster with this metadata.version. An
 // upgrade of metadata.version alone leaves them there, and clients that need one are refused.
 func (c *cluster) checkFeaturesBehind(checks *checkList) {
@@ -239,7 +293,7 @@ func (c *cluster) checkFeaturesBehind(checks *checkList) {
 		printed.Amount(found.total, "feature"), english.PluralWord(found.total, "lags", "lag"), c.img.MetadataVersion())
 	fix := newRemedy(UpgradeFeatures, noNode)
 	fix.hint = "To raise all of them, run " + c.raiseFeaturesCommand(levels...) + "."
-	checks.add("FEATURES_BEHIND", Note, found, summary, fix)
+	checks.add(featuresBehindCheck, found, summary, fix)
 }
 
 // raiseFeaturesCommand returns the command that raises features to levels such as group.version=1, in backquotes.

@@ -80,7 +80,14 @@ func (c *cluster) explainRestore(p *partition) string {
 	return cause + "They have not shown a winner."
 }
 
-// checkRestoreWaits fails while partitions wait for the logs of their replicas after a restore.
+var restoreAwaitsLogsCheck = definition{
+	code: "RESTORE_AWAITS_LOGS", severity: Failure,
+	meaning: `After a restore or a recovery of the quorum, the leaders and ISRs of these partitions may be out of date. They stay
+		offline until the logs of all their replicas show which one has all acknowledged messages. No timer ends that.`,
+	action: `Bring back all their brokers, and [give the controllers access](operate/security.md#connect-the-controllers-to-the-brokers) to them.
+		For empty logs, or a broker that is lost, see [Partitions that wait after a restore](recover/disasters.md#partitions-that-wait-after-a-restore).`,
+}
+
 func (c *cluster) checkRestoreWaits(checks *checkList) {
 	if c.restore == nil {
 		return
@@ -103,7 +110,7 @@ func (c *cluster) checkRestoreWaits(checks *checkList) {
 
 	summary := "After a restore, " + printed.Amount(found.total, "partition") + " " + english.PluralWord(found.total, "is", "are") +
 		" offline until the logs of the replicas show which one has all records."
-	checks.add("RESTORE_AWAITS_LOGS", Failure, found, summary, fix.withHint(c.restoreHint(fix)))
+	checks.add(restoreAwaitsLogsCheck, found, summary, fix.withHint(c.restoreHint(fix)))
 }
 
 // restoreHint ends the remedy of checkRestoreWaits. The ways that lose nothing come first.

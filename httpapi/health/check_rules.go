@@ -22,6 +22,22 @@ const (
 	kindQuota = "quota"
 )
 
+var rulesWithoutEffectCheck = definition{
+	code: "RULES_WITHOUT_EFFECT", severity: Note,
+	meaning: `Some stored ACLs, quotas or dynamic broker configs never apply, whichever tool created them. Kafka accepts them
+		silently, so a DENY may protect nothing. Quotas and configs are listed only for callers with DescribeConfigs on the cluster.
+
+		The check explains how to correct each mistake. Examples are a false wildcard ({orders-*}), a misspelled principal ({user:alice}),
+		an operation that the resource does not have, a quota for {User:alice} instead of {alice}, and a topic config that is set on a broker.
+		An ACL's host must be {*}, a CIDR range, or an IP address in Java's format: {0:0:0:0:0:0:0:1}, not {::1}.
+
+		Unknown configs and principal types pass, because a plug-in may use them. The check does not verify that a user, topic
+		or listener exists.`,
+	action: `Create the corrected rule first, with Kafka's tools or the [HTTP API](reference/http.md#acls), and then delete the old
+		one. With {allow.everyone.if.no.acl.found=true}, deleting a resource's last ACL opens it to everyone. The corrected rule applies
+		immediately; for example, a shorter retention deletes records. If a group or user really has such a name, ignore the note.`,
+}
+
 // checkIneffectiveRules reports the rules that are stored, but have no effect. ACLs come last, because they could fill the list.
 func (c *cluster) checkIneffectiveRules(checks *checkList) {
 	var found finding
@@ -57,7 +73,7 @@ func (c *cluster) checkIneffectiveRules(checks *checkList) {
 
 	summary := fmt.Sprintf("%d %s no effect.", found.total,
 		english.PluralWord(found.total, "ACL, quota or broker config has", "ACLs, quotas or broker configs have"))
-	checks.add("RULES_WITHOUT_EFFECT", Note, found, summary, newRemedy(ReplaceRules, noNode))
+	checks.add(rulesWithoutEffectCheck, found, summary, newRemedy(ReplaceRules, noNode))
 }
 
 // brokerConfigName names a dynamic config of one broker, or of all if the id is empty.

@@ -36,6 +36,25 @@ type nodesBy[K comparable] struct {
 	ids  map[K][]int32
 }
 
+// checkSettings runs the checks of whether the cluster does what the settings say.
+func (c *cluster) checkSettings(checks *checkList, partitions *scanResult) {
+	c.checkAuthorizerMissing(checks)
+	c.checkBrokerAuthorizerMissing(checks)
+	c.checkMinISRNotApplied(checks)
+	c.checkConfigsNotApplied(checks)
+	c.checkConfigsUnchecked(checks)
+	c.checkSettingsDiffer(checks)
+	c.checkSettingsOverridden(checks)
+	c.checkSettingsOnBrokers(checks)
+	c.checkBrokersWithoutACL(checks)
+	c.checkIneffectiveRules(checks)
+	c.checkLegacyConfigs(checks)
+	c.checkAutomaticTopics(checks)
+	c.checkMinISRPending(checks)
+	c.checkReplicasPending(checks)
+	c.checkGuarantee(checks, &partitions.guarantee)
+}
+
 func (g *nodesBy[K]) add(key K, id int32) {
 	if g.ids == nil {
 		g.ids = map[K][]int32{}
@@ -44,6 +63,14 @@ func (g *nodesBy[K]) add(key K, id int32) {
 		g.keys = append(g.keys, key)
 	}
 	g.ids[key] = append(g.ids[key], id)
+}
+
+var settingsDifferCheck = definition{
+	code: "SETTINGS_DIFFER", severity: Note,
+	meaning: `The controllers have different values for a setting, so a failover can change behavior, for example enable unclean
+		elections. The check covers elections, sessions, topic and group defaults, authorization, delegation tokens and the first
+		listener's authentication, among others. It skips controllers that are down or too old to report their settings.`,
+	action: `Use the same value everywhere, and restart the changed controllers. {yakt config} shows where a value comes from.`,
 }
 
 // checkSettingsDiffer reports the settings that a failover would change. A controller that does not report a key takes no
@@ -68,7 +95,7 @@ func (c *cluster) checkSettingsDiffer(checks *checkList) {
 	}
 
 	summary := "The controllers have different values for " + nameSettings(found) + ", so a failover can change how the cluster behaves."
-	checks.add("SETTINGS_DIFFER", Note, found, summary, newRemedy(AlignSettings, noNode))
+	checks.add(settingsDifferCheck, found, summary, newRemedy(AlignSettings, noNode))
 }
 
 // describeValues says which controllers have which value of a setting.
@@ -84,7 +111,23 @@ func describeValues(values *nodesBy[string]) string {
 	return strings.Join(parts, "; ")
 }
 
-// checkSettingsOverridden reports the settings of controllers and brokers that have no effect.
+var settingOverriddenCheck = definition{
+	code: "SETTING_OVERRIDDEN", severity: Note,
+	meaning: `A setting has no effect because the cluster stores another value. This includes a higher {min.insync.replicas} in a
+		broker's static config, if the controller [can query the broker](operate/security.md#connect-the-controllers-to-the-brokers).`,
+	action: `Correct or remove the setting, or change the stored value. A stored value applies to all brokers at once: a shorter
+		retention deletes records, and a higher {min.insync.replicas} stops {acks=all} producers on topics with too few in-sync
+		replicas.
+
+		| setting | overridden by | change it with |
+		| --- | --- | --- |
+		| {min.insync.replicas} | the cluster-wide default, which a new cluster with ELR stores at its first start | {yakt brokers alter} |
+		| other topic and group defaults, connection limits | a dynamic config | {yakt brokers alter} |
+		| {--metadata-version}, {--feature} | the cluster's feature levels | {yakt features set} |
+		| {--add-scram} for a user that does not exist | the cluster's users | {yakt users create} |
+		| the ids in {controller.quorum.voters} | the quorum's voters | [{yakt quorum}](operate/quorum.md) |`,
+}
+
 func (c *cluster) checkSettingsOverridden(checks *checkList) {
 	var controllers, brokers nodesBy[Override]
 	for id, node := range c.reports() {
@@ -101,7 +144,7 @@ func (c *cluster) checkSettingsOverridden(checks *checkList) {
 	c.addOverrides(&found, kindBroker, brokers)
 
 	summary := "Values stored in the cluster override " + nameSettings(found) + " in the static config of some nodes."
-	checks.add("SETTING_OVERRIDDEN", Note, found, summary, newRemedy(StoreSetting, noNode))
+	checks.add(settingOverriddenCheck, found, summary, newRemedy(StoreSetting, noNode))
 }
 
 // addOverrides adds each override to a finding once, with all nodes of a kind that have it.
@@ -118,7 +161,17 @@ func (c *cluster) addOverrides(found *finding, kind string, nodes nodesBy[Overri
 	}
 }
 
-// checkSettingsOnBrokers reports the keys that brokers set, although only the controllers' value counts.
+var settingOnBrokersCheck = definition{
+	code: "SETTING_ON_BROKERS", severity: Note,
+	meaning: `A broker's properties file sets a key that counts on the controllers, and the active controller has another value. With
+		{delete.topic.enable=false} only on the brokers, for example, topics can still be deleted. The check covers that key,
+		{unclean.leader.election.enable}, {auto.leader.rebalance.enable} and its interval, {broker.session.timeout.ms},
+		{metadata.max.idle.interval.ms}, the windows of the mutation quota, and the lifetimes of delegation tokens. It also covers
+		{num.partitions} and {default.replication.factor}, which a broker uses only for the topics that it creates automatically.`,
+	action: `If the brokers' value is the intended one, set it on all controllers, and restart them one at a time. Otherwise remove it
+		from the brokers' files; the note clears at their next start.`,
+}
+
 func (c *cluster) checkSettingsOnBrokers(checks *checkList) {
 	var brokers nodesBy[Override]
 	for _, id := range slices.Sorted(maps.Keys(c.active.IgnoredBrokerKeys)) {
@@ -137,7 +190,7 @@ func (c *cluster) checkSettingsOnBrokers(checks *checkList) {
 		found.add(kindSetting, key.Setting, c.ifValuesVisible(detail))
 	}
 	summary := "Brokers set " + nameSettings(found) + ", but the controllers' different value applies."
-	checks.add("SETTING_ON_BROKERS", Note, found, summary, newRemedy(MoveSetting, noNode))
+	checks.add(settingOnBrokersCheck, found, summary, newRemedy(MoveSetting, noNode))
 }
 
 // ifValuesVisible returns a text with the values of settings only if the caller may see those.
@@ -159,6 +212,16 @@ func nameSettings(found finding) string {
 	return series(names, "and")
 }
 
+var brokersWithoutACLCheck = definition{
+	code: "BROKERS_WITHOUT_ACL", severity: Note,
+	meaning: `Brokers are authorized only by {allow.everyone.if.no.acl.found=true}. The first ACL on the cluster resource, even
+		{IdempotentWrite} for an application, would halt every broker without its own permission.`,
+	action: `Add the brokers' principals to {super.users} on all controllers and brokers. Alternatively, list all brokers and
+		administrators in the first cluster ACL:
+
+		    yakt acls create --cluster --operation all --allow-principal User:broker --allow-principal User:admin --yes`,
+}
+
 // checkBrokersWithoutACL reports the brokers that the first ACL on the cluster would lock out. That ACL ends the default for
 // everybody, whomever it names, and a broker halts when its Fetch is denied.
 func (c *cluster) checkBrokersWithoutACL(checks *checkList) {
@@ -169,5 +232,5 @@ func (c *cluster) checkBrokersWithoutACL(checks *checkList) {
 
 	summary := found.subjectWith("is", "are") + " authorized only by allow.everyone.if.no.acl.found. " +
 		"Once the cluster resource has any ACL, each broker that no ACL allows is denied and shuts down."
-	checks.add("BROKERS_WITHOUT_ACL", Note, found, summary, found.remedyForAll(AuthorizeBrokers))
+	checks.add(brokersWithoutACLCheck, found, summary, found.remedyForAll(AuthorizeBrokers))
 }

@@ -14,12 +14,18 @@ import (
 	"yakt/records/text/printed"
 )
 
+var shadowUncheckedCheck = definition{
+	code: "SHADOW_UNCHECKED", severity: Note,
+	meaning: `The result comes from a shadow, which [cannot check everything](migrate/shadow.md#what-a-shadow-cannot-see).`,
+	action:  `Keep your existing monitoring.`,
+}
+
 // checkShadowBlind reports what a shadow never sees, so that nobody takes its ok for more than it is.
 func (c *cluster) checkShadowBlind(checks *checkList) {
 	if c.facts.Shadow {
 		summary := "This is a shadow: a read-only observer that sees only the metadata log and which nodes fetch it. " +
 			"It does not check heartbeats, disks, certificates, authentication, static configs or the connections between controllers."
-		checks.addAlways("SHADOW_UNCHECKED", Note, finding{}, summary, remedy{})
+		checks.addAlways(shadowUncheckedCheck, finding{}, summary, remedy{})
 	}
 }
 
@@ -28,7 +34,15 @@ func (c *cluster) checkShadowBehind(checks *checkList) {
 	summary := fmt.Sprintf("This answer is based on the metadata up to offset %d, and may be out of date: %s.",
 		c.facts.Offset, cmp.Or(c.facts.ShadowProblem, "the shadow is behind the active controller"))
 	fix := remedy{hint: "If this persists, check the shadow's log."}
-	checks.addAlways("STALE_ANSWER", Warning, finding{}, summary, fix)
+	checks.addAlways(staleAnswerCheck, finding{}, summary, fix)
+}
+
+var quorumUnknownCheck = definition{
+	code: "QUORUM_UNKNOWN", severity: Warning,
+	meaning: `A [shadow](migrate/shadow.md#what-a-shadow-cannot-see) cannot reach an active controller. Either the controllers are down, or
+		the shadow is cut off or rejected. The rest of the result describes the last metadata that the shadow received.`,
+	action: `Check the quorum from another host with {kafka-metadata-quorum.sh describe --status}. If it is healthy, check the
+		shadow's network and credentials.`,
 }
 
 // checkQuorumUnknown is checkNoQuorum for a shadow that has found no active controller, and no proof that there is none.
@@ -39,15 +53,21 @@ func (c *cluster) checkQuorumUnknown(checks *checkList) {
 	}
 	summary += ". Brokers and partitions are shown as of the shadow's latest metadata."
 	fix := remedy{hint: "Check that the controllers are running, and that the shadow can connect to them."}
-	checks.addAlways("QUORUM_UNKNOWN", Warning, c.findUnknownControllers(), summary, fix)
+	checks.addAlways(quorumUnknownCheck, c.findUnknownControllers(), summary, fix)
 }
 
-// checkControllersUnknown warns of the voters that a shadow can call neither healthy nor down.
+var controllerUnknownCheck = definition{
+	code: "CONTROLLER_UNKNOWN", severity: Warning,
+	meaning: `A shadow cannot tell whether a controller is healthy. For example, the controller fetches the metadata log, but does
+		not answer the shadow. This also lasts for a few seconds after a controller has stopped.`,
+	action: `Check that the shadow can connect to the controller's advertised address.`,
+}
+
 func (c *cluster) checkControllersUnknown(checks *checkList) {
 	found := c.findUnknownControllers()
 	summary := "The state of " + nameAll(kindController, found.ids) + " is unknown to the shadow."
 	fix := remedy{hint: "If this persists, check that the shadow can connect to each controller's advertised address."}
-	checks.add("CONTROLLER_UNKNOWN", Warning, found, summary, fix)
+	checks.add(controllerUnknownCheck, found, summary, fix)
 }
 
 // checkStopNeedsUnknownControllers warns if the majority after a stop would depend on such a voter.
@@ -121,7 +141,7 @@ func (c *cluster) checkWritesUnknown(checks *checkList) {
 
 	summary := "It is unknown whether producers with acks=all are failing on " + printed.Amount(found.total, "under-replicated partition") +
 		": the shadow cannot see the min.insync.replicas in the brokers' static configs."
-	checks.add("MIN_ISR_UNKNOWN", Warning, found, summary, newRemedy(SetMinISR, noNode))
+	checks.add(minISRUnknownCheck, found, summary, newRemedy(SetMinISR, noNode))
 }
 
 // unelectedReplicas returns the running replicas that Apache's controller could elect for an offline partition, but has not.
@@ -163,17 +183,6 @@ var kafkaSentences = map[Action]string{
 		"--bootstrap-server BROKER --alter --entity-type brokers --entity-default --add-config min.insync.replicas=N`.",
 	RepairDisk: "Repair the failed disk of NODES, and restart the process. " +
 		"Replace it with an empty one only after each of its partitions has a leader on another broker.",
-}
-
-// kafkaHints does the same for the hints of checks.
-var kafkaHints = map[string]string{
-	"BROKER_FENCED": "If a broker will not return, move its replicas with `kafka-reassign-partitions.sh`, and then run " +
-		"`kafka-cluster.sh unregister`.",
-	"BROKER_UNKNOWN": "A broker's state is unknown if it has stopped fetching metadata, or may have just restarted. " +
-		"If this persists, check its process.",
-	"BROKER_LAGGING":  "Check the broker's disk, load and connection to the active controller.",
-	"CONTROLLER_DOWN": "If a controller of a dynamic quorum will not return, run `kafka-metadata-quorum.sh remove-controller`.",
-	"NO_QUORUM":       "The controllers' logs show why no election succeeds.",
 }
 
 // forKafkasTools returns a shadow's remedy in words that its operator can follow. kafkaHint replaces its hint, if set.

@@ -72,6 +72,12 @@ func (c *cluster) spreadCommand(p *partition, rack string) string {
 	return shell.Command("reassign start", []string{p.topic.Name, fmt.Sprint(p.id), strings.Join(ids, ",")})
 }
 
+var partitionsInOneRackCheck = definition{
+	code: "PARTITIONS_IN_ONE_RACK", severity: Note,
+	meaning: `All replicas of a replicated partition are in one of several racks, so it goes offline if that rack fails.`,
+	action:  `Unless that is intended, [reassign](operate/administration.md#reassignments) a replica to another rack.`,
+}
+
 // checkRackSpread is only a note, because an operator may keep a topic in one rack on purpose.
 func (c *cluster) checkRackSpread(checks *checkList, confined confinedPartitions) {
 	summary := fmt.Sprintf("%s %s all replicas in one rack, and would go offline with it.",
@@ -83,5 +89,5 @@ func (c *cluster) checkRackSpread(checks *checkList, confined confinedPartitions
 	if c.facts.Shadow {
 		hint = "Use `kafka-reassign-partitions.sh`."
 	}
-	checks.add("PARTITIONS_IN_ONE_RACK", Note, confined.finding, summary, newRemedy(SpreadReplicas, noNode).withHint(hint))
+	checks.add(partitionsInOneRackCheck, confined.finding, summary, newRemedy(SpreadReplicas, noNode).withHint(hint))
 }

@@ -29,6 +29,23 @@ func (c *cluster) stalledBrokers() (ids []int32) {
 	return ids
 }
 
+var brokerStalledCheck = definition{
+	code: "BROKER_STALLED", severity: Failure,
+	meaning: `A broker still sends heartbeats, so it is not fenced, but it has
+		[stopped working](reference/failures.md#when-a-broker-is-sick). For at least 30 seconds it has applied no metadata, or has
+		not answered the controller's requests about its logs. The usual cause is a disk that hangs.
+
+		A demotion does not end this failure. The broker may never learn of it, and then keeps its consumers waiting and
+		acknowledges {acks=1} messages that are lost.`,
+	action: `If the remedy says so, stop the broker with SIGTERM, so that its clients move to the other replicas.
+		Kill it if its port is still open after 30 seconds.
+		No {acks=all} message is lost, but recent {acks=1} messages can be. The process may not exit while its disk hangs.
+		**Keep it from restarting until the cause is repaired**: check its disks, its kernel log and its network path to the controllers.
+
+		If several brokers are stalled, look for a common cause first. If {yakt can-stop ID} objects, the remedy names the partitions
+		that would suffer until the repair. Before you accept that, turn off their unclean elections, or they can lose {acks=all} messages.`,
+}
+
 // checkStalledBrokers fails for each stalled broker, even for one that leads nothing in the metadata.
 func (c *cluster) checkStalledBrokers(checks *checkList, blocked *blockedWrites) {
 	var found finding
@@ -46,7 +63,7 @@ func (c *cluster) checkStalledBrokers(checks *checkList, blocked *blockedWrites)
 
 	fix := remedy{hint: "The usual cause is a disk that hangs. A demotion is not enough, because a stalled broker can keep its clients."}
 	c.addStepsToEndStalls(&fix, found.ids)
-	checks.add("BROKER_STALLED", Failure, found, summary, fix)
+	checks.add(brokerStalledCheck, found, summary, fix)
 }
 
 // describeStall returns the evidence that a broker is stalled, as a part of a sentence.

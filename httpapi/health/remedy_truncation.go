@@ -60,7 +60,7 @@ func (c *cluster) completeRemedy(fix remedy, kafkaHint string, alsoNamed ...int3
 // completeRemedies does that for each of some checks.
 func (c *cluster) completeRemedies(checks checkList) checkList {
 	for i, check := range checks {
-		checks[i].fix = c.completeRemedy(check.fix, kafkaHints[check.Code])
+		checks[i].fix = c.completeRemedy(check.fix, check.kafkaHint)
 	}
 	return checks
 }

@@ -142,7 +142,7 @@ func TestCautionPrecedesEachStepThatWouldTruncateTheLastCopy(t *testing.T) {
 			remedies := []Check{{Code: "why", Steps: why.Partitions[0].Steps}}
 			for _, check := range report.Checks {
 				concerns101 := func(s Step) bool { return s.Kind == kindBroker && slices.Contains(s.IDs, 101) }
-				if check.Code != lossCode && slices.ContainsFunc(check.Steps, concerns101) {
+				if check.Code != recordsMayBeLostCheck.code && slices.ContainsFunc(check.Steps, concerns101) {
 					remedies = append(remedies, check)
 				}
 			}

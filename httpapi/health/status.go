@@ -79,119 +79,23 @@ func countedBrokers(counts Counts) string {
 	return printed.Amount(counts.Brokers, "broker")
 }
 
-// statusChecks runs all checks of the status. Their order matters: among equally bad checks, the first one becomes
-// the summary of the report.
+// statusChecks runs all checks of the status, subject by subject. Their order matters: among equally bad checks, the first
+// one becomes the summary of the report, so a cause precedes its consequences.
 func (c *cluster) statusChecks(partitions *scanResult) checkList {
 	var checks checkList
 
-	// Do the controllers form one quorum with one log, and can they work together?
-	c.checkFilesLost(&checks)
-	c.checkNotAdmitted(&checks)
-	c.checkStaleAnswer(&checks)
-	c.checkNoQuorum(&checks)
-	c.checkSetAside(&checks)
-	c.checkLogsDiffer(&checks)
-	c.checkOtherClusters(&checks)
-	c.checkStuck(&checks)
-	c.checkOtherDirectories(&checks)
-	c.checkOutdatedMembers(&checks)
-	c.checkMoved(&checks)
-	c.checkCopies(&checks)
-	c.checkCredentialRefused(&checks)
-	c.checkCertificateNotLoaded(&checks, func(int32) bool { return true })
-	c.checkUnresolvedNames(&checks)
-	c.checkCutOff(&checks)
-
-	// Has anything been lost?
-	c.checkUncleanElections(&checks)
-	c.checkOpenLoss(&checks)
-	c.checkLostMetadata(&checks)
-	c.checkRestoreWaits(&checks)
-
-	// Do the controllers keep refusing something? That is the cause if the same broker does not serve, so it comes first.
-	c.checkBrokerLoginsFail(&checks)
-	c.checkRefusedBrokers(&checks)
-	c.checkOnlyFetching(&checks)
-	c.checkBrokersCutOff(&checks)
-	c.checkOutdatedLogins(&checks)
-	c.checkClientLoginsFail(&checks)
-
-	// Do the brokers serve?
-	c.checkStalledBrokers(&checks, &partitions.blocked[leaderStalled])
-	c.checkIsolatedLeaders(&checks, &partitions.blocked[leaderIsolated])
-	c.checkFencedBrokers(&checks)
-	c.checkUnfencedBrokers(&checks)
-	c.checkFailedDisks(&checks, &partitions.blocked[leaderOnFailedDisk])
-	c.checkSlowBrokers(&checks)
-	c.checkEarlyFencing(&checks)
-	c.checkMonitoringOff(&checks)
-	c.checkELROff(&checks)
-	c.checkLogsUnchecked(&checks)
-	c.checkNoBrokers(&checks)
-
-	// Does each controller keep up with the leader?
-	if c.canJudgeMembers() {
-		c.checkControllersDown(&checks)
-		c.checkControllersUnknown(&checks)
-		c.checkControllersBehind(&checks)
-		c.checkControllersJoining(&checks)
-		c.checkControllersUnchecked(&checks)
-	}
-
-	// Do the partitions have their replicas, and are those well placed?
-	c.checkWritesUnknown(&checks)
-	c.checkPartitionStates(&checks, &partitions.groups)
-	c.checkNextBrokerFailure(&checks, &partitions.nextFailure)
-	c.checkRefusedTopics(&checks)
-	c.checkCoordinatorTopics(&checks)
-	c.checkInternalTopicConfigs(&checks)
-	c.checkInternalTopicsDeleted(&checks)
-	c.checkUnplacedTopics(&checks)
-	c.checkRacks(&checks)
-	c.checkRackSpread(&checks, partitions.confined)
-	c.checkUnevenBrokers(&checks, partitions)
-
-	// Will clients trip over something that the brokers have registered?
-	c.checkDummies(&checks)
-	c.checkListenersDiffer(&checks)
-	c.checkLocalAddresses(&checks)
-	c.checkReusedAddresses(&checks)
-	c.checkCordons(&checks)
-	c.checkFeaturesBehind(&checks)
-
-	// Does the cluster do what the settings say?
-	c.checkAuthorizerMissing(&checks)
-	c.checkBrokerAuthorizerMissing(&checks)
-	c.checkMinISRNotApplied(&checks)
-	c.checkConfigsNotApplied(&checks)
-	c.checkConfigsUnchecked(&checks)
-	c.checkSettingsDiffer(&checks)
-	c.checkSettingsOverridden(&checks)
-	c.checkSettingsOnBrokers(&checks)
-	c.checkBrokersWithoutACL(&checks)
-	c.checkIneffectiveRules(&checks)
-	c.checkLegacyConfigs(&checks)
-	c.checkAutomaticTopics(&checks)
-	c.checkMinISRPending(&checks)
-	c.checkReplicasPending(&checks)
-	c.checkGuarantee(&checks, &partitions.guarantee)
-
-	// How are the brokers' disks, the policies and the balancer?
+	c.checkQuorum(&checks)
+	c.checkLosses(&checks)
+	c.checkRefusals(&checks) // A refusal is the cause if the same broker does not serve, so it comes first.
+	c.checkBrokers(&checks, partitions)
+	c.checkMembers(&checks)
+	c.checkPartitions(&checks, partitions)
+	c.checkRegistrations(&checks)
+	c.checkSettings(&checks, partitions)
 	c.checkDisksAndPolicies(&checks)
 	c.checkBalancer(&checks)
 	checkLeadersAway(&checks, c.active.LeaderReturns)
-
-	// What else threatens the controllers?
-	c.checkDiskFull(&checks)
-	c.checkDiskLow(&checks)
-	c.checkCertificateExpired(&checks)
-	c.checkCertificateExpiring(&checks)
-	c.checkFailingTasks(&checks)
-	c.checkOldControllers(&checks)
-	c.checkPanics(&checks)
-	if c.canJudgeMembers() {
-		c.checkNextControllerFailure(&checks)
-	}
+	c.checkControllerRisks(&checks)
 	c.checkShadowBlind(&checks)
 
 	c.protectLastCopies(checks)

@@ -158,7 +158,7 @@ func (c *cluster) describeDown(o *Overview) []string {
 // describeNeededControllers returns a line on the controllers that a lost majority needs, if starting them is all that
 // the worst check asks for.
 func (c *cluster) describeNeededControllers(checks []Check) []string {
-	if len(checks) == 0 || checks[0].Code != "NO_QUORUM" {
+	if len(checks) == 0 || checks[0].Code != noQuorumCheck.code {
 		return nil
 	}
 	steps := checks[0].Steps
@@ -216,8 +216,8 @@ func isAboutPartitions(check Check) bool {
 
 // brokerCauses has the checks that say why a replica is missing.
 var brokerCauses = []string{
-	"BROKER_LOGIN_FAILED", "BROKER_REFUSED", "BROKER_CUT_OFF",
-	"BROKER_FENCED", "BROKER_CRASHED", "BROKER_SILENT", "BROKER_DISK_FAILED",
+	brokerLoginFailedCheck.code, brokerRefusedCheck.code, brokerCutOffCheck.code,
+	brokerFencedCheck.code, brokerCrashedCheck.code, brokerSilentCheck.code, brokerDiskFailedCheck.code,
 }
 
 // sectionsOf returns a section for each of some sorted checks. The worst stay first, except that the brokerCauses move

@@ -116,11 +116,11 @@ func TestSectionsPutCausesFirstAndGiveEachStepOnce(t *testing.T) {
 	startAndElect := newRemedy(Start, kindBroker, 1)
 	startAndElect.add(ElectUnclean, noNode)
 	var checks checkList
-	checks.addAlways("DISK_FULL", Failure, finding{}, "", newRemedy(FreeDisk, kindController, 1))
-	checks.addAlways("PARTITIONS_OFFLINE", Failure, finding{}, "", startAndElect)
-	checks.addAlways("BROKER_FENCED", Warning, finding{}, "", newRemedy(Start, kindBroker, 1, 2).withHint("Or drain."))
-	checks.addAlways("CONTROLLER_DOWN", Warning, finding{}, "", newRemedy(Start, kindController, 1))
-	checks.addAlways("NEXT_BROKER_FAILURE", Warning, finding{}, "", newRemedy(Start, kindBroker, 2).withHint("Or drain."))
+	checks.addAlways(diskFullCheck, finding{}, "", newRemedy(FreeDisk, kindController, 1))
+	checks.addAlways(partitionsOfflineCheck, finding{}, "", startAndElect)
+	checks.addAlways(brokerFencedCheck, finding{}, "", newRemedy(Start, kindBroker, 1, 2).withHint("Or drain."))
+	checks.addAlways(controllerDownCheck, finding{}, "", newRemedy(Start, kindController, 1))
+	checks.addAlways(nextBrokerFailureCheck, finding{}, "", newRemedy(Start, kindBroker, 2).withHint("Or drain."))
 
 	whole, _ := checks.render()
 	_, elect := newRemedy(ElectUnclean, noNode).stepsAndText()

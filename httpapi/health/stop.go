@@ -242,11 +242,11 @@ func (c *cluster) briefReason(checks []Check, kind string) string {
 		clause := asClause(check.Summary)
 		describesConsequence := strings.HasPrefix(check.Code, "STOP_")
 		switch {
-		case check.Code == "STOP_LOSES_MAJORITY" && isOnlyVoter:
+		case check.Code == stopLosesMajorityCheck.code && isOnlyVoter:
 			clause = "it is the only voter"
 		case describesConsequence && len(clauses) == 0:
 			clause = "without it, " + clause
-		case check.Code == "ISR_UNCERTAIN":
+		case check.Code == isrUncertainCheck.code:
 			// The summary of this check names no node, so the first one is added.
 			cause := check.Objects[0]
 			clause += fmt.Sprintf(" (%s %s: %s)", cause.Kind, cause.Name, cause.Detail)

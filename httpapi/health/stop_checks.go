@@ -12,6 +12,13 @@ import (
 	"yakt/records/text/printed"
 )
 
+var stopLosesMajorityCheck = definition{
+	code: "STOP_LOSES_MAJORITY", severity: Failure,
+	meaning: `Too few [healthy](reference/status.md#whether-a-node-serves) voters would remain. This also applies to stopping a
+		broker, because a controlled shutdown needs a majority.`,
+	action: `Bring back the other controllers first, or stop fewer at a time. A quorum of one or two voters cannot spare any.`,
+}
+
 // checkStopLosesMajority fails if too few voters would be left to elect a leader and to commit changes. A voter only
 // counts if it is healthy, or if checkStopNeedsUnknownControllers covers it. Without a leader the check says nothing,
 // because checkNoQuorum has reported that.
@@ -64,7 +71,7 @@ func (c *cluster) checkStopLosesMajority(checks *checkList, stopping []int32) {
 	if voters == 1 {
 		summary = "The quorum has only one voter, and would be left without a healthy one."
 	}
-	checks.add("STOP_LOSES_MAJORITY", Failure, found, summary, fix)
+	checks.add(stopLosesMajorityCheck, found, summary, fix)
 }
 
 // joiningControllers returns the members that will vote once they have copied the log, unless they are to stop.
@@ -92,16 +99,40 @@ func (c *cluster) largestFollowing(remains func(Member) bool) int {
 	return largest
 }
 
-// checkStopTakesOffline fails if partitions would have no in-sync replica left.
-func checkStopTakesOffline(checks *checkList, harm stopHarm) {
-	summary := describeRisk(report.StopRisk{Offline: harm.offline.total}) + "."
-	checks.add("STOP_TAKES_OFFLINE", Failure, harm.offline, summary, harm.remedy)
+var stopTakesOfflineCheck = definition{
+	code: "STOP_TAKES_OFFLINE", severity: Failure,
+	meaning: `Partitions would have no in-sync replica, or are already offline and need these brokers to recover.`,
+	action: `Wait until the other replicas are in sync, or stop fewer brokers at a time. For a topic with one replica, add
+		replicas or accept the downtime.`,
 }
 
-// checkStopBelowMinISR fails if partitions would keep a leader, but refuse producers with acks=all.
+func checkStopTakesOffline(checks *checkList, harm stopHarm) {
+	summary := describeRisk(report.StopRisk{Offline: harm.offline.total}) + "."
+	checks.add(stopTakesOfflineCheck, harm.offline, summary, harm.remedy)
+}
+
+var stopBelowMinISRCheck = definition{
+	code: "STOP_BELOW_MIN_ISR", severity: Failure,
+	meaning: `Producers with {acks=all} would fail. This includes partitions that are already below {min.insync.replicas} and are
+		waiting for this broker to catch up.`,
+	action: `Wait for the missing replicas, or stop fewer brokers at a time. A topic needs more replicas than its
+		{min.insync.replicas} before any of its brokers is safe to stop.`,
+}
+
 func checkStopBelowMinISR(checks *checkList, harm stopHarm) {
 	summary := describeRisk(report.StopRisk{BelowMinISR: harm.belowMinISR.total}) + "."
-	checks.add("STOP_BELOW_MIN_ISR", Failure, harm.belowMinISR, summary, harm.remedy)
+	checks.add(stopBelowMinISRCheck, harm.belowMinISR, summary, harm.remedy)
+}
+
+var minISRUnknownCheck = definition{
+	code: "MIN_ISR_UNKNOWN", severity: Warning,
+	meaning: `The answer depends on {min.insync.replicas}, but neither the topic nor the cluster sets it, and a broker has not
+		reported its static config. This happens only without ELR, because enabling ELR stores a value.
+
+		A shadow's {status} shows this code as a warning while such a partition is under-replicated, because producers with
+		{acks=all} may already be failing.`,
+	action: `After a failover or a broker's start, wait a few seconds. Otherwise
+		[store the value that the brokers already use for the whole cluster](reference/configuration.md#change-mininsyncreplicas).`,
 }
 
 // checkMinISRUnknown warns of partitions whose min.insync.replicas is neither in the metadata nor reported by their brokers,
@@ -110,7 +141,14 @@ func checkMinISRUnknown(checks *checkList, harm stopHarm) {
 	found := harm.minISRUnknown
 	summary := "The min.insync.replicas of " + printed.Amount(found.total, "partition") +
 		" is unknown, because it comes from static configs that the brokers have not reported."
-	checks.add("MIN_ISR_UNKNOWN", Warning, found, summary, newRemedy(SetMinISR, noNode))
+	checks.add(minISRUnknownCheck, found, summary, newRemedy(SetMinISR, noNode))
+}
+
+var isrUncertainCheck = definition{
+	code: "ISR_UNCERTAIN", severity: Warning,
+	meaning: `The ISRs look sufficient but may be out of date: another unfenced broker is not known to be healthy, or the active
+		controller cannot report the brokers' states.`,
+	action: `Follow the remedy for the listed node, and retry. After a controller failover, wait a few seconds.`,
 }
 
 // checkISRsUncertain warns of the nodes because of which the ISRs may look better than they are.
@@ -142,7 +180,7 @@ func (c *cluster) checkISRsUncertain(checks *checkList, stopping []int32) {
 		}
 	}
 
-	checks.add("ISR_UNCERTAIN", Warning, found, "The ISRs may be out of date.", fix)
+	checks.add(isrUncertainCheck, found, "The ISRs may be out of date.", fix)
 }
 
 // doubtAbout reports whether a broker makes the ISRs a poor guide, and returns its condition. A broker that is neither
@@ -158,6 +196,13 @@ func (c *cluster) doubtAbout(b *image.Broker, stopping []int32) (condition repor
 	condition = c.brokerConditions[b.ID]
 	reliedOn := b.Active() && !slices.Contains(stopping, b.ID)
 	return condition, reliedOn && c.statusOf(b.ID).Unconfirmed() && c.hasLeader()
+}
+
+var stopNeedsFailoverCheck = definition{
+	code: "STOP_NEEDS_FAILOVER", severity: Warning,
+	meaning: `The active controller would stop while an unfenced broker with replicas is not known to be healthy.
+		That broker may miss the failover, or the elections after it.`,
+	action: `Follow the remedy for the listed broker, and retry. After a controller failover, wait a few seconds.`,
 }
 
 // checkStopNeedsFailover warns if the active controller is to stop while a broker with replicas may not follow the failover.
@@ -184,11 +229,19 @@ func (c *cluster) checkStopNeedsFailover(checks *checkList, stopping []int32) {
 	}
 
 	summary := "Writes could fail, because " + nameAll(kindBroker, found.ids) + " may not follow the next active controller."
-	checks.add("STOP_NEEDS_FAILOVER", Warning, found, summary, fix)
+	checks.add(stopNeedsFailoverCheck, found, summary, fix)
 }
 
 // followerOfLeader is a pair of brokers, of which one fetches from the other.
 type followerOfLeader struct{ follower, leader int32 }
+
+var stopNeedsFollowerCheck = definition{
+	code: "STOP_NEEDS_FOLLOWER", severity: Warning,
+	meaning: `After the stop, broker A would have to replicate from broker B. A is already out of sync in a partition that B leads,
+		so it may be unable to reach B. If A replicates nothing from B today, YAKt cannot check that connection, even when it
+		answers *yes*.`,
+	action: `Wait for A to catch up. If it does not, check its connection to B.`,
+}
 
 // checkStopNeedsFollower warns if a partition's followers may be unable to follow each other once its leader has
 // stopped. The ISR would then shrink below min.insync.replicas. No controller can see whether two brokers reach each
@@ -223,7 +276,7 @@ func (c *cluster) checkStopNeedsFollower(checks *checkList, stopping []int32) {
 
 	summary := "The stop can move leadership to a broker from which a follower is failing to replicate, " +
 		"so the ISR could fall below min.insync.replicas."
-	checks.add("STOP_NEEDS_FOLLOWER", Warning, found, summary, fix)
+	checks.add(stopNeedsFollowerCheck, found, summary, fix)
 }
 
 // riskySuccessions tries each in-sync replica that remains after a stop as the next leader of a partition. It returns
@@ -269,6 +322,12 @@ func (c *cluster) outOfSyncFollowers() map[followerOfLeader]bool {
 	return c.outOfSyncPairs
 }
 
+var stopDuringMoveCheck = definition{
+	code: "STOP_DURING_MOVE", severity: Warning,
+	meaning: `The stop is safe now, but not after a running balancer move finishes, which could happen before you stop the broker.`,
+	action:  `Run {yakt goals --pause}, let the running moves finish, and retry.`,
+}
+
 // checkStopDuringMove warns of partitions that could do without some brokers now, but not once a running move of the
 // balancer has ended. That may happen between the answer and the stop.
 func (c *cluster) checkStopDuringMove(checks *checkList, stopping []int32) {
@@ -284,7 +343,7 @@ func (c *cluster) checkStopDuringMove(checks *checkList, stopping []int32) {
 	}
 
 	summary := printed.Amount(found.total, "partition") + " would have too few in-sync replicas once a running move finishes."
-	checks.add("STOP_DURING_MOVE", Warning, found, summary, newRemedy(PauseGoals, noNode))
+	checks.add(stopDuringMoveCheck, found, summary, newRemedy(PauseGoals, noNode))
 }
 
 // makesStopHarmful reports whether the stop of some brokers harms a partition after its move, but not before.

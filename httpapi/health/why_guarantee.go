@@ -32,7 +32,7 @@ func (c *cluster) explainGuarantee(t *image.Topic) *TopicGuarantee {
 	census.repairs.defaultMustWait = true
 	census.repairs.inheritsUnclean = false
 
-	fix := c.completeRemedy(c.guaranteeRemedy(&census), kafkaHints["TOPICS_OUTSIDE_GUARANTEE"])
+	fix := c.completeRemedy(c.guaranteeRemedy(&census), topicsOutsideGuaranteeCheck.kafkaHint)
 	explained.Steps, explained.Remedy = fix.stepsAndText()
 	return explained
 }

@@ -1,4 +1,4 @@
-package codes
+package health_test
 
 // This file keeps the table in docs/reference/waits.md true: each row has a test, and names checks that exist.
 
@@ -13,7 +13,7 @@ import (
 	"yakt/httpapi/health"
 )
 
-const moduleRoot = "../../.."
+const moduleRoot = "../.."
 
 // wait is what the operator's table does not say about a row.
 type wait struct {
@@ -123,12 +123,13 @@ func TestEachWaitHasATestAndEndsOrWarns(t *testing.T) {
 
 		alerts := strings.Contains(rows[i], "`yakt status` fails") // A node that has not started runs no checks.
 		for _, code := range regexp.MustCompile(`\b[A-Z]+(_[A-Z]+)+\b`).FindAllString(rows[i], -1) {
-			entry, exists := entriesByCode()[code]
-			if !exists {
+			severities := health.SeveritiesOf(code)
+			if severities == nil {
 				t.Errorf("%q names the unknown check %s", w.row, code)
+				continue
 			}
-			alerts = alerts || entry.severity == health.Warning || entry.severity == health.Failure || entry.except.severity == health.Warning
-			alerts = alerts || (w.kind == intended && entry.severity == health.Note)
+			alerts = alerts || severities[0] == health.Failure || slices.Contains(severities, health.Warning)
+			alerts = alerts || (w.kind == intended && severities[0] == health.Note)
 		}
 		if w.kind != limited && !alerts {
 			t.Errorf("%q has no time limit, and names no warning or failure", w.row)
