@@ -5,6 +5,8 @@ package health
 // So the node that answers first asks each controller what it knows.
 
 import (
+	"maps"
+	"reflect"
 	"time"
 
 	"yakt/controller/events"
@@ -12,6 +14,7 @@ import (
 	"yakt/controller/report"
 	"yakt/httpapi/health/guarantee"
 	"yakt/records"
+	"yakt/records/collections"
 )
 
 // Facts has what the image does not know. The node that answers collects them from all members of
@@ -90,103 +93,104 @@ func (m Member) deniesVoting() bool { return m.Node != nil && m.Node.NotVoter }
 // isQuarantined reports whether the member says that it has taken itself out of the quorum.
 func (m Member) isQuarantined() bool { return m.Node != nil && m.Node.SetAside != "" }
 
-// Node is what one controller knows about itself. Controllers exchange it as JSON.
+// Node is what one controller knows about itself. Controllers exchange it as JSON, and cmd/internal/node/facts.go fills it.
+// The zero value of a field must mean that nothing is wrong, because the previous release lacks a new field.
+//
+// A caller needs DescribeConfigs on the cluster to get a field, unless its tag says that Describe is enough. So a new fact
+// reveals no setting by mistake. The other controllers are callers too, and may have only Describe.
 type Node struct {
-	ID        int32  `json:"id"`
-	ClusterID string `json:"clusterId"`
+	ID        int32  `json:"id" needs:"Describe"`
+	ClusterID string `json:"clusterId" needs:"Describe"`
 	// FreeBytes is the free space for the node's data directory. It is nil if that is unknown.
-	FreeBytes *uint64 `json:"freeBytes"`
+	FreeBytes *uint64 `json:"freeBytes" needs:"Describe"`
 	// DiskFull says that only the reserve of that space is left.
-	DiskFull bool `json:"diskFull"`
+	DiskFull bool `json:"diskFull" needs:"Describe"`
 	// Certificates says for each listener when its certificate, or one of its CAs, expires.
-	Certificates map[string]time.Time `json:"certificates"`
+	Certificates map[string]time.Time `json:"certificates" needs:"Describe"`
 	// OldControllers has the addresses at which one of Apache's controllers answers after a migration.
-	OldControllers []string `json:"oldControllers"`
+	OldControllers []string `json:"oldControllers" needs:"Describe"`
 	// NamedVoters is the number of voters in the node's settings.
-	NamedVoters int `json:"namedVoters"`
-
-	// An earlier release reports none of the following. An empty text or map means that nothing is wrong.
-
+	NamedVoters int `json:"namedVoters" needs:"Describe"`
 	// StaticVoters is the number of entries in the node's controller.quorum.voters.
-	StaticVoters int `json:"staticVoters,omitempty"`
+	StaticVoters int `json:"staticVoters,omitempty" needs:"Describe"`
 	// SetAside says why the node takes no part in the quorum.
-	SetAside string `json:"setAside"`
+	SetAside string `json:"setAside" needs:"Describe"`
 	// TakenForCopy says that the node is quarantined because it seems to be a copy, and not for its log. The node that asks
-	// derives this from the reason, which all releases send.
+	// derives this from the reason.
 	TakenForCopy bool `json:"-"`
 	// LostFile says which file has vanished while the node runs. The node is then quarantined too.
-	LostFile string `json:"lostFile,omitempty"`
+	LostFile string `json:"lostFile,omitempty" needs:"Describe"`
 	// Unadmitted is set if the node runs at a new address that no leader has admitted. It names that address, and
 	// the place where the node's settings list the controllers.
-	Unadmitted string `json:"unadmitted"`
+	Unadmitted string `json:"unadmitted" needs:"Describe"`
 	// Stuck names the work of the node that stands still.
-	Stuck string `json:"stuck"`
+	Stuck string `json:"stuck" needs:"Describe"`
 	// NotVoter says that the node does not count itself a voter, whatever the leader lists.
-	NotVoter bool `json:"notVoter,omitempty"`
+	NotVoter bool `json:"notVoter,omitempty" needs:"Describe"`
 	// CutOff says that the node cannot call, or be called by, a majority.
-	CutOff bool `json:"cutOff"`
+	CutOff bool `json:"cutOff" needs:"Describe"`
 	// Uncalled has the voters that the node cannot call, with the reasons.
-	Uncalled map[int32]string `json:"uncalled"`
+	Uncalled map[int32]string `json:"uncalled" needs:"Describe"`
 	// Unheard has the voters that the node can call, but that cannot call the node, with the reasons.
-	Unheard map[int32]string `json:"unheard"`
+	Unheard map[int32]string `json:"unheard" needs:"Describe"`
 	// Differing has the voters whose committed log differs from the node's, with the differences.
-	Differing map[int32]string `json:"differing"`
+	Differing map[int32]string `json:"differing" needs:"Describe"`
 	// Unresolved has the voters whose host names the node cannot resolve, with the reasons.
-	Unresolved map[int32]string `json:"unresolved"`
+	Unresolved map[int32]string `json:"unresolved" needs:"Describe"`
 	// Credential says why the node would refuse the credential with which it calls other controllers itself.
-	Credential string `json:"credential"`
+	Credential string `json:"credential" needs:"Describe"`
 	// Reload says why the node refuses to load its changed certificates.
-	Reload string `json:"reload"`
+	Reload string `json:"reload" needs:"Describe"`
 	// Panics describes the latest panic of a request, if that is recent.
-	Panics string `json:"panics"`
+	Panics string `json:"panics" needs:"Describe"`
 	// FailingTasks has the periodic tasks that keep failing, such as "take a snapshot", each with since when and why.
-	FailingTasks map[string]string `json:"failingTasks,omitempty"`
+	FailingTasks map[string]string `json:"failingTasks,omitempty" needs:"Describe"`
 	// Strangers has the processes that the node refuses, although they have the ids of a member.
-	Strangers []Stranger `json:"strangers"`
+	Strangers []Stranger `json:"strangers" needs:"Describe"`
 	// Directory is the id of the node's data directory.
-	Directory string `json:"directory"`
+	Directory string `json:"directory" needs:"Describe"`
 	// EndOffset is where the log in that directory ends, committed or not.
-	EndOffset int64 `json:"endOffset"`
+	EndOffset int64 `json:"endOffset" needs:"Describe"`
 	// BrokersAhead has the brokers whose metadata logs have records that the node lacks.
-	BrokersAhead []report.BrokerAhead `json:"brokersAhead"`
+	BrokersAhead []report.BrokerAhead `json:"brokersAhead" needs:"Describe"`
 	// Refused has the brokers that the node has lately refused.
-	Refused []report.RefusedBroker `json:"refused"`
+	Refused []report.RefusedBroker `json:"refused" needs:"Describe"`
 	// Redirected has the nodes of Kafka that keep asking the node for the metadata log, although it names the leader to them.
-	Redirected []int32 `json:"redirected,omitempty"`
+	Redirected []int32 `json:"redirected,omitempty" needs:"Describe"`
 	// RefusedTopics has the internal topics that the node keeps refusing to create.
-	RefusedTopics []RefusedTopic `json:"refusedTopics"`
+	RefusedTopics []RefusedTopic `json:"refusedTopics" needs:"Describe"`
 	// UnplacedTopics has the other topics that the node keeps refusing, because too few brokers can take their replicas.
-	UnplacedTopics []RefusedTopic `json:"unplacedTopics"`
+	UnplacedTopics []RefusedTopic `json:"unplacedTopics" needs:"Describe"`
 	// Snapshots says how far each controller is to which the node sends a snapshot, as the end of a sentence about it. The
 	// node need not be active: a new leader is not, while its majority needs such a controller.
-	Snapshots map[int32]string `json:"snapshots,omitempty"`
+	Snapshots map[int32]string `json:"snapshots,omitempty" needs:"Describe"`
 	// Version names the node's build.
-	Version string `json:"version"`
+	Version string `json:"version" needs:"Describe"`
 	// Settings has the values in effect that all controllers should have in common, by key. An empty one is not set.
 	Settings map[string]string `json:"settings"`
 	// Elections has the settings on which the guarantee depends. It is nil if the node that asks may not read them.
 	Elections *guarantee.Settings `json:"elections,omitempty"`
 	// NoAuthorizer says that the node allows every request.
-	NoAuthorizer bool `json:"noAuthorizer,omitempty"`
+	NoAuthorizer bool `json:"noAuthorizer,omitempty" needs:"Describe"`
 	// Overridden has the node's settings for which the cluster stores something else.
 	Overridden []Override `json:"overridden"`
 	// FailedLogins has the logins that keep failing at the node.
-	FailedLogins []FailedLogin `json:"failedLogins"`
+	FailedLogins []FailedLogin `json:"failedLogins" needs:"Describe"`
 	// BrokerLogins has the latest login of each broker whose heartbeats the node has accepted, in whichever term.
-	BrokerLogins map[int32]BrokerLogin `json:"brokerLogins"`
+	BrokerLogins map[int32]BrokerLogin `json:"brokerLogins" needs:"Describe"`
 	// LogAccess has the node's checks of its own access to the brokers' logs, by broker id.
-	LogAccess map[int32]report.LogAccess `json:"logAccess,omitempty"`
+	LogAccess map[int32]report.LogAccess `json:"logAccess,omitempty" needs:"Describe"`
 
 	// Only the active controller reports the following.
 
 	// Active says that the node is the active controller. A leader is not yet active just after its election.
-	Active bool `json:"active"`
+	Active bool `json:"active" needs:"Describe"`
 	// OnlyFetching has the brokers from which nothing but fetches arrives.
-	OnlyFetching []Fetcher `json:"onlyFetching"`
+	OnlyFetching []Fetcher `json:"onlyFetching" needs:"Describe"`
 	// BrokersWithoutACL has the principals of the brokers that only allow.everyone.if.no.acl.found admits.
-	BrokersWithoutACL map[int32]string `json:"brokersWithoutAcl"`
+	BrokersWithoutACL map[int32]string `json:"brokersWithoutAcl" needs:"Describe"`
 	// AuthorizingBrokers has the brokers with an authorizer, each with the evidence.
-	AuthorizingBrokers map[int32]string `json:"authorizingBrokers,omitempty"`
+	AuthorizingBrokers map[int32]string `json:"authorizingBrokers,omitempty" needs:"Describe"`
 	// BrokersWithoutAuthorizer has the sorted ids of the brokers that are known to have none, or only report.UnnamedBroker.
 	BrokersWithoutAuthorizer []int32 `json:"brokersWithoutAuthorizer,omitempty"`
 	// BrokersWithOwnDefaultFactor has the brokers before Kafka 4.3 that give automatic topics one replica by default.
@@ -195,36 +199,58 @@ type Node struct {
 	BrokerOverrides map[int32]Override `json:"brokerOverrides"`
 	// IgnoredBrokerKeys has each broker's keys that count only on the controllers. Stored is the node's own, different value.
 	IgnoredBrokerKeys map[int32][]Override `json:"ignoredBrokerKeys,omitempty"`
-	// BrokerMinISRs compares the min.insync.replicas of the brokers with the stored one. An earlier release has none.
+	// BrokerMinISRs compares the min.insync.replicas of the brokers with the stored one.
 	BrokerMinISRs map[int32]report.BrokerMinISR `json:"brokerMinIsrs"`
 	// ConfigsNotApplied has the names of the stored configs that some brokers do not apply. Those are nil if the caller may not see them.
 	ConfigsNotApplied map[int32][]string `json:"configsNotApplied,omitempty"`
 	// BrokerCertificates says when the certificates of the running brokers expire, by broker id and listener name.
-	BrokerCertificates map[int32]map[string]time.Time `json:"brokerCertificates,omitempty"`
+	BrokerCertificates map[int32]map[string]time.Time `json:"brokerCertificates,omitempty" needs:"Describe"`
 	// Learners has the members that do not vote yet.
-	Learners []int32 `json:"learners"`
+	Learners []int32 `json:"learners" needs:"Describe"`
 	// WaitingBrokers has the brokers that know metadata records which the controllers have lost.
-	WaitingBrokers []int32 `json:"waitingBrokers"`
+	WaitingBrokers []int32 `json:"waitingBrokers" needs:"Describe"`
 	// ShownLogs has the positions of the brokers that get no metadata records.
-	ShownLogs []report.ShownLog `json:"shownLogs,omitempty"`
+	ShownLogs []report.ShownLog `json:"shownLogs,omitempty" needs:"Describe"`
 	// ServedBrokers has the brokers that have got records since the voters started. The standbys keep them for a failover.
-	ServedBrokers []int32 `json:"servedBrokers,omitempty"`
+	ServedBrokers []int32 `json:"servedBrokers,omitempty" needs:"Describe"`
 
-	// Brokers has what the node knows about each broker. It is nil if the node runs an earlier release.
-	Brokers map[int32]report.BrokerStatus `json:"brokers"`
+	// Brokers has what the node knows about each broker.
+	Brokers map[int32]report.BrokerStatus `json:"brokers" needs:"Describe"`
 	// LeaderReturns has the running brokers that wait for automatic preferred leader elections.
-	LeaderReturns []report.LeaderReturn `json:"leaderReturns,omitempty"`
-	// Goals says how far the balancer is. It is nil if the node runs an earlier release.
-	Goals *report.Progress `json:"goals"`
-	// Watch has the brokers' disks, and what the policies are about to do. It is nil if the node runs an earlier
-	// release.
-	Watch *report.Watch `json:"watch"`
+	LeaderReturns []report.LeaderReturn `json:"leaderReturns,omitempty" needs:"Describe"`
+	// Goals says how far the balancer is.
+	Goals *report.Progress `json:"goals" needs:"Describe"`
+	// Watch has the brokers' disks, and what the policies are about to do.
+	Watch *report.Watch `json:"watch" needs:"Describe"`
 	// PendingDefaults has the defaults that have yet to follow the cluster.
-	PendingDefaults report.PendingDefaults `json:"pendingDefaults,omitzero"`
+	PendingDefaults report.PendingDefaults `json:"pendingDefaults,omitzero" needs:"Describe"`
 	// Recoveries has the elections that go by the replicas' logs. It is nil if the node holds no such elections.
-	Recoveries *report.Recoveries `json:"recoveries"`
+	Recoveries *report.Recoveries `json:"recoveries" needs:"Describe"`
 	// RecoveryOff says that the node's settings turn those elections off.
-	RecoveryOff bool `json:"recoveryOff,omitempty"`
+	RecoveryOff bool `json:"recoveryOff,omitempty" needs:"Describe"`
+}
+
+// WithoutConfigs returns the facts for a caller that may describe the cluster, but not its configs. The findings about
+// configs stay without their values, so that the verdict does not depend on the caller.
+func (n Node) WithoutConfigs() Node {
+	shown := n
+	for field, value := range reflect.ValueOf(&shown).Elem().Fields() {
+		if field.Tag.Get("needs") != "Describe" {
+			value.SetZero()
+		}
+	}
+
+	if len(n.BrokersWithoutAuthorizer) > 0 {
+		shown.BrokersWithoutAuthorizer = []int32{report.UnnamedBroker}
+	}
+	for id := range n.ConfigsNotApplied {
+		collections.Put(&shown.ConfigsNotApplied, id, nil)
+	}
+	shown.BrokerMinISRs = maps.Clone(n.BrokerMinISRs)
+	for id, minISR := range n.BrokerMinISRs {
+		shown.BrokerMinISRs[id] = report.BrokerMinISR{TooLow: minISR.TooLow, Unreadable: minISR.Unreadable}
+	}
+	return shown
 }
 
 // Stranger is a process that has the ids of a member, but is refused at its address. It may be that member after a

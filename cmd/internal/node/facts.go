@@ -4,13 +4,13 @@ package node
 //
 // The verdict of /v1/health must not depend on the node that is asked. So that node sends DescribeQuorum to all
 // voters, with a tagged field (KIP-482) of YAKt's own; facts_survey.go has that side. Each voter adds the facts that only it
-// knows, and the leader's response also has the positions of all. This works with --http=off, and a leader of an
-// older release still tells the positions.
+// knows, and the leader's response also has the positions of all. This works with --http=off.
 
 import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -84,6 +84,22 @@ func (n *Node) addStops(ctx context.Context, resp *kmsg.DescribeQuorumResponse) 
 	stops := facts.Stops(n.controller.Image())
 	text, _ := json.Marshal(stops) // Plain data cannot fail to encode.
 	resp.UnknownTags.Set(client.StopsTag, text)
+}
+
+// visibleFacts returns this node's report for a caller. The request only needs Describe on the cluster, and must be no way
+// around the permissions for configs and for the names of refused topics.
+func (n *Node) visibleFacts(from access.Caller) health.Node {
+	facts := n.ownFacts()
+	authorizer := n.settings.Authorizer
+	img := n.controller.Image()
+
+	if !authorizer.Allowed(img, from, access.DescribeConfigs, access.Cluster) {
+		facts = facts.WithoutConfigs()
+	}
+	facts.UnplacedTopics = slices.DeleteFunc(facts.UnplacedTopics, func(refusal health.RefusedTopic) bool {
+		return !authorizer.Allowed(img, from, access.Describe, access.Topic(refusal.Topic))
+	})
+	return facts
 }
 
 // ownFacts returns this node's report on itself.

@@ -3,12 +3,10 @@ package node
 // This file has what a node says about its settings for the health checks, and about the brokers that those shut out.
 
 import (
-	"slices"
 	"strconv"
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/version"
-	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/report"
@@ -80,36 +78,4 @@ func (n *Node) onlyFetching() []health.Fetcher {
 		all = append(all, health.Fetcher{ID: fetcher.ID, Host: fetcher.Host, AdvertisedHost: host, AdvertisedPort: port})
 	}
 	return all
-}
-
-// visibleFacts returns this node's report for a caller. The request only needs Describe on the cluster, and must be no way
-// around the permissions for configs and for the names of refused topics.
-func (n *Node) visibleFacts(from access.Caller) health.Node {
-	facts := n.ownFacts()
-	authorizer := n.settings.Authorizer
-	img := n.controller.Image()
-
-	if !authorizer.Allowed(img, from, access.DescribeConfigs, access.Cluster) {
-		facts.Settings = nil
-		facts.Elections = nil
-		facts.Overridden = nil
-		facts.BrokerOverrides = nil
-		facts.IgnoredBrokerKeys = nil
-		facts.BrokersWithOwnDefaultFactor = nil
-
-		// The findings stay without their values, so that the verdict does not depend on the caller.
-		if len(facts.BrokersWithoutAuthorizer) > 0 {
-			facts.BrokersWithoutAuthorizer = []int32{report.UnnamedBroker}
-		}
-		for id := range facts.ConfigsNotApplied {
-			facts.ConfigsNotApplied[id] = nil
-		}
-		for id, minISR := range facts.BrokerMinISRs {
-			facts.BrokerMinISRs[id] = report.BrokerMinISR{TooLow: minISR.TooLow, Unreadable: minISR.Unreadable}
-		}
-	}
-	facts.UnplacedTopics = slices.DeleteFunc(facts.UnplacedTopics, func(refusal health.RefusedTopic) bool {
-		return !authorizer.Allowed(img, from, access.Describe, access.Topic(refusal.Topic))
-	})
-	return facts
 }

@@ -204,7 +204,7 @@ func silenceReason(err error) string {
 // viewWithFacts is a controller's view of its quorum, with the facts about itself.
 type viewWithFacts struct {
 	client.View
-	// facts is nil if the controller has not answered, has refused the request, or runs a release without facts.
+	// facts is nil if the controller has not answered, has refused the request, or is Apache's.
 	facts *health.Node
 }
 
