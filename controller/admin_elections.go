@@ -1,7 +1,7 @@
 package controller
 
 // This file holds the elections that an operator asks for with `yakt elect`. Unlike Kafka's ElectLeaders (KIP-460), they
-// rest on what the brokers say about their logs. The balancer gathers that evidence beside the writer, and the writer
+// rest on what the brokers say about their logs. Package elections gathers that evidence beside the writer, and the writer
 // elects only where the partition has not changed since.
 
 import (
@@ -31,11 +31,11 @@ type Elections struct {
 func (c *Controller) HoldElections(
 	ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest, broker *int32, dryRun bool,
 ) (Elections, error) {
-	balancer := c.balancing.balancer.Load()
-	if balancer == nil {
+	elector := c.elector.Load()
+	if elector == nil {
 		return Elections{Response: plan.ElectLeadersRefusal(req, errNotController)}, nil
 	}
-	choices := balancer.Choose(ctx, c.cluster, &c.balancing.collector, req, broker)
+	choices := elector.Choose(ctx, c.clusterView, &c.collector, req, broker)
 	held, err := c.runElections(ctx, from, "ElectLeaders", req, dryRun, func(v *plan.View) plan.Result {
 		return plan.ElectChosen(v, req, choices.Leaders)
 	})

@@ -83,7 +83,7 @@ func (c *Controller) proposeGoals(
 	may := func(op access.Operation, on access.Resource) bool {
 		return c.settings.Authorizer.Allowed(cluster.Image, from, op, on)
 	}
-	proposal, refusal := balancer.Propose(cluster, &c.balancing.collector, change, may)
+	proposal, refusal := balancer.Propose(cluster, &c.collector, change, may)
 	if refusal != nil {
 		return balance.Proposal{}, refusal
 	}
@@ -218,7 +218,7 @@ func (c *Controller) TryPolicies(
 	if balancer == nil || cluster.Statuses == nil {
 		return report.PolicyTrial{}, errNotController
 	}
-	trial, refusal := balancer.Try(cluster, *c.settings, &c.balancing.collector, assumed)
+	trial, refusal := balancer.Try(cluster, *c.settings, &c.collector, assumed)
 	if refusal != nil {
 		return report.PolicyTrial{}, refusal
 	}
@@ -291,5 +291,5 @@ func (c *Controller) BrokerLoads() []report.BrokerLoad {
 	if balancer == nil || cluster.Statuses == nil {
 		return nil
 	}
-	return balancer.Loads(cluster, &c.balancing.collector)
+	return balancer.Loads(cluster, &c.collector)
 }

@@ -76,7 +76,7 @@ func (c *Controller) ForecastReassignments(ctx context.Context, orders []report.
 			return new(brokerinfo.Sizes) // Only the active controller may query the brokers' logs.
 		}
 		const wait = true
-		return c.balancing.collector.SizesSoFar(ctx, cluster.SizesQuery(workplan.ScanInterval(cluster.Image), wait))
+		return c.collector.SizesSoFar(ctx, cluster.SizesQuery(workplan.ScanInterval(cluster.Image), wait))
 	})
 }
 

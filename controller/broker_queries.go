@@ -65,16 +65,16 @@ func (c *Controller) storeSuspensions(now time.Time) {
 // The next part asks the brokers for what people want to see, and the metadata lacks: sizes and effective configs. The HTTP routes check
 // the permissions, and forward such reads to the active controller.
 
-// ReplicaSizes returns recent sizes from the balancer's cache, and collects them if necessary. It waits only a few seconds
+// ReplicaSizes returns recent sizes from the collector's cache, and collects them if necessary. It waits only a few seconds
 // for a broker. If topic is not nil, the sizes are from after its creation. The result is nil without Config.Brokers.
 // A standby reports a failure for each broker, because only the active controller may send requests that can block a handler.
 func (c *Controller) ReplicaSizes(ctx context.Context, topic *image.Topic) *report.Sizes {
-	collector := &c.balancing.collector
+	collector := &c.collector
 	if !collector.Client.CanDescribeReplicas() {
 		return nil
 	}
 
-	cluster := c.cluster()
+	cluster := c.clusterView()
 	if cluster.Statuses == nil {
 		return sizesOfStandby(cluster.Image)
 	}
@@ -98,5 +98,5 @@ func (c *Controller) BrokerConfigs(ctx context.Context, brokers []int32) *report
 	if !c.brokerConfigs.cache.CanAsk() {
 		return nil
 	}
-	return new(c.brokerConfigs.reader.Read(ctx, c.balancing.collector.Runner, c.Image(), brokers))
+	return new(c.brokerConfigs.reader.Read(ctx, c.collector.Runner, c.Image(), brokers))
 }

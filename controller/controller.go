@@ -35,9 +35,11 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/brokers/liveness"
 	"yakt/controller/internal/clients"
 	"yakt/controller/internal/clients/referrals"
+	"yakt/controller/internal/elections"
 	"yakt/controller/internal/membership"
 	"yakt/controller/internal/observers"
 	"yakt/controller/internal/observers/changes"
@@ -84,6 +86,12 @@ type Controller struct {
 	querying querying
 	// brokerConfigs has what the brokers have reported about their configs.
 	brokerConfigs brokerConfigs
+	// collector asks the brokers for their sizes and offsets. It outlasts terms.
+	collector brokerinfo.Collector
+	// elector gathers the evidence for `yakt elect`. It is nil on a standby.
+	elector atomic.Pointer[elections.Elector]
+	// rounds runs the rounds of the work beside the writer.
+	rounds interface{ Go(func()) }
 	// balancing connects the balancer, which moves replicas and leaders, to the writer.
 	balancing balancing
 	// recovering connects the elections that go by the replicas' logs to the writer.
@@ -126,6 +134,8 @@ type Controller struct {
 
 	// Only the run loop uses the fields below.
 
+	// isrHistory knows which ISRs have changed lately. It is nil on a standby.
+	isrHistory *elections.ISRHistory
 	// tasks has the periodic tasks of the present term.
 	tasks []*periodicTask
 	// failedActivation delays the next attempt to become the active controller.
@@ -161,8 +171,9 @@ func New(cfg Config) *Controller {
 	c.lease.duration = cfg.Lease
 	c.lease.expire() // This creates the channel on which requests learn of the next expiry.
 
-	c.balancing.configure(&cfg, gate, c.brokerConfigs.cache)
-	c.recovering.configure(&cfg, &c.balancing.collector, func(b *image.Broker, now time.Time) report.BrokerStatus {
+	c.configureCollector(&cfg)
+	c.balancing = balancing{principalAt: cfg.PrincipalAt, previewSlot: make(chan struct{}, 1)}
+	c.recovering.configure(&cfg, &c.collector, func(b *image.Broker, now time.Time) report.BrokerStatus {
 		return c.brokers.Describe(b, now)
 	})
 
@@ -261,11 +272,11 @@ func (c *Controller) Attach(log Log) {
 	c.quorum.Attach(log)
 	c.writer.Attach(log)
 	c.observers.Attach(log)
-	if c.balancing.collector.Scheduler == nil {
-		c.balancing.runInline() // Start replaces this.
+	if c.collector.Scheduler == nil {
+		c.runInline() // Start replaces this.
 	} else {
 		c.querying.gate.Start(context.Background())
-		c.balancing.runInSimulation(c.clock)
+		c.runInSimulation()
 	}
 
 	log.Notify(func() { c.writer.Post(c.leadershipChanged) })
@@ -279,7 +290,7 @@ func (c *Controller) Start(log Log) {
 	c.stop = cancel
 	c.brokers.UseTimers(ctx)
 	c.querying.gate.Start(ctx)
-	c.balancing.runInBackground(ctx, &c.running, c.clock)
+	c.runInBackground(ctx)
 
 	c.running.Go(func() { c.run(ctx) })
 }

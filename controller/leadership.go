@@ -12,12 +12,16 @@ import (
 	"time"
 
 	"yakt/controller/internal/balance"
+	"yakt/controller/internal/elections"
 	"yakt/controller/internal/membership"
 	"yakt/records"
 )
 
 // kraftVersion is the finalized kraft.version. Since version 1 the log holds the voters (KIP-853).
 const kraftVersion = 1
+
+// defaultLagTime is Kafka's default for replica.lag.time.max.ms.
+const defaultLagTime = 30 * time.Second
 
 // leadershipChanged activates this node or lets it stand down, so that the writer follows the log's
 // leadership. It reads the log's state each time, because notifications may be lost or repeated.
@@ -127,13 +131,15 @@ func (c *Controller) activated() {
 		lagTime = defaultLagTime
 	}
 	c.querying.gate.BeginTerm(c.Image())
-	balancer := balance.New(w.Head(), now, lagTime)
-	c.balancing.balancer.Store(balancer)
+	history := elections.NewISRHistory(w.Head(), now, lagTime)
+	c.isrHistory = history
+	c.elector.Store(elections.NewElector(history))
+	c.balancing.balancer.Store(balance.New(history, now))
 	if c.settings.LeaderImbalanceInterval > 0 {
-		c.returning.term.Store(balancer.NewLeaderReturner(w.Head(), c.settings))
+		c.returning.term.Store(elections.NewLeaderReturner(history, w.Head(), now, c.settings))
 	}
 	c.recovering.beginTerm(now)
-	c.demoting.beginTerm(c.brokers, &c.balancing.collector)
+	c.demoting.beginTerm(c.brokers, &c.collector)
 	c.tasks = append(c.periodicTasks(now), c.dummyHost.moveTask(w))
 	c.dummyHost.register(w)
 
@@ -160,6 +166,8 @@ func (c *Controller) standDown() {
 
 	c.activeTerm.Store(0)
 	c.querying.gate.EndTerm()
+	c.isrHistory = nil
+	c.elector.Store(nil)
 	c.balancing.balancer.Store(nil)
 	c.recovering.endTerm()
 	c.demoting.term.Store(nil)

@@ -32,7 +32,7 @@ func (c *Controller) maintain() {
 	c.writer.Tick(now)
 	c.querying.gate.Tick(c.Image())
 	c.brokerConfigs.watch(c.Image(), now, c.Active)
-	c.balancing.collector.Observe(c.Image(), now)
+	c.collector.Observe(c.Image(), now)
 
 	// Without a majority this node sends the brokers away. Their silence then means nothing, so that time
 	// must not count against their sessions.

@@ -47,7 +47,7 @@ func (c *Controller) demoteSickBrokers(now time.Time) {
 	d.busy = true
 	d.lastRound = now
 
-	c.balancing.rounds.Go(func() {
+	c.rounds.Go(func() {
 		change := term.Round(c.Image, c.clock)
 		c.writer.Post(func() {
 			if change == nil || d.term.Load() != term {

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"yakt/controller/internal/balance"
+	"yakt/controller/internal/elections"
 	"yakt/controller/internal/writer"
 	"yakt/controller/report"
 )
@@ -18,8 +18,8 @@ const returnOperation = "BalanceLeaders"
 
 // returning has the controller's state for the automatic preferred leader elections.
 type returning struct {
-	// term is nil on a standby, and with auto.leader.rebalance.enable=false.
-	term atomic.Pointer[balance.LeaderReturner]
+	// term is nil on a standby, and with auto.leader.reelections.enable=false.
+	term atomic.Pointer[elections.LeaderReturner]
 	// busy says that a round or its operation is under way.
 	busy atomic.Bool
 	// lastRound is when the last round began. Only the run loop uses it.
@@ -30,15 +30,15 @@ type returning struct {
 func (c *Controller) returnLeaders(now time.Time) {
 	r := &c.returning
 	term := r.term.Load()
-	if term == nil || r.busy.Load() || !due(r.lastRound, balance.ReturnRoundInterval, now) {
+	if term == nil || r.busy.Load() || !due(r.lastRound, elections.ReturnRoundInterval, now) {
 		return
 	}
 	r.busy.Store(true)
 	r.lastRound = now
 
-	c.balancing.rounds.Go(func() {
-		elections := term.Round(c.cluster(), &c.balancing.collector)
-		if elections == nil {
+	c.rounds.Go(func() {
+		decide := term.Round(c.clusterView(), &c.collector)
+		if decide == nil {
 			r.busy.Store(false)
 			return
 		}
@@ -47,7 +47,7 @@ func (c *Controller) returnLeaders(now time.Time) {
 				r.busy.Store(false)
 				return
 			}
-			c.writer.Schedule(&writer.Operation{Name: returnOperation, Plan: elections, Done: func(writer.Outcome) { r.busy.Store(false) }})
+			c.writer.Schedule(&writer.Operation{Name: returnOperation, Plan: decide, Done: func(writer.Outcome) { r.busy.Store(false) }})
 		})
 	})
 }

@@ -12,7 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/internal/recovery"
+	"yakt/controller/internal/elections"
 	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
@@ -30,9 +30,9 @@ const (
 // recovering has the controller's state for unclean recovery.
 type recovering struct {
 	// cfg is nil if elections go by the metadata alone.
-	cfg *recovery.Config
+	cfg *elections.RecoveryConfig
 	// term has the waits of the present term. It is nil on a standby, and without cfg.
-	term atomic.Pointer[recovery.Recovery]
+	term atomic.Pointer[elections.Recovery]
 
 	// Only the run loop uses the fields below.
 
@@ -51,7 +51,7 @@ func (r *recovering) configure(
 		return
 	}
 
-	r.cfg = &recovery.Config{
+	r.cfg = &elections.RecoveryConfig{
 		Timeout:    cfg.RecoveryTimeout,
 		Limit:      cfg.RecoveryStartupTimeout,
 		ChecksOnce: cfg.NoPeriodicQueries,
@@ -65,7 +65,7 @@ func (r *recovering) configure(
 // beginTerm creates the state of a term.
 func (r *recovering) beginTerm(now time.Time) {
 	if r.cfg != nil {
-		r.term.Store(recovery.New(*r.cfg, now))
+		r.term.Store(elections.NewRecovery(*r.cfg, now))
 	}
 }
 
@@ -93,21 +93,21 @@ func (c *Controller) recoverPartitions(now time.Time) {
 	}
 
 	r.busy = true
-	c.balancing.rounds.Go(func() {
+	c.rounds.Go(func() {
 		v := c.publishedView()
-		elections := term.Round(v)
+		decide := term.Round(v)
 		ended := c.clock()
 
 		c.writer.Post(func() {
 			r.lastEnded = ended
 			r.lastTook = ended.Sub(v.Now)
-			if elections == nil || r.term.Load() != term {
+			if decide == nil || r.term.Load() != term {
 				r.busy = false
 				return
 			}
 			c.writer.Schedule(&writer.Operation{
 				Name: "UncleanRecovery",
-				Plan: elections,
+				Plan: decide,
 				Done: func(writer.Outcome) { r.busy = false },
 			})
 		})
@@ -153,8 +153,8 @@ func (r *recovering) status(b *image.Broker, now time.Time) bestlog.BrokerStatus
 
 // admitElections is admitClient for ElectLeaders. An unclean election first waits for the logs of the running replicas.
 func admitElections(c *Controller, op writer.Operation) {
-	release := func(elections func(*plan.View) plan.Result) {
-		op.Plan = elections
+	release := func(decide func(*plan.View) plan.Result) {
+		op.Plan = decide
 		op.Arrived = c.clock()
 		admitClient(c, op)
 	}

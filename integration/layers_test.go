@@ -21,6 +21,7 @@ var layers = [][]string{
 }
 
 // controllerLayers does the same within the controller. What plans share is below them, and the rest of internal is above.
+// The balancer is above that rest, so elections and queries to brokers never depend on it.
 var controllerLayers = [][]string{
 	{"controller/image", "controller/configs"},
 	{"controller/access", "controller/transport", "controller/internal/stored"},
@@ -28,6 +29,7 @@ var controllerLayers = [][]string{
 	{"controller/query", "controller/report"},
 	{"controller/plan", "controller/events"},
 	{"controller/internal"},
+	{"controller/internal/balance"},
 	{"controller"},
 }
 

@@ -2,7 +2,7 @@ package plan
 
 // This file elects the leaders of partitions whose state is in doubt after a loss of metadata
 // (docs/design/elections.md#a-restore-trusts-no-isr). Until then, only the directories of such a partition change.
-// Package bestlog has the rule, and package recovery asks the brokers.
+// Package bestlog has the rule, and package elections asks the brokers.
 
 import (
 	"slices"

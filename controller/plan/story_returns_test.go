@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/balance"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/elections"
 	"yakt/controller/plan"
 	"yakt/controller/report"
 )
@@ -18,7 +18,7 @@ import (
 func init() { plan.ReturnLeaders = returnLeaders }
 
 func returnLeaders(v *plan.View) func(*plan.View) plan.Result {
-	cluster := balance.Cluster{Image: v.Image, Now: v.Now, Statuses: map[int32]report.BrokerStatus{}}
+	cluster := brokerinfo.Cluster{Image: v.Image, Now: v.Now, Statuses: map[int32]report.BrokerStatus{}}
 	for b := range v.Image.Brokers() {
 		if !b.Fenced {
 			cluster.Statuses[b.ID] = report.BrokerStatus{Condition: report.Serving}
@@ -27,9 +27,10 @@ func returnLeaders(v *plan.View) func(*plan.View) plan.Result {
 
 	// With an interval of 0, the timer fires in each round, and no broker has to settle.
 	const lagTime = 30 * time.Second
-	returner := balance.New(v.Image, v.Now, lagTime).NewLeaderReturner(v.Image, &plan.Settings{LeaderImbalanceInterval: 0})
-	if elections := returner.Round(cluster, &brokerinfo.Collector{Client: emptyLogs{}, Runner: emptyLogs{}}); elections != nil {
-		return elections
+	history := elections.NewISRHistory(v.Image, v.Now, lagTime)
+	returner := elections.NewLeaderReturner(history, v.Image, v.Now, &plan.Settings{LeaderImbalanceInterval: 0})
+	if batch := returner.Round(cluster, &brokerinfo.Collector{Client: emptyLogs{}, Runner: emptyLogs{}}); batch != nil {
+		return batch
 	}
 	return func(*plan.View) plan.Result { return plan.Result{} }
 }

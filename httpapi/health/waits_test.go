@@ -40,7 +40,7 @@ const (
 	balance  = "controller/internal/balance"
 	demotion = "controller/internal/brokers/demotion"
 	liveness = "controller/internal/brokers/liveness"
-	recovery = "controller/internal/recovery"
+	recovery = "controller/internal/elections"
 )
 
 var waits = []wait{

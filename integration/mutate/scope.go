@@ -30,10 +30,10 @@ var scope = []part{
 			"elr_recentisr.go", "partition_change.go", "partition_isr.go", "partition_reassignments.go", "restore_admission.go",
 			"restore_elections.go", "restore_review.go",
 		},
-		alsoTestedIn: []string{"controller", "controller/internal/recovery", "controller/internal/brokers/demotion", "controller/internal/balance"},
+		alsoTestedIn: []string{"controller", "controller/internal/elections", "controller/internal/brokers/demotion", "controller/internal/balance"},
 	},
-	{dir: "controller/internal/recovery", alsoTestedIn: []string{"controller"}},
-	{dir: "controller/internal/rules/bestlog", alsoTestedIn: []string{"controller/internal/recovery", "controller"}},
+	{dir: "controller/internal/elections", alsoTestedIn: []string{"controller", "controller/internal/balance"}},
+	{dir: "controller/internal/rules/bestlog", alsoTestedIn: []string{"controller/internal/elections", "controller"}},
 	{dir: "controller/internal/brokers/liveness", alsoTestedIn: []string{"controller"}},
 	{dir: "controller/internal/writer", alsoTestedIn: []string{"controller"}},
 	{dir: "controller/internal/brokers/demotion", alsoTestedIn: []string{"controller"}},
@@ -41,7 +41,7 @@ var scope = []part{
 	{
 		dir: "controller/internal/brokers/brokerinfo",
 		alsoTestedIn: []string{
-			"controller/internal/recovery", "controller/internal/brokers/demotion", "controller/internal/balance", "controller",
+			"controller/internal/elections", "controller/internal/brokers/demotion", "controller/internal/balance", "controller",
 		},
 	},
 

@@ -169,7 +169,7 @@ var defects = []struct {
 	}, "no-throttle-remains"},
 	{harness.Defect{
 		Name: "trust-the-isr", // the balancer elects a replica as soon as it is in the ISR
-		File: "controller/internal/balance/handover/comparison.go",
+		File: "controller/internal/elections/handover_comparison.go",
 		Old:  "return max(q.target.Offset-answer.Offset, 0)",
 		New:  "return 0",
 	}, "goals-lose-no-records"},
@@ -314,13 +314,13 @@ var defects = []struct {
 	}, "marks-are-cleared"},
 	{harness.Defect{
 		Name: "prefer-earlier-epochs", // the log of a deposed leader beats that of its successor
-		File: "controller/internal/recovery/logrequests.go",
+		File: "controller/internal/elections/recovery_logrequests.go",
 		Old:  "answer.SetLog(response.Log)\n",
 		New:  "e := 99 - response.Log.MinEpoch; answer.SetLog(bestlog.Log{End: response.Log.End, MinEpoch: e, MaxEpoch: e})\n",
 	}, "no-worse-log-wins"},
 	{harness.Defect{
 		Name: "never-time-out", // the timeout starts again in each round
-		File: "controller/internal/recovery/timeout.go",
+		File: "controller/internal/elections/recovery_timeout.go",
 		Old:  "if outcome.EndsAt > bestlog.TimedOut {",
 		New:  "if true {",
 	}, "waits-for-logs-end"},
@@ -368,19 +368,19 @@ var defects = []struct {
 	}, "relapses-wait-longer"},
 	{harness.Defect{
 		Name: "never-fall-back", // late answers never suffice for an automatic election
-		File: "controller/internal/balance/returnbatches.go",
+		File: "controller/internal/elections/return_batches.go",
 		Old:  "h.NeedsFreshEvidence = !b.dueByTimer[at]",
 		New:  "h.NeedsFreshEvidence = true",
 	}, "due-elections-happen"},
 	{harness.Defect{
 		Name: "fall-back-early", // they suffice before the timer has fired
-		File: "controller/internal/balance/returnbatches.go",
+		File: "controller/internal/elections/return_batches.go",
 		Old:  "h.NeedsFreshEvidence = !b.dueByTimer[at]",
 		New:  "h.NeedsFreshEvidence = false",
 	}, "late-answers-lose-no-records"},
 	{harness.Defect{
 		Name: "overlook-late-lag", // a late answer shows no lag
-		File: "controller/internal/balance/handover/comparison.go",
+		File: "controller/internal/elections/handover_comparison.go",
 		Old:  "lag > ends.lag {",
 		New:  "lag > ends.lag && !cmp.isSlow {",
 	}, "late-answers-lose-no-records"},
@@ -392,7 +392,7 @@ var defects = []struct {
 	}, "handovers-are-independent"},
 	{harness.Defect{
 		Name: "use-up-the-early-return", // a broker whose partitions are offline seems to have all its leaders
-		File: "controller/internal/balance/returns.go",
+		File: "controller/internal/elections/return.go",
 		Old:  " && c.Image.NumLeaderlessOfBroker(id) == 0 {",
 		New:  " {",
 	}, "restarted-brokers-lead-early"},

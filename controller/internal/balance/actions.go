@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"yakt/controller/internal/balance/handover"
+	"yakt/controller/internal/elections"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/collections"
 )
@@ -136,8 +136,8 @@ func (r *round) requestHandover(p partition, leader int32, replicas, replacement
 		replicas = slices.Concat([]int32{leader}, collections.Without(replicas, leader))
 	}
 
-	h := handover.New(r.cluster, p.at, leader, replicas)
-	h.AddReplacements(r.cluster, replacements)
+	h := elections.NewHandover(&r.cluster.Cluster, p.at, leader, replicas)
+	h.AddReplacements(&r.cluster.Cluster, replacements)
 	if r.cluster.AnyUnheard(h.Successors()...) {
 		return outcome{status: awaitingBroker}
 	}

@@ -5,7 +5,7 @@
 // No decision is made on the writer: each is made on a published image, and the writer drops it if that is out of date.
 //
 // Package brokerinfo asks the brokers, package workplan turns goals into tasks, package policies sets goals without an
-// operator, and package handover says whether a change would lose records. This package connects them, and carries out the tasks:
+// operator, and package elections says whether a change would lose records. This package connects them, and carries out the tasks:
 //
 //	propose.go     checks an operator's change of the goals; goalchange.go applies it, and preview.go describes it
 //	balancer.go    when to plan again, and the order of a round
@@ -21,8 +21,6 @@
 //	progress.go    tells operators how far the goals are
 //	watch.go       polls the disks, and runs the policies; trial.go shows what they would do
 //	growth.go      sets the goals of topics that were created while brokers were missing; growthchange.go has an operator's side
-//	elections.go   the handovers of an operator's elections; unclean.go finds the best log for an unclean one
-//	returns.go     when leaders return to a broker without a goal; readiness.go and returnbatches.go have its parts
 package balance
 
 import (
@@ -31,15 +29,14 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/balance/handover"
 	"yakt/controller/internal/balance/planner"
 	"yakt/controller/internal/balance/policies"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/elections"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
-	"yakt/records"
 	"yakt/records/collections"
 )
 
@@ -100,19 +97,13 @@ type Balancer struct {
 	local localMemory
 
 	// handovers has the changes that join a step only if there is evidence that they lose no records.
-	handovers *handover.Queue
+	handovers *elections.HandoverQueue
 	// lastWaitingCheck is when a check last held up a handover that is not slow.
 	lastWaitingCheck time.Time
 	// bySteadyISR has the partitions that were changed without a fresh comparison, for the goals that an operator has agreed to at
 	// the offset agreedAt.
 	bySteadyISR map[image.PartitionKey]bool
 	agreedAt    int64
-	// electHandovers has those of `yakt elect`, whose next attempt continues their comparisons. It is nil while a request uses it.
-	electHandovers atomic.Pointer[handover.Queue]
-	// isrHistory knows which ISRs have changed lately.
-	isrHistory *handover.ISRHistory
-	// termStart is when this node became the active controller.
-	termStart time.Time
 
 	// disks knows how full the brokers' disks are.
 	disks brokerinfo.DiskMonitor
@@ -131,22 +122,14 @@ type Balancer struct {
 	policyMemory atomic.Pointer[policies.Engine]
 }
 
-// New returns the balancer for a term that begins with an image. lagTime is the brokers' replica.lag.time.max.ms.
-func New(img *image.Image, now time.Time, lagTime time.Duration) *Balancer {
-	history := handover.NewISRHistory(img, now, lagTime)
+// New returns the balancer for a term that begins now. history knows which ISRs have changed lately.
+func New(history *elections.ISRHistory, now time.Time) *Balancer {
 	b := &Balancer{
-		handovers:  handover.NewQueue(history),
-		isrHistory: history,
-		termStart:  now,
-		policies:   policies.NewEngine(now),
+		handovers: elections.NewHandoverQueue(history),
+		policies:  policies.NewEngine(now),
 	}
 	b.policyMemory.Store(b.policies.ForTrial())
 	return b
-}
-
-// PrepareObservation is that of the term's handover.ISRHistory.
-func (b *Balancer) PrepareObservation(before Cluster, recs []records.Record, fromLeader bool) (note func()) {
-	return b.isrHistory.PrepareObservation(before, recs, fromLeader)
 }
 
 // Round returns the next step towards the goals, or nil if there is nothing to write. look returns the present cluster.
@@ -213,8 +196,8 @@ func (b *Balancer) Round(look func() Cluster, collector *brokerinfo.Collector) *
 }
 
 // recordFallback remembers a handover that is written on a steady ISR, so that the operator learns of it.
-func (b *Balancer) recordFallback(h *handover.Handover) {
-	if h.State == handover.Presumed {
+func (b *Balancer) recordFallback(h *elections.Handover) {
+	if h.State == elections.Presumed {
 		collections.Put(&b.bySteadyISR, h.Key(), true)
 	}
 }

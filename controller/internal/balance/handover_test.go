@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/balance/handover"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/elections"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
@@ -302,7 +302,7 @@ func (w *world) elect(unclean bool, broker *int32) string {
 	if unclean {
 		req.ElectionType = 1
 	}
-	choices := w.balancer.Choose(w.Context(), w.cluster, w.collector, req, broker)
+	choices := w.elector.Choose(w.Context(), w.look, w.collector, req, broker)
 	resp := w.do(func(v *plan.View) plan.Result { return plan.ElectChosen(v, req, choices.Leaders) }).Response
 	text := choices.Findings[image.Place{Topic: "orders"}].Text
 	if message := resp.(*kmsg.ElectLeadersResponse).Topics[0].Partitions[0].ErrorMessage; message != nil {
@@ -338,7 +338,7 @@ func TestElectionThatNamesAPartitionTwiceIsCheckedOnce(t *testing.T) {
 	w.until("it has joined the ISR", func() bool { return len(w.partition("orders", 0).ISR) == 2 })
 	req := &kmsg.ElectLeadersRequest{Version: 2, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0, 0}}}}
 
-	choices := w.balancer.Choose(w.Context(), w.cluster, w.collector, req, nil)
+	choices := w.elector.Choose(w.Context(), w.look, w.collector, req, nil)
 	w.do(func(v *plan.View) plan.Result { return plan.ElectChosen(v, req, choices.Leaders) })
 
 	w.wantPartition("orders", 1, 1, 2)
@@ -350,10 +350,10 @@ func TestBlockedHandoverNamesTheSuccessorThatHasNotAnswered(t *testing.T) {
 	w.outOfDate = []int32{3}
 	c := w.cluster()
 	topic, _ := w.img.TopicByName("orders")
-	h := handover.New(&c, image.PartitionKey{Topic: topic.ID}, 2, []int32{2, 3, 1})
+	h := elections.NewHandover(&c.Cluster, image.PartitionKey{Topic: topic.ID}, 2, []int32{2, 3, 1})
 
 	w.balancer.handovers.Add(h)
-	w.balancer.handovers.Check(&c, w.collector)
+	w.balancer.handovers.Check(&c.Cluster, w.collector)
 
 	const want = "It is unknown whether broker 3 has all records, because broker 3 answers UNKNOWN_LEADER_EPOCH."
 	if got := h.Reason; got != want {

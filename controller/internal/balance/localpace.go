@@ -67,3 +67,6 @@ func (p *localPace) whyStalled(broker int32, now time.Time) string {
 	}
 	return fmt.Sprintf("Broker %d has stopped copying between its disks; see its log. A restart resumes the copy.", broker)
 }
+
+// hasPassed reports whether two times are at least d apart, so a clock that is set back far ends a wait too.
+func hasPassed(d time.Duration, since, now time.Time) bool { return now.Sub(since).Abs() >= d }

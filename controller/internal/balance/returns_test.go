@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/elections"
 	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/integration/harness/tier"
@@ -20,7 +21,14 @@ import (
 	"yakt/records/collections"
 )
 
-const timerInterval = 5 * time.Minute
+// These tests of package elections are here because they need the replicating brokers of a world. They expect these limits.
+const (
+	timerInterval       = 5 * time.Minute
+	brokerSettleTime    = 10 * time.Second
+	earlyReturnInterval = time.Hour
+	overdueAfter        = 15 * time.Minute
+	brokerBatchSize     = 20
+)
 
 // returnWorld is a world with automatic elections, in which only the test changes ISRs.
 type returnWorld struct {
@@ -104,16 +112,16 @@ func (w *returnWorld) leaveBehind(n int32) {
 }
 
 func (w *returnWorld) round() func(*plan.View) plan.Result {
-	w.now = w.now.Add(ReturnRoundInterval)
+	w.now = w.now.Add(elections.ReturnRoundInterval)
 	c := w.cluster()
 	for id, account := range w.accounts {
 		c.Statuses[id] = account
 	}
-	return w.returner.Round(c, w.collector)
+	return w.returner.Round(c.Cluster, w.collector)
 }
 
 func (w *returnWorld) wait(d time.Duration) {
-	for range d / ReturnRoundInterval {
+	for range d / elections.ReturnRoundInterval {
 		w.largestBatch = max(w.largestBatch, len(w.do(w.round()).Records))
 	}
 }
@@ -252,7 +260,7 @@ func TestRoundOnAnOlderImageLosesNoEarlyReturn(t *testing.T) {
 	older := w.cluster()
 	older.Now = older.Now.Add(time.Second)
 	w.restart(2)
-	w.returner.Round(older, w.collector)
+	w.returner.Round(older.Cluster, w.collector)
 	w.wantAwayAfter(time.Minute, 0)
 }
 
@@ -275,7 +283,7 @@ func TestSetIntervalAloneStartsReturns(t *testing.T) {
 		w := afterRestart(t)
 		w.settings.LeaderImbalanceInterval, w.settings.EarlyLeaderReturn = interval, false
 		w.beginTerm()
-		w.wantAwayAfter(interval-ReturnRoundInterval, 100)
+		w.wantAwayAfter(interval-elections.ReturnRoundInterval, 100)
 		w.wantAwayAfter(8*time.Second, 0)
 	}
 }
@@ -371,7 +379,7 @@ func TestWithheldQueriesKeepLeadersAway(t *testing.T) {
 
 func TestBatchThatReachesTheWriterLateIsCheckedAgain(t *testing.T) {
 	w := afterRestart(t)
-	w.wait(brokerSettleTime + ReturnRoundInterval)
+	w.wait(brokerSettleTime + elections.ReturnRoundInterval)
 	batch := w.round()
 	w.now = w.now.Add(brokerinfo.MaxLogEndAge)
 	if batch == nil || len(w.do(batch).Records) > 0 {

@@ -10,10 +10,10 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/balance/handover"
 	"yakt/controller/internal/balance/policies"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/elections"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 )
@@ -218,10 +218,10 @@ func (r *round) checkHandovers(collector *brokerinfo.Collector) {
 
 	// While a handover waits, the brokers are not asked in each round. In the rounds between, only a handover that needs
 	// no evidence passes.
-	checksNow := hasPassed(handover.RecheckInterval, b.lastWaitingCheck, r.cluster.Now)
-	var handovers []*handover.Handover
+	checksNow := hasPassed(elections.RecheckInterval, b.lastWaitingCheck, r.cluster.Now)
+	var handovers []*elections.Handover
 	if checksNow {
-		handovers = b.handovers.Check(r.cluster, collector)
+		handovers = b.handovers.Check(&r.cluster.Cluster, collector)
 	} else {
 		handovers = b.handovers.SkipCheck()
 	}
@@ -247,7 +247,7 @@ func (r *round) checkHandovers(collector *brokerinfo.Collector) {
 
 // showWaitingHandover shows why a handover waits. If that wait does not seem to end, it counts as blocked and no longer as
 // proceeding.
-func (r *round) showWaitingHandover(h *handover.Handover) {
+func (r *round) showWaitingHandover(h *elections.Handover) {
 	p, _ := r.lookUp(h.Key())
 	counts := &r.taskCounts
 	if m, stored := r.step.After.Moves[p.at]; stored {
@@ -256,14 +256,14 @@ func (r *round) showWaitingHandover(h *handover.Handover) {
 	}
 
 	// The waits for a steady ISR and for a slow broker end by themselves, unless the ISR keeps changing.
-	endsByItself := h.AwaitsSteadyISR() || (h.State == handover.Comparing && h.ResponseTime > 0)
+	endsByItself := h.AwaitsSteadyISR() || (h.State == elections.Comparing && h.ResponseTime > 0)
 	switch {
 	case endsByItself && h.Flapping:
 		counts[proceeding]--
 		r.count(counts, p, outcome{status: blocked, reason: h.Reason + " " + flappingReason})
 	case endsByItself:
 		r.progress.Reason = cmp.Or(r.progress.Reason, "Some partitions keep their leaders and old replicas for now. "+h.Reason)
-	case r.cluster.Now.Sub(h.WaitingSince) > handover.Timeout:
+	case r.cluster.Now.Sub(h.WaitingSince) > elections.HandoverTimeout:
 		counts[proceeding]--
 		r.count(counts, p, outcome{status: blocked, reason: h.Reason})
 	}

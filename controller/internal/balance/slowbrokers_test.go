@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/balance/handover"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/elections"
 	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/controller/transport"
@@ -100,7 +100,7 @@ func (w *slowWorld) lateOffsets(ctx context.Context, b *image.Broker, req *kmsg.
 func (w *slowWorld) rounds(limit time.Duration, round func() bool) (took time.Duration) {
 	began := w.collector.Clock()
 	for done := false; !done && took < limit; took = w.collector.Clock().Sub(began) {
-		time.Sleep(w.now.Add(ReturnRoundInterval).Sub(w.collector.Clock())) // virtual
+		time.Sleep(w.now.Add(elections.ReturnRoundInterval).Sub(w.collector.Clock())) // virtual
 		synctest.Wait()
 		w.now = w.collector.Clock()
 		done = round()
@@ -111,8 +111,8 @@ func (w *slowWorld) rounds(limit time.Duration, round func() bool) (took time.Du
 // returnUntil runs the automatic elections until only so many leaders are away.
 func (w *slowWorld) returnUntil(limit time.Duration, away int) time.Duration {
 	return w.rounds(limit, func() bool {
-		w.now = w.now.Add(-ReturnRoundInterval)
-		w.wait(ReturnRoundInterval)
+		w.now = w.now.Add(-elections.ReturnRoundInterval)
+		w.wait(elections.ReturnRoundInterval)
 		return w.img.NumUnpreferred() <= away
 	})
 }
@@ -266,8 +266,8 @@ func TestSlowBrokerDelaysNoOtherPartition(t *testing.T) {
 				return true
 			}
 			took = append(took, w.rounds(time.Minute, func() bool {
-				w.now = w.now.Add(-ReturnRoundInterval)
-				w.wait(ReturnRoundInterval)
+				w.now = w.now.Add(-elections.ReturnRoundInterval)
+				w.wait(elections.ReturnRoundInterval)
 				return isBack()
 			}))
 		})
@@ -435,7 +435,7 @@ func TestLateAnswerCountsOnlyUntilSomethingSpeaksAgainstIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withSlowLeader(t, habits{delay: test.delay}, func(w *slowWorld) {
-				w.balanceFor(test.delay + handover.RecheckInterval) // The first comparison ends with the last round.
+				w.balanceFor(test.delay + elections.RecheckInterval) // The first comparison ends with the last round.
 				test.change(w)
 				w.wantLeaderAfter(time.Minute, 1, 0)
 			})

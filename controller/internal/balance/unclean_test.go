@@ -318,7 +318,7 @@ func TestComparisonIsCompleteOnlyIfNoBetterLogLoses(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := uncleanCase{logs: [3]scriptedLog{staleLog, completeLog, completeLog}, prepare: withoutDeadReplica}.setUp(t)
 			req := &kmsg.ElectLeadersRequest{ElectionType: 1, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
-			choice := w.balancer.Choose(w.Context(), w.cluster, w.collector, req, &named).Leaders[image.PartitionKey{Topic: offlineTopic}]
+			choice := w.elector.Choose(w.Context(), w.look, w.collector, req, &named).Leaders[image.PartitionKey{Topic: offlineTopic}]
 			if choice.Leader != named || choice.AllCompared != want {
 				t.Errorf("with --broker %d, expected AllCompared to be %t: %+v", named, want, choice)
 			}

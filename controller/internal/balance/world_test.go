@@ -17,6 +17,7 @@ import (
 	"yakt/controller/internal/balance/planner"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/elections"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -38,7 +39,9 @@ type world struct {
 	img       *image.Image
 	now       time.Time
 	balancer  *Balancer
-	returner  *LeaderReturner // Unless the settings have an interval, its timer fires in each round.
+	history   *elections.ISRHistory
+	elector   *elections.Elector
+	returner  *elections.LeaderReturner // Unless the settings have an interval, its timer fires in each round.
 	collector *brokerinfo.Collector
 	client    *client // of the collector
 	settings  plan.Settings
@@ -109,8 +112,10 @@ func (w *world) failOver(continues *records.Continuation) {
 	edit.ReplayControl(&records.LeaderChange{Continues: continues}, w.img.EndOffset())
 	edit.Advance(w.img.EndOffset()+1, w.img.Epoch()+1, 0)
 	w.img = edit.Image()
-	w.balancer = New(w.img, w.now, lagTime)
-	w.returner = w.balancer.NewLeaderReturner(w.img, &w.settings)
+	w.history = elections.NewISRHistory(w.img, w.now, lagTime)
+	w.balancer = New(w.history, w.now)
+	w.elector = elections.NewElector(w.history)
+	w.returner = elections.NewLeaderReturner(w.history, w.img, w.now, &w.settings)
 	w.client = &client{Ask: w.logDirs, AskDisks: w.disksOnly, AskOffsets: w.offsets}
 	w.collector = &brokerinfo.Collector{Client: w.client, Runner: runner{w.Context(), w.beside.Go}}
 }
@@ -120,7 +125,7 @@ func (w *world) write(recs ...records.Record) { w.writeFor(false, recs) }
 // writeFor commits records. reported marks those of a partition's leader.
 func (w *world) writeFor(reported bool, recs []records.Record) {
 	if w.balancer != nil {
-		note := w.balancer.PrepareObservation(w.cluster(), recs, reported)
+		note := w.history.PrepareObservation(w.look(), recs, reported)
 		note()
 	}
 	edit := w.img.Edit()
@@ -230,7 +235,8 @@ func (w *world) reassign(topic string, id int32, replicas ...int32) {
 }
 
 func (w *world) cluster() Cluster {
-	c := Cluster{Image: w.img, Now: w.now, Statuses: map[int32]report.BrokerStatus{}, MinISR: int(w.settings.MinISR)}
+	var c Cluster
+	c.Cluster = brokerinfo.Cluster{Image: w.img, Now: w.now, Statuses: map[int32]report.BrokerStatus{}, MinISR: int(w.settings.MinISR)}
 	c.Configs = w.collector.Configs
 	c.AbsentVoters, c.WithoutDiskGoals = w.absentVoters, w.withoutDiskGoals
 	for b := range w.img.Brokers() {
@@ -243,6 +249,9 @@ func (w *world) cluster() Cluster {
 	}
 	return c
 }
+
+// look returns the part of the cluster that elections need.
+func (w *world) look() brokerinfo.Cluster { return w.cluster().Cluster }
 
 // settle waits for the answers to questions that nobody has waited for.
 func (w *world) settle() { w.beside.Wait() }
@@ -321,12 +330,12 @@ func (w *world) step() {
 }
 
 // returnLeaders runs one round of the automatic preferred leader elections.
-func (w *world) returnLeaders() { w.do(w.returner.Round(w.cluster(), w.collector)) }
+func (w *world) returnLeaders() { w.do(w.returner.Round(w.cluster().Cluster, w.collector)) }
 
 // electPreferred does what kafka-leader-election does for all partitions. That request compares no logs.
 func (w *world) electPreferred() {
 	w.do(func(v *plan.View) plan.Result {
-		return plan.ElectLeaders(v, &kmsg.ElectLeadersRequest{ElectionType: preferredElection})
+		return plan.ElectLeaders(v, &kmsg.ElectLeadersRequest{})
 	})
 }
 

@@ -21,7 +21,6 @@ package workplan
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
@@ -32,16 +31,9 @@ import (
 	"yakt/records/collections"
 )
 
-// Cluster is what the active controller knows at one time.
+// Cluster adds what only the balancer needs to what the active controller knows at one time.
 type Cluster struct {
-	Image *image.Image
-	Now   time.Time
-	// Statuses has the condition of each registered broker. It is nil if this node is no longer the active controller.
-	Statuses map[int32]report.BrokerStatus
-	// MinISR is the min.insync.replicas of the controller's properties.
-	MinISR int
-	// Configs has the brokers' static configs. It is nil if this controller asks for none.
-	Configs *brokerinfo.ConfigCache
+	brokerinfo.Cluster
 	// WithoutDiskGoals has the voters that have not registered with goals.DisksLevel or a later one.
 	WithoutDiskGoals []int32
 	// AbsentVoters counts the voters that have not lately had the whole log.
@@ -52,56 +44,14 @@ type Cluster struct {
 	PrincipalAt func(broker int32) string
 }
 
-// Serves reports whether there is evidence that a broker serves. Each move needs that.
-func (c *Cluster) Serves(broker int32) bool { return c.Statuses[broker].Condition.Serves() }
-
-// Live reports whether nothing speaks against a broker: it serves, or has yet to report to this active controller.
-func (c *Cluster) Live(broker int32) bool { return c.Statuses[broker].Live() }
-
 // AnyUnheard reports whether one of some brokers is live, but has yet to show that it serves.
 func (c *Cluster) AnyUnheard(brokers ...int32) bool {
 	return slices.ContainsFunc(brokers, func(id int32) bool { return c.Live(id) && !c.Serves(id) })
 }
 
-// HasProcess reports whether a broker is registered, and has done that itself. One that a person has registered over
-// HTTP has no process, so it has no records and cannot be asked.
-func (c *Cluster) HasProcess(broker int32) bool {
-	b, registered := c.Image.Broker(broker)
-	return registered && !b.Manual()
-}
-
-// DirectoryOnline reports whether the log directory of a broker's replica is known to work. An unknown one may be any
-// that has failed.
-func (c *Cluster) DirectoryOnline(p *image.Partition, broker int32) bool {
-	hasFailedDir := func(id int32) bool { return c.Statuses[id].FailedDirs > 0 }
-	if p.MayBeOnFailedDisk(broker, hasFailedDir) {
-		return false
-	}
-	b, registered := c.Image.Broker(broker)
-	dir, _ := p.Directory(broker)
-	return registered && b.HasOnlineDir(dir)
-}
-
-// SizesQuery returns the query for the sizes of the live brokers.
-func (c *Cluster) SizesQuery(maxAge time.Duration, wait bool) brokerinfo.SizesQuery {
-	return brokerinfo.SizesQuery{Image: c.Image, Now: c.Now, Live: c.Live, MaxAge: maxAge, Wait: wait}
-}
-
-// Partition returns a partition and its topic. Both are nil if the partition is gone.
-func (c *Cluster) Partition(at image.PartitionKey) (*image.Topic, *image.Partition) {
-	return at.Lookup(c.Image)
-}
-
 // IsLiveCopy reports whether a broker has a replica of a partition that is in sync, and is live.
 func (c *Cluster) IsLiveCopy(p *image.Partition, broker int32) bool {
 	return p.InISR(broker) && c.Live(broker)
-}
-
-// IsServingCopy reports whether a broker has a replica of a partition that is in sync, and is known to serve. The ISR
-// alone does not show that, since a dead broker stays in it until it is fenced, and a replica whose directory is lost
-// cannot lead.
-func (c *Cluster) IsServingCopy(p *image.Partition, broker int32) bool {
-	return p.InISR(broker) && c.Serves(broker) && c.DirectoryOnline(p, broker)
 }
 
 // liveCopies returns the number of a partition's replicas that are in sync and live.

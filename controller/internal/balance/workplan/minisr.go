@@ -7,22 +7,6 @@ import (
 	"yakt/controller/internal/rules/minisr"
 )
 
-// MinISROf returns the min.insync.replicas of a topic's partition that any of some brokers may lead. For a file that is not
-// known, the controller's own setting is the guess.
-func (c *Cluster) MinISROf(t *image.Topic, brokers ...int32) minisr.Value {
-	return minisr.Resolver{Image: c.Image, Static: c.staticMinISR, Guess: c.MinISR}.Partition(t.Name, brokers)
-}
-
-// staticMinISR returns the value in a broker's file, or 0 if that is unknown. The controller's own setting is trusted where
-// no answer could ever come, or no automatic move would start.
-func (c *Cluster) staticMinISR(broker int32) int {
-	b, registered := c.Image.Broker(broker)
-	if c.Configs == nil || (registered && b.Manual()) {
-		return max(c.MinISR, 1)
-	}
-	return c.Configs.KnownStaticMinISR(c.Image, broker)
-}
-
 // WhyUnknown says why a result of MinISROf is not known, as a part of a sentence.
 func (c *Cluster) WhyUnknown(minimum minisr.Value) string {
 	return c.Configs.WhyNoMinISR(c.Image, minimum.UnknownAt)

@@ -5,6 +5,7 @@
 // not trust an answer: numbers are capped, and a broker is believed only about its own replicas.
 //
 //	collector.go  the Client, and the Collector that all questions go through
+//	cluster.go    the metadata and the brokers' conditions at one time
 //	collect.go    asks all brokers for their sizes, and keeps the latest answers
 //	sizes.go      what those answers say about replicas and free space
 //	directories.go the log directories in those answers, with their ids

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/balance"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/elections"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -177,13 +177,13 @@ func TestDemotedBrokerIsNotPreferred(t *testing.T) {
 
 // returnLeaders runs one round of the automatic preferred leader elections, in which their timer fires.
 func (w *world) returnLeaders() {
-	cluster := balance.Cluster{Image: w.img, Now: w.now, Statuses: map[int32]report.BrokerStatus{}}
+	cluster := brokerinfo.Cluster{Image: w.img, Now: w.now, Statuses: map[int32]report.BrokerStatus{}}
 	for b := range w.img.Brokers() {
 		cluster.Statuses[b.ID] = report.BrokerStatus{Condition: report.Serving}
 	}
-	returner := balance.New(w.img, w.now, time.Minute).NewLeaderReturner(w.img, &w.settings)
-	if elections := returner.Round(cluster, &brokerinfo.Collector{Client: w, Runner: w}); elections != nil {
-		w.step(elections)
+	returner := elections.NewLeaderReturner(elections.NewISRHistory(w.img, w.now, time.Minute), w.img, w.now, &w.settings)
+	if batch := returner.Round(cluster, &brokerinfo.Collector{Client: w, Runner: w}); batch != nil {
+		w.step(batch)
 	}
 }
 

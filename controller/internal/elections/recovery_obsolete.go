@@ -1,0 +1,26 @@
+package elections
+
+// This file deletes the timers that the releases 826f6e6c and 80a4d7ec have stored in the metadata. Their keys are
+// yakt.balance.policy.recovery.MILLISECONDS.NUMBER, for the starts of waits and for last calls, and
+// yakt.balance.policy.recovery.starting. If such a release becomes active again, it starts its waits anew.
+// It also deletes yakt.balance.policy.recovery.read.BROKER, which b27433c3 stores again as soon as it has read the broker.
+
+import (
+	"regexp"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/stored/ownstate"
+	"yakt/records"
+)
+
+var obsoleteKey = regexp.MustCompile(`^` + regexp.QuoteMeta(ownstate.RecoveryPrefix) + `(-?\d+\.\d+|starting|read\.\d+)$`)
+
+// deleteObsolete returns the records that delete those keys from an image.
+func deleteObsolete(img *image.Image) (recs []records.Record) {
+	for key := range ownstate.WithPrefix(img, ownstate.RecoveryPrefix) {
+		if obsoleteKey.MatchString(key) {
+			recs = append(recs, ownstate.Record(key, nil))
+		}
+	}
+	return recs
+}
