@@ -1,6 +1,7 @@
 package health_test
 
-// This file keeps the table in docs/reference/waits.md true: each row has a test, and names checks that exist.
+// This file lists where YAKt waits and Apache's controller does not. Each wait has a test. One without a time limit also has
+// a row in docs/reference/waits.md, which names a check that exists.
 
 import (
 	"os"
@@ -15,9 +16,9 @@ import (
 
 const moduleRoot = "../.."
 
-// wait is what the operator's table does not say about a row.
+// wait is what the operator's table does not say about a wait.
 type wait struct {
-	// row is how the row begins.
+	// row says what is withheld. Unless the wait is limited, it is how the row in the page begins.
 	row  string
 	kind waitKind
 	// folder has the test, which shows that the wait ends.
@@ -30,7 +31,7 @@ type waitKind int
 const (
 	// unlimited needs a warning or a failure.
 	unlimited waitKind = iota
-	// limited ends by itself.
+	// limited ends by itself, so the page omits it.
 	limited
 	// intended needs a note. It withholds only a default, and a small cluster may stay like that for good.
 	intended
@@ -113,16 +114,21 @@ var waits = []wait{
 
 func TestEachWaitHasATestAndEndsOrWarns(t *testing.T) {
 	rows := rowsOfWaits(t)
-	for i, w := range waits {
-		if i >= len(rows) || !strings.HasPrefix(rows[i], w.row) {
-			t.Fatalf("row %d of the page does not begin with %q; list its test in waits, in the page's order", i+1, w.row)
-		}
+	for _, w := range waits {
 		if !hasTest(t, w.folder, w.test) {
 			t.Errorf("%q: %s has no %s", w.row, w.folder, w.test)
 		}
+		if w.kind == limited {
+			continue
+		}
+		if len(rows) == 0 || !strings.HasPrefix(rows[0], w.row) {
+			t.Fatalf("the next row of the page does not begin with %q; list its test in waits, in the page's order", w.row)
+		}
+		row := rows[0]
+		rows = rows[1:]
 
-		alerts := strings.Contains(rows[i], "`yakt status` fails") // A node that has not started runs no checks.
-		for _, code := range regexp.MustCompile(`\b[A-Z]+(_[A-Z]+)+\b`).FindAllString(rows[i], -1) {
+		alerts := strings.Contains(row, "`yakt status` fails") // A node that has not started runs no checks.
+		for _, code := range regexp.MustCompile(`\b[A-Z]+(_[A-Z]+)+\b`).FindAllString(row, -1) {
 			severities := health.SeveritiesOf(code)
 			if severities == nil {
 				t.Errorf("%q names the unknown check %s", w.row, code)
@@ -131,11 +137,11 @@ func TestEachWaitHasATestAndEndsOrWarns(t *testing.T) {
 			alerts = alerts || severities[0] == health.Failure || slices.Contains(severities, health.Warning)
 			alerts = alerts || (w.kind == intended && severities[0] == health.Note)
 		}
-		if w.kind != limited && !alerts {
+		if !alerts {
 			t.Errorf("%q has no time limit, and names no warning or failure", w.row)
 		}
 	}
-	for _, row := range rows[len(waits):] {
+	for _, row := range rows {
 		t.Errorf("this row has no test in waits: %s", row)
 	}
 }
