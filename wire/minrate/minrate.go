@@ -6,7 +6,7 @@
 //	writer.go   applies it to the write deadline of a connection, for servers
 //	context.go  applies it to a context, for clients
 //
-// docs/reference/failures.md lists the transfers and their timeouts.
+// Each caller chooses its timeout. docs/reference/failures.md#when-a-link-is-slow has the rule for operators.
 package minrate
 
 import "time"

@@ -11,7 +11,45 @@ import (
 )
 
 // These files are a model of the whole migration. It has the effects, and takes each decision from the
-// code that a node runs. docs/design/migration.md#the-model-of-the-migration says what it assumes.
+// code that a node and `yakt migrate status` run (docs/design/migration.md#the-model-of-the-migration). It has three or five
+// hosts with static or dynamic voters, both quorums, and a broker.
+//
+// At first an operator does anything, in any order: kills, partitions, take-overs, `seal --undo`, rollbacks and changes of the
+// voters. Up to two volumes are wiped, formatted with --standalone, restored from a snapshot, not mounted, or lost with their
+// host. Then the faults end, and the operator only does what the status says. The model checks that:
+//
+//   - each leader and each commit continue all that was committed before, on either side, and no broker has to truncate below
+//     its high watermark;
+//   - Apache could never elect a log that lacks a committed record, even if every directory that allows it were unsealed;
+//   - no node chooses or joins a log that lacks a record which it was shown, and different logs never mix;
+//   - the status leads to a working quorum in which every host votes. It may end in --accept-loss or a rescue by hand only if
+//     a volume was harmed, and too few directories are left for an election.
+//
+// It allows a rescue in two more cases. One is a node that cannot learn of a rollback, after a harmed volume or a missed
+// promotion. In the other, after a harmed volume, a winner waits for a node whose folder yakt is from an earlier migration. The
+// status then advises a restore, although it would be enough to delete that folder.
+//
+// Raft itself can lose committed records in two cases, in which the model only requires that no shown high watermark is ignored:
+//
+//   - A volume is restored from a snapshot. Together with voters that lag, it is a majority without the latest records.
+//   - Apache's controller starts on an empty, formatted volume in a quorum that is or was static. Static voters have no
+//     directory id, so it counts as the old voter, and votes for any log.
+//
+// The model assumes that:
+//
+//   - both quorums are a correct Raft, a write is on disk or has not happened, and all nodes run this release;
+//   - a host keeps its node id and address, and the operator gives the status all addresses;
+//   - the operator knows which volume was formatted again, and which quorum is the real one;
+//   - a controller that was formatted with --standalone exchanges no records with the others or with brokers.
+//
+// It leaves out snapshots, the contents of records, and the commands for stopped controllers (`migrate in`, `restore`,
+// `quorum recover`). A run ends when the status names one of them.
+//
+//	go test ./cmd/internal/migration/agreement -run NoMigration -v -seeds 50000        # the default is 2,000
+//	go test ./cmd/internal/migration/agreement -run NoMigration -v -seeds 1 -from 42   # prints each step
+//	YAKT_TIER=soak go test ./cmd/internal/migration/agreement -run EachDefect -v       # deliberate defects
+//
+// The files are:
 //
 //	world_test.go     logs, volumes and hosts, and the properties
 //	quorums_test.go   Apache's quorum, YAKt's, and a broker

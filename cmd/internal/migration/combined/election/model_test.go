@@ -1,5 +1,23 @@
 package election
 
+// These files are a seeded model with one to six combined nodes, static or dynamic. Their votes, fetches and restarts follow
+// the source of Kafka 4.3. The decisions of YAKt's nodes come from the code that they run. Nodes crash, lose responses and are
+// cut off, waiting nodes lose their disks, and both commands come at any time. Then the faults end, and the operator starts all
+// nodes and repeats the command while nobody leads. The model checks that:
+//
+//   - each commit continues all earlier ones, on either side;
+//   - no node has to truncate below its high watermark, hears of two leaders in one epoch, or gets an epoch above YAKt's;
+//   - in the end all nodes follow one leader. A rescue by hand is allowed only if the newest log has a retirement, and no node
+//     of YAKt has that log, because of a lost disk or a leader that it missed.
+//
+// It assumes that YAKt's quorum is a correct Raft, that Apache's own changes of the voters work, and that no combined node loses
+// its disk. A node that is cut off during the take-over must never have held 100,000 records beyond the committed log. The
+// model leaves out checkpoints, addresses, and writes that fail.
+//
+//	go test ./cmd/internal/migration/combined/election -run NoElection -v -seeds 100000      # the default is 5,000
+//	go test ./cmd/internal/migration/combined/election -run NoElection -v -seeds 1 -from 42  # prints the main steps
+//	YAKT_TIER=soak go test ./cmd/internal/migration/combined/election -run EachDefect -v     # deliberate defects
+
 import (
 	"flag"
 	"fmt"
