@@ -1,7 +1,7 @@
 package sim
 
-// This file has the invariants of the scenario Slowness. Their times are those of "The return of leaders" in
-// docs/reference/balancer.md.
+// This file has the invariants of the scenario Slowness. They check the promise of
+// docs/reference/balancer.md#the-return-of-leaders, with the times of package elections.
 
 import (
 	"fmt"
