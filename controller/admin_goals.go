@@ -13,8 +13,8 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/internal/balance"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -164,12 +164,12 @@ func (c *Controller) authorizeGoals(img *image.Image, from access.Caller, op acc
 
 // checkReservedID refuses goals or policies while a real node has the id under which they are stored. what is their name in the message.
 func (c *Controller) checkReservedID(img *image.Image, what string) *plan.Refusal {
-	_, brokerHasID := img.Broker(ownstate.BrokerID)
-	if !brokerHasID && !c.quorum.IsController(ownstate.BrokerID) {
+	_, brokerHasID := img.Broker(stored.BrokerID)
+	if !brokerHasID && !c.quorum.IsController(stored.BrokerID) {
 		return nil
 	}
 	const format = "A node has the id %d, which YAKt reserves to store %s; give that node another node.id."
-	return &plan.Refusal{Err: kerr.PolicyViolation, Message: fmt.Sprintf(format, ownstate.BrokerID, what)}
+	return &plan.Refusal{Err: kerr.PolicyViolation, Message: fmt.Sprintf(format, stored.BrokerID, what)}
 }
 
 // checkVotersKnow is checkReservedID for a goal that the previous release lacks. It also refuses that while a voter might become the

@@ -11,7 +11,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/ownstate"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -147,7 +147,7 @@ func TestAcknowledgedAssignmentsOutlastAFailover(t *testing.T) {
 		o.wantAll(o.replaced.id, records.UUID{3, 2})
 
 		o.run(pruneInterval+time.Second, o.replaced)
-		if left := o.c.Image().NumConfigs(image.ConfigBroker, ownstate.Resource); left > 0 {
+		if left := o.c.Image().NumConfigs(image.ConfigBroker, stored.Resource); left > 0 {
 			t.Errorf("%d configs are left", left)
 		}
 	})
@@ -254,27 +254,27 @@ func TestDeferredAssignmentsAreNeitherConfigsNorEvents(t *testing.T) {
 		before := o.c.Image()
 		o.report()
 		img := o.c.Image()
-		if img.NumConfigs(image.ConfigBroker, ownstate.Resource) == 0 {
+		if img.NumConfigs(image.ConfigBroker, stored.Resource) == 0 {
 			t.Fatal("nothing is stored")
 		}
 
-		for key, value := range img.Configs(image.ConfigBroker, ownstate.Resource) {
-			r := &records.Config{ResourceType: image.ConfigBroker, ResourceName: ownstate.Resource, Name: key, Value: &value}
-			stored, hidesStored := events.OfBalancer(before, r, nil, "AssignReplicasToDirs")
+		for key, value := range img.Configs(image.ConfigBroker, stored.Resource) {
+			r := &records.Config{ResourceType: image.ConfigBroker, ResourceName: stored.Resource, Name: key, Value: &value}
+			event, hidesStored := events.OfBalancer(before, r, nil, "AssignReplicasToDirs")
 			r.Value = nil
 			deleted, hidesDeleted := events.OfBalancer(img, r, nil, "PruneDeferredAssignments")
-			if stored != nil || deleted != nil || !hidesStored || !hidesDeleted {
-				t.Errorf("%s shows in the history: %+v, %+v", key, stored, deleted)
+			if event != nil || deleted != nil || !hidesStored || !hidesDeleted {
+				t.Errorf("%s shows in the history: %+v, %+v", key, event, deleted)
 			}
 		}
 
-		for _, name := range []string{"", "12", ownstate.Resource} {
+		for _, name := range []string{"", "12", stored.Resource} {
 			resp := handle[*kmsg.DescribeConfigsResponse](o.t, o.c, &kmsg.DescribeConfigsRequest{
 				Version:   4,
 				Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: name}},
 			})
 			for _, config := range resp.Resources[0].Configs {
-				if ownstate.IsKey(config.Name) {
+				if stored.IsKey(config.Name) {
 					t.Errorf("broker %q has the config %s", name, config.Name)
 				}
 			}

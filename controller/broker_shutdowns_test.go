@@ -13,7 +13,7 @@ import (
 
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored"
 	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/integration/harness/tier"
@@ -200,7 +200,7 @@ func TestShutdownWaitsUntilAReplicaHasCaughtUp(t *testing.T) {
 		if isr := r.partition().ISR; !slices.Equal(isr, []int32{13, 11}) {
 			t.Errorf("the ISR is %v", isr)
 		}
-		if goals.ForgetShutdownDelay(r.site.c.Image(), r.b.id) != nil {
+		if stored.ForgetShutdownDelay(r.site.c.Image(), r.b.id) != nil {
 			t.Error("the delay is still stored")
 		}
 	})
@@ -458,7 +458,7 @@ func TestDelayOfAKilledBrokerIsForgotten(t *testing.T) {
 
 		r.b = r.launch(r.b.id, nil)
 		r.setISR(13, 12)
-		if goals.ForgetShutdownDelay(r.site.c.Image(), r.b.id) != nil {
+		if stored.ForgetShutdownDelay(r.site.c.Image(), r.b.id) != nil {
 			t.Error("the delay is still stored")
 		}
 	})
@@ -467,7 +467,7 @@ func TestDelayOfAKilledBrokerIsForgotten(t *testing.T) {
 func TestDelayHasOneEvent(t *testing.T) {
 	inRollingSite(t, func(r *rollingSite) {
 		r.restartA(nil)
-		delay := goals.ShutdownDelay{Epoch: r.b.epoch, Awaited: r.a.id}.Record(r.b.id).(*records.Config)
+		delay := stored.ShutdownDelay{Epoch: r.b.epoch, Awaited: r.a.id}.Record(r.b.id).(*records.Config)
 		eventAfter := func(before *image.Image) *events.Event {
 			e, _ := events.OfBalancer(before, delay, nil, "BrokerHeartbeat")
 			return e

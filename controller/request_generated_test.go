@@ -19,7 +19,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/ownstate"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/controller/query"
@@ -350,7 +350,7 @@ func rightsFor(i *image.Image, r records.Record) []access.Denial {
 	case *records.RemoveTopic:
 		return append(cluster(access.Delete), topic(name(r.TopicID), access.Delete)...)
 	case *records.Config:
-		if r.ResourceName == ownstate.Resource && strings.HasPrefix(r.Name, ownstate.DeferredPrefix) {
+		if r.ResourceName == stored.Resource && strings.HasPrefix(r.Name, stored.DeferredPages.Prefix) {
 			return cluster(access.ClusterAction)
 		}
 		on := access.ConfigsOf(r.ResourceType, r.ResourceName)

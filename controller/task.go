@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/deferred"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
@@ -117,7 +117,7 @@ func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
 		name:     "PruneDeferredAssignments",
 		interval: pruneInterval,
 		plan:     plan.PruneDeferredAssignments,
-		needed:   func(time.Time) bool { return deferred.Stored(c.writer.Head()) },
+		needed:   func(time.Time) bool { return stored.DeferredPages.Any(c.writer.Head()) },
 	}
 
 	// This one waits for the brokers' heartbeats, since only they show that no disk has failed.

@@ -15,8 +15,8 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/integration/harness/tier"
@@ -118,14 +118,14 @@ func TestNoBrokerSharesItsIDWithGoals(t *testing.T) {
 	c, _ := start(t)
 	registerManually(t, c, 11, 11)
 	changeGoals(t, c, script, draining(11))
-	manual, _ := c.RegisterManually(t.Context(), script, manualBroker(ownstate.BrokerID, 1))
+	manual, _ := c.RegisterManually(t.Context(), script, manualBroker(stored.BrokerID, 1))
 	process := plan.RegisterBroker(&plan.View{Image: c.Image(), Settings: c.settings},
-		&kmsg.BrokerRegistrationRequest{BrokerID: ownstate.BrokerID, ClusterID: c.ClusterID()})
+		&kmsg.BrokerRegistrationRequest{BrokerID: stored.BrokerID, ClusterID: c.ClusterID()})
 	if manual.Refusal == nil || process.Refusal == nil || process.Refusal.Message != manual.Refusal.Message {
 		t.Errorf("a broker would load the goals as its configs: %v, %v", manual.Refusal, process.Refusal)
 	}
 	changeGoals(t, c, script, report.GoalChange{Undo: draining(11).Add, Store: true})
-	registerManually(t, c, ownstate.BrokerID, 1)
+	registerManually(t, c, stored.BrokerID, 1)
 	if changeGoals(t, c, script, draining(11)) == nil {
 		t.Error("the goals have become the configs of a broker")
 	}

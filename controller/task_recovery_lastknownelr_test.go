@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/internal/stored/lastknown"
+	"yakt/controller/internal/stored"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -76,7 +76,7 @@ func (o *blackout) loseLeadersTail() {
 
 func (o *blackout) wantMarked(want ...int32) {
 	o.t.Helper()
-	if got := lastknown.In(o.c.Image()).Brokers(lastknown.Restarted); !slices.Equal(got, want) {
+	if got := slices.Sorted(stored.RestartedMarks.Subjects(o.c.Image())); !slices.Equal(got, want) {
 		o.t.Errorf("the brokers %v are marked, expected %v", got, want)
 	}
 }
@@ -298,7 +298,7 @@ func TestEachWayOutOfTheWaitWorks(t *testing.T) {
 
 				test.end(o)
 				o.wantLeaderAfter(test.seconds, 11)
-				if !lastknown.In(o.c.Image()).Has(lastknown.Restarted, 12) {
+				if !stored.RestartedMarks.Of(12).Exists(o.c.Image()) {
 					o.t.Error("broker 12 has lost its mark, so this test shows nothing")
 				}
 			})

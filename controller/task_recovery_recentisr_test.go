@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/lastknown"
+	"yakt/controller/internal/stored"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -43,8 +43,8 @@ func (o *blackout) lastLeader() (last int32, others []int32) {
 
 func (o *blackout) wantNoMarksOfTheOutage() {
 	o.t.Helper()
-	marks := lastknown.In(o.c.Image())
-	if left, crashed := marks.Brokers(lastknown.Left), marks.Brokers(lastknown.Crashed); left != nil || crashed != nil {
+	img := o.c.Image()
+	if left, crashed := slices.Sorted(stored.LeftMarks.Subjects(img)), slices.Sorted(stored.CrashedMarks.Subjects(img)); left != nil || crashed != nil {
 		o.t.Errorf("the brokers %v are marked as having left, and %v as crashed", left, crashed)
 	}
 }

@@ -138,10 +138,10 @@ func TestLibrariesStayInTheirPackage(t *testing.T) {
 // pure lists the packages that decide, and all that they import. They read no clock and do no I/O.
 var pure = []string{
 	"controller/access", "controller/configs", "controller/image", "controller/plan", "controller/query", "controller/report",
-	"controller/internal/rules/bestlog", "controller/internal/clients/brokerapis", "records/collections", "controller/internal/stored/deferred",
-	"controller/internal/rules/dummies", "records/text/errortext", "controller/internal/stored/goals", "controller/internal/stored/lastknown",
-	"controller/internal/rules/minisr", "controller/internal/stored/ownstate", "controller/internal/balance/planner", "records/text/printed",
-	"records/text/shell", "wire/reply", "controller/internal/stored/suspension", "controller/internal/balance/workplan",
+	"controller/internal/rules/bestlog", "controller/internal/clients/brokerapis", "records/collections",
+	"controller/internal/rules/dummies", "records/text/errortext", "controller/internal/stored/goals",
+	"controller/internal/rules/minisr", "controller/internal/stored", "controller/internal/balance/planner", "records/text/printed",
+	"records/text/shell", "wire/reply", "controller/internal/balance/workplan",
 	"httpapi/risks", "httpapi/health/guarantee", "httpapi/health", "httpapi/internal/lint", "cmd/internal/migration/combined/election",
 }
 

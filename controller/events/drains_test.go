@@ -4,24 +4,25 @@ import (
 	"testing"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
 
 func TestDrainIsReachedWhenAnotherMoveReplacesItsLastOne(t *testing.T) {
-	withMove := func(m goals.Move) goals.State {
-		return goals.State{Drain: map[int32]bool{2: true}, Moves: map[image.PartitionKey]goals.Move{{}: m}}
+	withMove := func(m stored.Move) goals.State {
+		return goals.State{Drain: map[int32]bool{2: true}, Moves: map[image.PartitionKey]stored.Move{{}: m}}
 	}
 	empty := new(image.Image)
 	edit := empty.Edit()
-	for i, r := range withMove(goals.Move{Add: 4, Remove: 2}).Records(empty) {
+	for i, r := range withMove(stored.Move{Add: 4, Remove: 2}).Records(empty) {
 		edit.Replay(r, int64(i))
 	}
 	img := edit.Image()
 
 	for source, want := range map[int32]int{1: 1, 2: 0} {
 		reached := 0
-		recs := withMove(goals.Move{Add: 3, Remove: source}).Records(img)
+		recs := withMove(stored.Move{Add: 3, Remove: source}).Records(img)
 		for i, r := range recs {
 			if e, _ := OfBalancer(img, r.(*records.Config), recs[i+1:], balancerRequest); e != nil && e.Type == GoalReached {
 				reached++

@@ -8,11 +8,10 @@ package events
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/report"
 	"yakt/records"
 )
@@ -26,10 +25,6 @@ const (
 )
 
 const (
-	// keyPrefix begins the key of each config in the balancer's state.
-	keyPrefix = ownstate.Prefix
-	// confirmedKey is, after the prefix, the key that says that an operator has asked for the goals. A pause deletes it.
-	confirmedKey = "confirmed"
 	// protectName is the name of the value that has a pattern of protected topics, in a PolicyChanged.
 	protectName = "protect"
 	// exemptName is the same for topics that are exempt from automatic moves.
@@ -40,8 +35,8 @@ const (
 	evidenceName = "evidence"
 )
 
-// limitNames has the limits that apply to all goals. It maps each key, without the prefix, to its name in requests.
-var limitNames = map[string]string{"rate": "rate", "fill": "diskLimit", "stalls": "acceptStalls"}
+// limitNames has the limits that apply to all goals. It maps each key to its name in requests.
+var limitNames = map[string]string{stored.Rate.Name: "rate", stored.DiskLimit.Name: "diskLimit", stored.AcceptStalls.Name: "acceptStalls"}
 
 // OfBalancer reports whether a config is the balancer's own business, and returns its event. Most
 // are bookkeeping, and have none. before is the image without the record; later has the records that
@@ -75,7 +70,7 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 	if value, ok := policyValue(before, r, request); ok {
 		return &Event{Type: PolicyChanged, Values: []Value{value}}, true
 	}
-	if broker, delay, ok := goals.BeginsShutdownDelay(before, r); ok {
+	if broker, delay, ok := stored.BeginsShutdownDelay(before, r); ok {
 		awaited := Value{Name: awaitedName, After: new(strconv.Itoa(int(delay.Awaited)))}
 		return &Event{Type: BrokerDelayed, Broker: &broker, Values: []Value{awaited}}, true
 	}
@@ -117,7 +112,7 @@ func withdrawsGrowth(before *image.Image, goal report.Goal, later []records.Reco
 	if !exists {
 		return false
 	}
-	key := goals.AutoFactorKey(t.ID)
+	key := stored.AutoFactors.Of(t.ID).Name
 	return slices.ContainsFunc(later, func(record records.Record) bool {
 		config, isConfig := record.(*records.Config)
 		return isConfig && config.Name == key
@@ -126,10 +121,8 @@ func withdrawsGrowth(before *image.Image, goal report.Goal, later []records.Reco
 
 // diskEmptiedEvent returns the event that the drain of a disk is reached, if the balancer's update of that goal says so, or else nil.
 func diskEmptiedEvent(before *image.Image, r *records.Config, goal report.Goal) *Event {
-	var after goals.State
-	after.Decode(r.Name, *r.Value)
-	disk := goals.Disk{Broker: *goal.Broker, Path: goal.Dir}
-	if !after.DiskDrains[disk].Emptied || goals.Read(before).DiskDrains[disk].Emptied {
+	disk, after, _ := stored.DiskDrains.Decode(r.Name, *r.Value)
+	if !after.Emptied || stored.DiskDrains.Of(disk).OrZero(before).Emptied {
 		return nil
 	}
 	return goalEvent(GoalReached, goal)
@@ -137,12 +130,15 @@ func diskEmptiedEvent(before *image.Image, r *records.Config, goal report.Goal) 
 
 // demotionEvent returns the event of a record with which the policy demote.after begins or ends a demotion, or nil.
 func demotionEvent(before *image.Image, r *records.Config) *Event {
-	stored, wasStored := before.Config(r.ResourceType, r.ResourceName, r.Name)
-	eventType, value := GoalEnded, stored
+	if r.Name != stored.SickBroker.Name {
+		return nil
+	}
+	earlier, wasStored := before.Config(r.ResourceType, r.ResourceName, r.Name)
+	eventType, value := GoalEnded, earlier
 	if r.Value != nil {
 		eventType, value = GoalSet, *r.Value
 	}
-	demotion, isDemotion := goals.DecodeDemotion(r.Name, value)
+	demotion, isDemotion := stored.SickBroker.Decode(value)
 	onlyAdvances := wasStored && r.Value != nil
 	if !isDemotion || onlyAdvances {
 		return nil
@@ -157,13 +153,12 @@ func demotionEvent(before *image.Image, r *records.Config) *Event {
 
 // eventOfSetKey returns the event of a record that sets something other than a goal or a policy, or nil.
 func eventOfSetKey(before *image.Image, r *records.Config, later []records.Record) *Event {
-	key := strings.TrimPrefix(r.Name, keyPrefix)
-	if name, ok := limitNames[key]; ok {
+	if name, ok := limitNames[r.Name]; ok {
 		return &Event{Type: GoalLimited, Values: []Value{{Name: name, After: r.Value}}}
 	}
 
 	// A confirmation is only news if the goals were paused.
-	if key == confirmedKey && goals.Read(before).Paused(before) {
+	if r.Name == stored.Confirmed.Name && goals.Read(before).Paused(before) {
 		return &Event{Type: GoalResumed}
 	}
 	return drainReachedEvent(before, r, later)
@@ -172,8 +167,7 @@ func eventOfSetKey(before *image.Image, r *records.Config, later []records.Recor
 // eventOfDeletedKey returns the event of a record that deletes something other than a goal or a policy, or nil.
 func eventOfDeletedKey(before *image.Image, r *records.Config, later []records.Record) *Event {
 	// The end of the confirmation is no pause if no goal is left.
-	key := strings.TrimPrefix(r.Name, keyPrefix)
-	if key == confirmedKey && goalsRemain(before, later) {
+	if r.Name == stored.Confirmed.Name && goalsRemain(before, later) {
 		return &Event{Type: GoalPaused}
 	}
 	return drainReachedEvent(before, r, later)
@@ -187,13 +181,13 @@ func policyValue(before *image.Image, r *records.Config, request string) (Value,
 		return changedValue(before, r, policy.String(), format), true
 	}
 
-	if pattern, ok := goals.ProtectionOf(r.Name); ok {
+	if pattern, ok := stored.Protections.Subject(r.Name); ok {
 		// The pattern is a part of the key, so the stored value says nothing.
 		format := func(string) string { return pattern }
 		return changedValue(before, r, protectName, format), true
 	}
 
-	if pattern, ok := goals.ExemptionOf(r.Name); ok {
+	if pattern, ok := stored.Exemptions.Subject(r.Name); ok {
 		format := func(string) string { return pattern }
 		return changedValue(before, r, exemptName, format), true
 	}
@@ -209,10 +203,10 @@ func policyValue(before *image.Image, r *records.Config, request string) (Value,
 
 // renamesConfirmation reports whether a record deletes the policies' confirmation only because it gets another key. That is no pause.
 func renamesConfirmation(before *image.Image, r *records.Config, later []records.Record) bool {
-	if r.Value != nil || r.Name != keyPrefix+goals.PolicyConfirmedExempting {
+	if r.Value != nil || r.Name != stored.PoliciesConfirmedExempting.Name {
 		return false
 	}
-	const newKey = keyPrefix + goals.PolicyConfirmed
+	newKey := stored.PoliciesConfirmed.Name
 	_, isStored := before.Config(r.ResourceType, r.ResourceName, newKey)
 	return isStored || slices.ContainsFunc(later, func(record records.Record) bool {
 		config, isConfig := record.(*records.Config)
@@ -271,11 +265,7 @@ func goalsRemain(img *image.Image, later []records.Record) bool {
 // sourceOfMove returns the broker that a stored move takes a replica from. It returns goals.None if the config is no
 // move, or the move removes no replica.
 func sourceOfMove(key, value string) int32 {
-	var state goals.State
-	state.Decode(key, value)
-
-	// One config holds at most one move.
-	for _, move := range state.Moves {
+	if _, move, ok := stored.Moves.Decode(key, value); ok {
 		return move.Remove
 	}
 	return goals.None
@@ -292,7 +282,7 @@ func drainReachedEvent(before *image.Image, r *records.Config, later []records.R
 
 	// Another move off the broker may be running, or begin with the same request. These two checks come first,
 	// because they spare most passes over all partitions.
-	for key, value := range before.Configs(r.ResourceType, r.ResourceName) {
+	for key, value := range stored.WithPrefix(before, stored.Moves.Prefix) {
 		if key != r.Name && sourceOfMove(key, value) == broker {
 			return nil
 		}
@@ -349,7 +339,7 @@ func (e *Event) byPolicy() string {
 	}
 	text := " by the policy " + quoteIfUnusual(policy)
 	if evidence := e.valueAfter(evidenceName); evidence != "" {
-		text += ", because " + goals.Sickness(evidence).Symptom()
+		text += ", because " + stored.Sickness(evidence).Symptom()
 	}
 	return text
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
@@ -18,7 +19,7 @@ func TestWithdrawnGoalOfAGrowingTopicIsNotReached(t *testing.T) {
 	img := edit.Image()
 
 	deletion := goals.State{}.Records(img)[0].(*records.Config)
-	for want, later := range map[Type][]records.Record{GoalReached: nil, GoalEnded: {goals.AutoFactor{Replicas: 1}.Record(id)}} {
+	for want, later := range map[Type][]records.Record{GoalReached: nil, GoalEnded: {stored.AutoFactor{Replicas: 1}.Record(id)}} {
 		if e, _ := OfBalancer(img, deletion, later, balancerRequest); e == nil || e.Type != want {
 			t.Errorf("the event is %+v, expected the type %v", e, want)
 		}

@@ -49,6 +49,8 @@ type Image struct {
 	// tokens has the delegation tokens, by token id.
 	tokens cow.Map[string, *records.DelegationToken]
 	quorum quorum
+	// losses has the decoded keys about losses of metadata. It is nil until one of them is stored.
+	losses *losses
 
 	// stable is the image before the open metadata transaction, or nil if none is open.
 	stable *Image
@@ -175,6 +177,7 @@ func (e *Edit) Replay(r records.Record, offset int64) {
 		e.replayClearELR(o, r, offset)
 	case *records.Config:
 		e.replayConfig(o, r)
+		e.replayLosses(r)
 	case *records.ClientQuota:
 		e.replayClientQuota(o, r)
 	case *records.ProducerIDs:

@@ -5,7 +5,6 @@ package image
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
 
 	"yakt/records"
@@ -37,12 +36,12 @@ type storedContinuation struct {
 	Epoch     int32 `json:"epoch"`
 }
 
-// Lineage returns the stored lineage.
+// Lineage returns the stored lineage. The caller must not write to its Continuations.
 func (i *Image) Lineage() Lineage {
-	if stored := ownValue[Lineage](i, LineageKey); stored != nil {
-		return *stored
+	if i.losses == nil || i.losses.lineage == nil {
+		return Lineage{}
 	}
-	return Lineage{}
+	return *i.losses.lineage
 }
 
 // Record returns the record that stores l.
@@ -81,27 +80,4 @@ func (i *Image) CompleteLineage() Lineage {
 // ReplacedAfter reports whether a migration or a loss of metadata has come after an epoch of the quorum.
 func (i *Image) ReplacedAfter(epoch int32) bool {
 	return i.ContinuationAfter(epoch) != nil || i.Lineage().ObservedIn > epoch
-}
-
-// ownValue decodes the JSON in a config of OwnResource. It returns nil if there is none.
-func ownValue[T any](i *Image, key string) *T {
-	text, stored := i.Config(ConfigBroker, OwnResource, key)
-	if !stored {
-		return nil
-	}
-	value := new(T)
-	if err := json.Unmarshal([]byte(text), value); err != nil {
-		return nil
-	}
-	return value
-}
-
-// ownRecord returns the record that stores a value for ownValue, or that deletes the stored one if value is nil.
-func ownRecord[T any](key string, value *T) *records.Config {
-	record := &records.Config{ResourceType: ConfigBroker, ResourceName: OwnResource, Name: key}
-	if value != nil {
-		text, _ := json.Marshal(value) // Numbers always encode.
-		record.Value = new(string(text))
-	}
-	return record
 }

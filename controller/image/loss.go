@@ -65,7 +65,23 @@ type BrokerLog struct {
 }
 
 // Loss returns the stored loss, or nil. The caller may change it.
-func (i *Image) Loss() *Loss { return ownValue[Loss](i, LossKey) }
+func (i *Image) Loss() *Loss {
+	if i.losses == nil || i.losses.loss == nil {
+		return nil
+	}
+
+	loss := *i.losses.loss
+	loss.Awaited = slices.Clone(loss.Awaited)
+	loss.Ahead = slices.Clone(loss.Ahead)
+	loss.Leftovers = slices.Clone(loss.Leftovers)
+	if loss.Limit != nil {
+		loss.Limit = new(*loss.Limit)
+	}
+	if loss.Newest != nil {
+		loss.Newest = new(*loss.Newest)
+	}
+	return &loss
+}
 
 // Record returns the record that stores l.
 func (l *Loss) Record() *records.Config { return ownRecord(LossKey, l) }

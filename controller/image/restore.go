@@ -14,13 +14,14 @@ package image
 // before the review of an observed loss, for which no command has raised the partition epochs.
 
 import (
+	"slices"
 	"time"
 
 	"yakt/records"
 )
 
 const (
-	// OwnResource is the broker, which does not exist, in whose configs YAKt stores its own state (package ownstate).
+	// OwnResource is the broker, which does not exist, in whose configs YAKt stores its own state (package stored).
 	OwnResource = "2147483647"
 	// RestoreKey is the config of that broker that holds the Restore, as JSON.
 	RestoreKey = "yakt.balance.policy.recovery.restore"
@@ -50,8 +51,16 @@ type Restore struct {
 	Repeated bool `json:"repeated,omitempty"`
 }
 
-// Restore returns the stored restore, or nil.
-func (i *Image) Restore() *Restore { return ownValue[Restore](i, RestoreKey) }
+// Restore returns the stored restore, or nil. The caller may change it.
+func (i *Image) Restore() *Restore {
+	if i.losses == nil || i.losses.restore == nil {
+		return nil
+	}
+
+	restore := *i.losses.restore
+	restore.Unfenced = slices.Clone(restore.Unfenced)
+	return &restore
+}
 
 // Record returns the record that stores r, or that deletes the stored one if r is nil.
 func (r *Restore) Record() *records.Config { return ownRecord(RestoreKey, r) }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 	"yakt/records/collections"
@@ -18,9 +19,9 @@ import (
 
 // withoutOutdatedCordons returns those of some cordons whose process still runs. An operator stops a broker in order to remove the
 // directory, and a cordon must never name a directory that its broker lacks.
-func (v *View) withoutOutdatedCordons(wanted map[goals.Disk]goals.Cordon) map[goals.Disk]goals.Cordon {
+func (v *View) withoutOutdatedCordons(wanted map[stored.Disk]stored.Cordon) map[stored.Disk]stored.Cordon {
 	cordons := maps.Clone(wanted)
-	maps.DeleteFunc(cordons, func(disk goals.Disk, cordon goals.Cordon) bool {
+	maps.DeleteFunc(cordons, func(disk stored.Disk, cordon stored.Cordon) bool {
 		b, registered := v.Image.Broker(disk.Broker)
 		return !registered || b.Fenced || b.Epoch != cordon.BrokerEpoch || !v.level().HasCordonedDirectories()
 	})
@@ -28,9 +29,9 @@ func (v *View) withoutOutdatedCordons(wanted map[goals.Disk]goals.Cordon) map[go
 }
 
 // appendCordons appends the records that update the brokers' configs, given the balancer's cordons before and after a step.
-func (v *View) appendCordons(recs []records.Record, before, after map[goals.Disk]goals.Cordon) []records.Record {
+func (v *View) appendCordons(recs []records.Record, before, after map[stored.Disk]stored.Cordon) []records.Record {
 	staticLists := map[int32]string{}
-	for _, cordons := range []map[goals.Disk]goals.Cordon{before, after} {
+	for _, cordons := range []map[stored.Disk]stored.Cordon{before, after} {
 		for disk, cordon := range cordons {
 			staticLists[disk.Broker] = cordon.Static
 		}
@@ -62,7 +63,7 @@ func (v *View) appendCordons(recs []records.Record, before, after map[goals.Disk
 }
 
 // pathsOf returns the sorted paths of a broker's cordons.
-func pathsOf(cordons map[goals.Disk]goals.Cordon, broker int32) (paths []string) {
+func pathsOf(cordons map[stored.Disk]stored.Cordon, broker int32) (paths []string) {
 	for disk := range cordons {
 		if disk.Broker == broker {
 			paths = append(paths, disk.Path)

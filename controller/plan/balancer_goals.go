@@ -15,58 +15,58 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/minisr"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
 	"yakt/records/collections"
 )
 
 // errGoalsID refuses a broker that wants to register under the id whose configs hold the goals.
 var errGoalsID = refuse(kerr.InvalidRegistration,
-	"YAKt reserves the id %d to store the balancer's state; give the broker another node.id.", ownstate.BrokerID)
+	"YAKt reserves the id %d to store the balancer's state; give the broker another node.id.", stored.BrokerID)
 
 // StoreGoals replaces the goals of the balancer, unless they have changed since the operator's
 // preview. Only the controller calls it.
 func StoreGoals(v *View, before, after goals.State, growth goals.GrowthChange) Result {
-	stored := goals.Read(v.Image)
-	if !stored.SameGoals(before) || !growth.Holds(v.Image) {
+	present := goals.Read(v.Image)
+	if !present.SameGoals(before) || !growth.Holds(v.Image) {
 		return Result{Refusal: refuse(kerr.ConcurrentTransactions,
 			"The balancer's goals changed while this request was being planned; look at `yakt goals`, and repeat the command.")}
 	}
 
 	// The balancer has gone on since the preview, so its moves and its throttle stay as they are now.
-	recs := after.WithMovesOf(stored).Records(v.Image)
+	recs := after.WithMovesOf(present).Records(v.Image)
 	return Result{Records: append(recs, growth.Records(v.Image)...)}
 }
 
 // Balance writes one step of the balancer: its throttles, its stored state, and its changes of partitions. It writes
 // nothing if the goals or the moves have changed since the step was decided. Only the controller calls it.
 func Balance(v *View, step goals.Step) Result {
-	stored := goals.Read(v.Image)
-	upToDate := stored.SameGoals(step.Before) && maps.EqualFunc(stored.Moves, step.Before.Moves, goals.Move.Equal)
-	if !upToDate || !maps.Equal(stored.LocalMoves, step.Before.LocalMoves) || !step.Growth.Holds(v.Image) {
+	present := goals.Read(v.Image)
+	upToDate := present.SameGoals(step.Before) && maps.EqualFunc(present.Moves, step.Before.Moves, stored.Move.Equal)
+	if !upToDate || !maps.Equal(present.LocalMoves, step.Before.LocalMoves) || !step.Growth.Holds(v.Image) {
 		return Result{}
 	}
 
 	after := step.After
-	after.Moves = v.withoutOvertakenMoves(after.Moves, stored.Moves)
+	after.Moves = v.withoutOvertakenMoves(after.Moves, present.Moves)
 
-	recs := v.throttleReplicas(stored.Moves, after.Moves)
-	after.Throttle, recs = v.throttleRate(recs, goals.RateConfig, stored.Throttle, after, len(after.Moves))
-	after.LocalThrottle, recs = v.throttleRate(recs, goals.LocalRateConfig, stored.LocalThrottle, after, len(after.LocalMoves))
+	recs := v.throttleReplicas(present.Moves, after.Moves)
+	after.Throttle, recs = v.throttleRate(recs, goals.RateConfig, present.Throttle, after, len(after.Moves))
+	after.LocalThrottle, recs = v.throttleRate(recs, goals.LocalRateConfig, present.LocalThrottle, after, len(after.LocalMoves))
 	after.Cordons = v.withoutOutdatedCordons(after.Cordons)
-	recs = v.appendCordons(recs, stored.Cordons, after.Cordons)
+	recs = v.appendCordons(recs, present.Cordons, after.Cordons)
 	recs = append(recs, after.Records(v.Image)...)
 	recs = append(recs, step.Growth.Records(v.Image)...)
 	recs = v.appendBalancerChanges(recs, step.Changes)
-	return Result{Records: v.appendHoldsOfMoves(recs, stored.Moves, after.Moves)}
+	return Result{Records: v.appendHoldsOfMoves(recs, present.Moves, after.Moves)}
 }
 
 // appendHoldsOfMoves appends the records that begin and end the holds of min.insync.replicas (config_minisrholds.go) for a step of the
 // balancer, given its other records and the moves before and after it.
-func (v *View) appendHoldsOfMoves(recs []records.Record, before, after map[image.PartitionKey]goals.Move) []records.Record {
+func (v *View) appendHoldsOfMoves(recs []records.Record, before, after map[image.PartitionKey]stored.Move) []records.Record {
 	var ids []records.UUID
-	for _, moves := range []map[image.PartitionKey]goals.Move{before, after} {
+	for _, moves := range []map[image.PartitionKey]stored.Move{before, after} {
 		for at := range moves {
 			if t, p := v.partitionAt(at); t != nil && (v.awaitsHold(t, &p) || minisr.Held(v.Image, t) > 0) {
 				ids = append(ids, at.Topic)
@@ -84,11 +84,11 @@ func (v *View) appendHoldsOfMoves(recs []records.Record, before, after map[image
 
 // withoutOvertakenMoves returns a copy of the wanted moves. It leaves out each new one whose partition is being
 // reassigned already, because somebody else was quicker than the balancer.
-func (v *View) withoutOvertakenMoves(wanted, stored map[image.PartitionKey]goals.Move) map[image.PartitionKey]goals.Move {
+func (v *View) withoutOvertakenMoves(wanted, present map[image.PartitionKey]stored.Move) map[image.PartitionKey]stored.Move {
 	moves := maps.Clone(wanted)
-	maps.DeleteFunc(moves, func(at image.PartitionKey, move goals.Move) bool {
+	maps.DeleteFunc(moves, func(at image.PartitionKey, move stored.Move) bool {
 		_, p := v.partitionAt(at)
-		return p.Reassigning() && !stored[at].Equal(move)
+		return p.Reassigning() && !present[at].Equal(move)
 	})
 	return moves
 }

@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
@@ -21,7 +22,7 @@ import (
 // after a step. The balancer's entries for ended moves go. Each other move gets an entry, also if a tool has removed it.
 //
 // It also sets Listed in the moves of after, which says that the entry is the balancer's own.
-func (v *View) throttleReplicas(before, after map[image.PartitionKey]goals.Move) []records.Record {
+func (v *View) throttleReplicas(before, after map[image.PartitionKey]stored.Move) []records.Record {
 	partitions := slices.Collect(maps.Keys(before))
 	partitions = slices.AppendSeq(partitions, maps.Keys(after))
 	slices.SortFunc(partitions, image.PartitionKey.Compare)
@@ -50,7 +51,7 @@ func cutFirstTopic(partitions []image.PartitionKey) (ofTopic, rest []image.Parti
 
 // throttleTopic is throttleReplicas for the partitions of one topic. It returns nil if the topic's list stays as it
 // is, or if the topic is gone.
-func (v *View) throttleTopic(partitions []image.PartitionKey, before, after map[image.PartitionKey]goals.Move) *records.Config {
+func (v *View) throttleTopic(partitions []image.PartitionKey, before, after map[image.PartitionKey]stored.Move) *records.Config {
 	t, exists := v.Image.Topic(partitions[0].Topic)
 	var oldEntries []string
 	if exists {
@@ -112,8 +113,8 @@ func (l *throttledReplicas) add(entry string) bool {
 // throttle is what the balancer remembers: the rate that it has set, and the one before. The result is what it has to
 // remember after this step. state is the balancer's state after this step, and moves counts those in it to which config applies.
 func (v *View) throttleRate(
-	recs []records.Record, config string, throttle goals.Throttle, state goals.State, moves int,
-) (goals.Throttle, []records.Record) {
+	recs []records.Record, config string, throttle stored.Throttle, state goals.State, moves int,
+) (stored.Throttle, []records.Record) {
 	present, _ := v.Image.Config(image.ConfigBroker, "", config)
 	if present != throttle.Ours {
 		throttle.Previous = present // This rate is somebody else's, so it is the one to restore.
@@ -127,7 +128,7 @@ func (v *View) throttleRate(
 	switch {
 	case moves == 0:
 		rate = throttle.Previous
-		throttle = goals.Throttle{}
+		throttle = stored.Throttle{}
 	case firstMove || goalHasOtherRate:
 		rate = wanted
 		throttle.Ours = wanted

@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/minisr"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 	"yakt/records/collections"
@@ -24,23 +25,23 @@ import (
 //
 // takesWrites says that the broker still accepts writes, because only its metadata is stuck. It then keeps the partitions whose
 // ISRs need it. It would never learn of their new leaders, and so end the writes that still succeed.
-func DemoteSickBroker(v *View, d goals.Demotion, takesWrites bool) Result {
+func DemoteSickBroker(v *View, d stored.Demotion, takesWrites bool) Result {
 	return demoteFrom(v, d, takesWrites, image.Place{})
 }
 
 // demoteFrom plans the step of DemoteSickBroker that begins at a place.
-func demoteFrom(v *View, d goals.Demotion, takesWrites bool, from image.Place) Result {
-	stored, isStored := goals.DemotionIn(v.Image)
+func demoteFrom(v *View, d stored.Demotion, takesWrites bool, from image.Place) Result {
+	present, isStored := stored.SickBroker.Get(v.Image)
 	turnedOff := goals.DemoteAfter.In(v.Image) == 0
-	if turnedOff || (isStored && stored.Broker != d.Broker) {
+	if turnedOff || (isStored && present.Broker != d.Broker) {
 		return Result{} // An operator or an AlterPartition request has overtaken the decision.
 	}
 
-	changes, next := v.handOverStep(handOver{broker: d.Broker, alsoFollowed: d.Cause == goals.Stalled, keepsNeeded: takesWrites}, from)
+	changes, next := v.handOverStep(handOver{broker: d.Broker, alsoFollowed: d.Cause == stored.Stalled, keepsNeeded: takesWrites}, from)
 	d.HandedOver = next == nil
 
 	var result Result
-	if !isStored || stored != d {
+	if !isStored || present != d {
 		result.Records = append(result.Records, d.Record())
 	}
 	result.Records = append(result.Records, changes...)
@@ -53,7 +54,7 @@ func demoteFrom(v *View, d goals.Demotion, takesWrites bool, from image.Place) R
 // HandOverRemainingLeaders gives other leaders to one step's worth of the partitions that the demoted broker still leads.
 // They had too few healthy replicas in sync when it was demoted. Only the controller calls it.
 func HandOverRemainingLeaders(v *View, takesWrites bool) Result {
-	d, isStored := goals.DemotionIn(v.Image)
+	d, isStored := stored.SickBroker.Get(v.Image)
 	if !isStored {
 		return Result{}
 	}
@@ -169,8 +170,8 @@ func (a *alteration) senderIsUnreachable(c *partitionChange) bool {
 	sender := a.req.BrokerID
 
 	// This partition was about to get another leader anyway.
-	stored, isStored := goals.DemotionIn(v.Image)
-	if a.demotesSender || (isStored && stored.Broker == sender && !stored.HandedOver) {
+	present, isStored := stored.SickBroker.Get(v.Image)
+	if a.demotesSender || (isStored && present.Broker == sender && !present.HandedOver) {
 		return true
 	}
 
@@ -191,20 +192,21 @@ func (a *alteration) appendDemotion() {
 	if !a.demotesSender {
 		return
 	}
-	stored, isStored := goals.DemotionIn(a.view.Image)
-	if !isStored || stored.HandedOver {
-		a.recs = append(a.recs, goals.Demotion{Broker: a.req.BrokerID, Cause: goals.Unreachable}.Record())
+	present, isStored := stored.SickBroker.Get(a.view.Image)
+	if !isStored || present.HandedOver {
+		a.recs = append(a.recs, stored.Demotion{Broker: a.req.BrokerID, Cause: stored.Unreachable}.Record())
 	}
 }
 
 // EndDemotion deletes the policy's demotion of a broker, and counts it. The balancer then returns the broker's leaders, each
 // once the broker has all its records. Only the controller calls it.
 func EndDemotion(v *View, broker int32) Result {
-	stored, isStored := goals.DemotionIn(v.Image)
-	if !isStored || stored.Broker != broker {
+	present, isStored := stored.SickBroker.Get(v.Image)
+	if !isStored || present.Broker != broker {
 		return Result{}
 	}
-	count := goals.DemotionCount(broker, goals.DemotionCounts(v.Image)[broker]+1)
+	key := stored.DemotionCounts.Of(broker)
+	count := key.Set(key.OrZero(v.Image) + 1)
 	return Result{Records: append(v.undoDemotion(broker), count)}
 }
 
@@ -214,7 +216,7 @@ func (v *View) undoDemotion(broker int32) []records.Record {
 	if _, registered := v.Image.Broker(broker); registered && !state.Demote[broker] {
 		collections.Put(&state.Return, broker, true)
 	}
-	return append(state.Records(v.Image), goals.NoDemotion())
+	return append(state.Records(v.Image), stored.SickBroker.Delete())
 }
 
 // forgetDemotions returns the records that remove all that the policy has stored, if it is off.
@@ -222,11 +224,11 @@ func (v *View) forgetDemotions() (recs []records.Record) {
 	if goals.DemoteAfter.In(v.Image) != 0 {
 		return nil
 	}
-	if d, isStored := goals.DemotionIn(v.Image); isStored {
+	if d, isStored := stored.SickBroker.Get(v.Image); isStored {
 		recs = v.undoDemotion(d.Broker)
 	}
-	for _, broker := range slices.Sorted(maps.Keys(goals.DemotionCounts(v.Image))) {
-		recs = append(recs, goals.DemotionCount(broker, 0))
+	for _, broker := range slices.Sorted(maps.Keys(stored.DemotionCounts.Read(v.Image))) {
+		recs = append(recs, stored.DemotionCounts.Of(broker).Delete())
 	}
 	return recs
 }

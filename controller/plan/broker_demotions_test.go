@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
@@ -27,7 +28,7 @@ func leaderAndISR(p *image.Partition) string { return fmt.Sprint(p.Leader, " ", 
 
 // Broker 1 is sick.
 func TestSickBrokerGivesUpOnlyWhatHealthyReplicasCanTake(t *testing.T) {
-	stalled, unreachable := goals.Demotion{Broker: 1, Cause: goals.Stalled}, goals.Demotion{Broker: 1, Cause: goals.Unreachable}
+	stalled, unreachable := stored.Demotion{Broker: 1, Cause: stored.Stalled}, stored.Demotion{Broker: 1, Cause: stored.Unreachable}
 	silent := func(v *View) { v.Impaired = func(id int32) bool { return id == 2 } }
 	strictFiles := func(v *View) { v.StaticMinISR = func(int32) int { return 3 } }
 	withDisk := func(dir records.UUID) records.Partition {
@@ -38,7 +39,7 @@ func TestSickBrokerGivesUpOnlyWhatHealthyReplicasCanTake(t *testing.T) {
 	failedDisk := func(v *View) { v.AnyDirectoryFailed = func(id int32, _ int64) bool { return id == 2 } }
 	for name, test := range map[string]struct {
 		partition   records.Partition
-		demotion    goals.Demotion
+		demotion    stored.Demotion
 		takesWrites bool
 		evidence    func(*View)
 		want        string
@@ -60,19 +61,19 @@ func TestSickBrokerGivesUpOnlyWhatHealthyReplicasCanTake(t *testing.T) {
 		s := withDemotions(t, slices.Repeat([]records.Partition{test.partition}, 5)...)
 		s.settings.StepRecords = 2
 		s.doAll(test.evidence, func(v *View) Result { return DemoteSickBroker(v, test.demotion, test.takesWrites) })
-		stored, _ := goals.DemotionIn(s.image)
-		if first, last := leaderAndISR(s.orders(0)), leaderAndISR(s.orders(4)); first != test.want || last != test.want || !stored.HandedOver {
-			t.Errorf("%s: the partitions are %s and %s, expected %s; the demotion is %+v", name, first, last, test.want, stored)
+		present, _ := stored.SickBroker.Get(s.image)
+		if first, last := leaderAndISR(s.orders(0)), leaderAndISR(s.orders(4)); first != test.want || last != test.want || !present.HandedOver {
+			t.Errorf("%s: the partitions are %s and %s, expected %s; the demotion is %+v", name, first, last, test.want, present)
 		}
 	}
 }
 
 func TestOvertakenDecisionAboutADemotionChangesNothing(t *testing.T) {
 	demote := func(v *View) Result {
-		return DemoteSickBroker(v, goals.Demotion{Broker: 1, Cause: goals.Stalled}, false)
+		return DemoteSickBroker(v, stored.Demotion{Broker: 1, Cause: stored.Stalled}, false)
 	}
 	end := func(v *View) Result { return EndDemotion(v, 1) }
-	another := goals.Demotion{Broker: 2, Cause: goals.Stalled}.Record()
+	another := stored.Demotion{Broker: 2, Cause: stored.Stalled}.Record()
 	for name, test := range map[string]struct {
 		meanwhile records.Record
 		plan      func(*View) Result
@@ -101,11 +102,11 @@ func TestLeadersReturnAfterADemotionUnlessAnOperatorHasDemotedTheBroker(t *testi
 		"it is unregistered": {func(s *story) { s.unregister(1) }, false},
 	} {
 		s := withDemotions(t)
-		s.write(goals.Demotion{Broker: 1, Cause: goals.Stalled}.Record())
+		s.write(stored.Demotion{Broker: 1, Cause: stored.Stalled}.Record())
 		test.meanwhile(s)
 		request(s, EndDemotion, 1)
-		_, isDemoted := goals.DemotionIn(s.image)
-		if goals.Read(s.image).Return[1] != test.returns || isDemoted || goals.DemotionCounts(s.image)[1] != 1 {
+		_, isDemoted := stored.SickBroker.Get(s.image)
+		if goals.Read(s.image).Return[1] != test.returns || isDemoted || stored.DemotionCounts.Read(s.image)[1] != 1 {
 			t.Errorf("%s: the goals are %+v, and demoted is %v", name, goals.Read(s.image), isDemoted)
 		}
 	}
@@ -122,7 +123,7 @@ func (s *story) proposeISR(isr ...int32) func(*View) Result {
 // Broker 1 leads, and asks to shrink its ISR.
 func TestLeaderThatLosesSeveralFollowersIsReplacedOnlyIfItIsAtFault(t *testing.T) {
 	demoted := func(broker int32, handedOver bool) []records.Record {
-		return []records.Record{goals.Demotion{Broker: broker, Cause: goals.Unreachable, HandedOver: handedOver}.Record()}
+		return []records.Record{stored.Demotion{Broker: broker, Cause: stored.Unreachable, HandedOver: handedOver}.Record()}
 	}
 	for name, test := range map[string]struct {
 		isr, proposed []int32
@@ -148,8 +149,8 @@ func TestLeaderThatLosesSeveralFollowersIsReplacedOnlyIfItIsAtFault(t *testing.T
 			v.LeaderUnreachable = func(*image.Image, int32, []int32) bool { return test.unreachable }
 		}
 		s.doAll(evidence, s.proposeISR(test.proposed...))
-		if stored, _ := goals.DemotionIn(s.image); leaderAndISR(s.orders(0)) != test.want || stored.Broker != test.demoted {
-			t.Errorf("%s: the partition is %s, and the demotion %+v", name, leaderAndISR(s.orders(0)), stored)
+		if present, _ := stored.SickBroker.Get(s.image); leaderAndISR(s.orders(0)) != test.want || present.Broker != test.demoted {
+			t.Errorf("%s: the partition is %s, and the demotion %+v", name, leaderAndISR(s.orders(0)), present)
 		}
 	}
 }
@@ -166,7 +167,7 @@ func TestSickBrokerStaysInAnISRThatTheBrokersFilesNeed(t *testing.T) {
 			evidence = func(v *View) { v.StaticMinISR = func(int32) int { return inFiles } }
 		}
 		s.doAll(evidence, func(v *View) Result {
-			return DemoteSickBroker(v, goals.Demotion{Broker: 1, Cause: goals.Stalled}, false)
+			return DemoteSickBroker(v, stored.Demotion{Broker: 1, Cause: stored.Stalled}, false)
 		})
 		if got := leaderAndISR(s.orders(0)); got != want {
 			t.Errorf("with %d in the files, the partition is %s", inFiles, got)
@@ -179,7 +180,7 @@ func TestSickBrokerThatTakesWritesGivesUpAPartitionBelowItsMinimum(t *testing.T)
 	s := withDemotions(t, onThree(1, 1, 3))
 	s.write(&records.Config{ResourceType: image.ConfigTopic, ResourceName: "orders", Name: "min.insync.replicas", Value: new("3")})
 	s.do(func(v *View) Result {
-		return DemoteSickBroker(v, goals.Demotion{Broker: 1, Cause: goals.Stalled}, true)
+		return DemoteSickBroker(v, stored.Demotion{Broker: 1, Cause: stored.Stalled}, true)
 	})
 	if got := leaderAndISR(s.orders(0)); got != "3 [1 3]" {
 		t.Errorf("the partition is %s", got)
@@ -197,7 +198,7 @@ func TestLeaderIsNotDemotedWithoutAVerdictAndAHealthySuccessor(t *testing.T) {
 	} {
 		s := withDemotions(t, onThree(1, 1, 2, 3))
 		s.doAll(evidence, s.proposeISR(1))
-		if _, demoted := goals.DemotionIn(s.image); demoted || leaderAndISR(s.orders(0)) != "1 [1]" {
+		if _, demoted := stored.SickBroker.Get(s.image); demoted || leaderAndISR(s.orders(0)) != "1 [1]" {
 			t.Errorf("%s: the partition is %s, and demoted is %v", name, leaderAndISR(s.orders(0)), demoted)
 		}
 	}
@@ -206,7 +207,7 @@ func TestLeaderIsNotDemotedWithoutAVerdictAndAHealthySuccessor(t *testing.T) {
 // A change of another policy must not return the leaders to a sick broker.
 func TestDemotionIsKeptWhileItsPolicyIsOn(t *testing.T) {
 	s := withDemotions(t)
-	s.write(goals.Demotion{Broker: 1, Cause: goals.Stalled}.Record())
+	s.write(stored.Demotion{Broker: 1, Cause: stored.Stalled}.Record())
 	if recs := s.view().forgetDemotions(); recs != nil {
 		t.Errorf("the plan writes %s", s.result(Result{Records: recs}))
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
@@ -111,7 +112,7 @@ func heartbeat(v *View, req *kmsg.BrokerHeartbeatRequest, from image.Place) Resu
 
 	// A stored delay ends with the broker's next change of state, which for a killed broker is its next start.
 	if newState != oldState && len(recs) < maxRecords {
-		recs = append(recs, goals.ForgetShutdownDelay(v.Image, b.ID)...)
+		recs = append(recs, stored.ForgetShutdownDelay(v.Image, b.ID)...)
 	}
 
 	resp := v.heartbeatResponse(b, req, newState)
@@ -468,8 +469,8 @@ func (v *View) delayedShutdown(req *kmsg.BrokerHeartbeatRequest) (_ Result, dela
 	staying.WantShutdown = false
 	result := heartbeat(v, &staying, image.Place{})
 
-	stored, isStored := goals.ShutdownDelayOf(v.Image, b)
-	if !isStored || delay.Waited-stored.Waited >= delayStoreInterval {
+	earlier, isStored := stored.ShutdownDelayOf(v.Image, b)
+	if !isStored || delay.Waited-earlier.Waited >= delayStoreInterval {
 		result.Records = append(result.Records, delay.Record(b.ID))
 	}
 	return result, true
@@ -486,6 +487,6 @@ func (v *View) joinsWhileDelayed(p *image.Partition, broker int32) bool {
 	if !registered {
 		return false
 	}
-	_, delayed := goals.ShutdownDelayOf(v.Image, b)
+	_, delayed := stored.ShutdownDelayOf(v.Image, b)
 	return delayed
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored"
 )
 
 // The policy would delay each shutdown of broker 1.
@@ -24,13 +24,13 @@ func TestOnlyTheControlledShutdownOfTheRegisteredProcessIsDelayed(t *testing.T) 
 		req := &kmsg.BrokerHeartbeatRequest{BrokerID: 1, BrokerEpoch: s.epoch(1), WantShutdown: true}
 		test.change(req)
 		policy := func(v *View) {
-			v.DelayShutdown = func(_ *image.Image, b *image.Broker) (goals.ShutdownDelay, bool) {
-				return goals.ShutdownDelay{Epoch: b.Epoch}, true
+			v.DelayShutdown = func(_ *image.Image, b *image.Broker) (stored.ShutdownDelay, bool) {
+				return stored.ShutdownDelay{Epoch: b.Epoch}, true
 			}
 		}
 		r := s.doAll(policy, func(v *View) Result { return Heartbeat(v, req) })
 
-		delayed := goals.ForgetShutdownDelay(s.image, 1) != nil
+		delayed := stored.ForgetShutdownDelay(s.image, 1) != nil
 		if mayStop := r.Response.(*kmsg.BrokerHeartbeatResponse).ShouldShutdown; delayed != test.delayed || mayStop != test.mayStop {
 			t.Errorf("%s: the plan is %s", name, s.result(r))
 		}
@@ -49,9 +49,9 @@ func TestStoredDelayEndsWithTheBrokersNextChangeOfState(t *testing.T) {
 		"it is unregistered":   {func(s *story) { s.unregister(1) }, false},
 	} {
 		s := withOrders(t)
-		s.write(goals.ShutdownDelay{Epoch: s.epoch(1)}.Record(1))
+		s.write(stored.ShutdownDelay{Epoch: s.epoch(1)}.Record(1))
 		test.event(s)
-		if stays := goals.ForgetShutdownDelay(s.image, 1) != nil; stays != test.stays {
+		if stays := stored.ForgetShutdownDelay(s.image, 1) != nil; stays != test.stays {
 			t.Errorf("%s: the delay stays: %v", name, stays)
 		}
 	}

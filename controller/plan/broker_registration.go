@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 )
 
@@ -201,7 +201,7 @@ func UnregisterBroker(v *View, req *kmsg.UnregisterBrokerRequest) Result {
 				"stop the broker, wait until it is fenced, then unregister it.", b.ID))
 	}
 
-	recs = append(recs, goals.ForgetShutdownDelay(v.Image, b.ID)...)
+	recs = append(recs, stored.ForgetShutdownDelay(v.Image, b.ID)...)
 	recs = append(recs, &records.UnregisterBroker{BrokerID: b.ID, BrokerEpoch: b.Epoch})
 	resp.ErrorMessage = new(string) // Apache Kafka answers with an empty message. Other responses have null here.
 	return Result{Response: resp, Records: recs, Session: endSession(b)}

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
 )
 
@@ -74,7 +74,7 @@ func (v *View) checkBrokerIdentity(req *kmsg.BrokerRegistrationRequest, old *ima
 		return refuse(kerr.InvalidRegistration, "%d is not a broker id; set node.id to 0 or more.", id)
 	case v.isController(id):
 		return refuse(kerr.InvalidRegistration, "Id %d belongs to a controller; give the broker another node.id.", id)
-	case id == ownstate.BrokerID && goals.Stored(v.Image):
+	case id == stored.BrokerID && goals.Stored(v.Image):
 		return errGoalsID
 	case old != nil && v.blocksRegistration(old, req):
 		return refuse(kerr.DuplicateBrokerRegistration,

@@ -12,8 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
 )
 
@@ -244,7 +244,7 @@ func TestHoldIsPossibleWhileAVoterDoesNotKnowPolicies(t *testing.T) {
 func TestRequestsForConfigsLiftNoProtection(t *testing.T) {
 	g := newGoverned(t, 3)
 	g.change(PolicyChange{Protect: []string{"orders"}})
-	for _, name := range []string{ownstate.Resource, "+" + ownstate.Resource} {
+	for _, name := range []string{stored.Resource, "+" + stored.Resource} {
 		g.write(AlterConfigs(g.view(), &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: 4, ResourceName: name}}}).Records...)
 		g.write(IncrementalAlterConfigs(g.view(), &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 			ResourceType: 4, ResourceName: name,

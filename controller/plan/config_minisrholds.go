@@ -19,6 +19,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/minisr"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
@@ -41,7 +42,7 @@ func releaseHolds(v *View, pending []records.UUID) Result {
 	for _, id := range pending[left:] {
 		if t, exists := v.Image.Topic(id); exists && minisr.Held(v.Image, t) > 0 {
 			topics = append(topics, t)
-		} else if minisr.IsMarkedAsHeld(v.Image, id) {
+		} else if stored.HeldMinISRs.Of(id).Exists(v.Image) {
 			obsolete = append(obsolete, minisr.MarkHeld(id, 0))
 		}
 	}
@@ -85,7 +86,7 @@ func (v *View) updateHolds(moving *image.Image, topics []*image.Topic) ([]record
 }
 
 // neededHold returns the value at which a topic must be held for its moves, or 0. held is the present one.
-func neededHold(img *image.Image, t *image.Topic, held int, moves map[image.PartitionKey]goals.Move) int {
+func neededHold(img *image.Image, t *image.Topic, held int, moves map[image.PartitionKey]stored.Move) int {
 	inherited := minisr.HoldsBelow(img, t)
 	if inherited == 0 {
 		return 0

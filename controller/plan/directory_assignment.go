@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/deferred"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 )
 
@@ -47,7 +47,7 @@ func AssignReplicasToDirs(v *View, req *kmsg.AssignReplicasToDirsRequest) Result
 	total := countAssignments(req)
 	a := dirAssignment{
 		view: v, broker: b, fullRequest: total >= fullRequestAssignments,
-		changes: v.orderedChanges(), deferred: deferred.Of(v.Image, b),
+		changes: v.orderedChanges(), deferred: stored.AssignmentsOf(v.Image, b),
 	}
 	for _, reqDir := range req.Directories {
 		respDir := kmsg.AssignReplicasToDirsResponseDirectory{ID: reqDir.ID}
@@ -132,7 +132,7 @@ type dirAssignment struct {
 	// failed has the partitions whose replicas the request has assigned to failed directories.
 	failed []image.PartitionKey
 	// deferred has the broker's assignments that wait for their partitions to get a leader, with those of earlier requests.
-	deferred *deferred.Set
+	deferred *stored.Assignments
 	// refused counts the deferred assignments that the broker is to repeat.
 	refused int
 }
@@ -189,7 +189,7 @@ func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules to
 		// A report of a failed directory does not show that this replica's records are gone.
 		allNew := dirWorks && !c.othersMayHaveRecords(a.broker.ID)
 		if (!allNew && len(p.Replicas) > 1) || c.canCompareLogs() || c.isInDoubt() {
-			return a.postpone(at, deferred.Assignment{From: oldDir, To: dir})
+			return a.postpone(at, stored.Assignment{From: oldDir, To: dir})
 		}
 
 		// Accept all at once. Otherwise the others would wait for this replica, which no longer looks new.
@@ -216,7 +216,7 @@ func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules to
 // That is an error, which makes the broker repeat it. So it also reaches a successor that does not read what is stored:
 // Apache's controller, or an older release. But a broker would repeat the same full request for ever, and never send
 // its other assignments. So those of a full request are acknowledged.
-func (a *dirAssignment) postpone(partition image.PartitionKey, assignment deferred.Assignment) *kerr.Error {
+func (a *dirAssignment) postpone(partition image.PartitionKey, assignment stored.Assignment) *kerr.Error {
 	if a.broker.HasOnlineDir(assignment.To) {
 		a.deferred.Put(partition, assignment)
 	} else {

@@ -19,7 +19,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/deferred"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -53,14 +53,14 @@ func (c *partitionChange) newDirectory(broker int32) (records.UUID, bool) {
 }
 
 // deferredByBroker has the deferred assignments of some brokers.
-type deferredByBroker map[int32]*deferred.Set
+type deferredByBroker map[int32]*stored.Assignments
 
 // deferredAssignment returns the assignment that the registered process of a broker has made for a partition, if it had
 // to wait. It decodes those of a broker once for each image.
-func (v *View) deferredAssignment(b *image.Broker, partition image.PartitionKey) (deferred.Assignment, bool) {
+func (v *View) deferredAssignment(b *image.Broker, partition image.PartitionKey) (stored.Assignment, bool) {
 	decoded := v.deferred.get(v.Image, func(*image.Image) deferredByBroker { return deferredByBroker{} })
 	if decoded[b.ID] == nil {
-		decoded[b.ID] = deferred.Of(v.Image, b)
+		decoded[b.ID] = stored.AssignmentsOf(v.Image, b)
 	}
 	return decoded[b.ID].Get(partition)
 }
@@ -121,7 +121,7 @@ func PruneDeferredAssignments(v *View) Result { return pruneDeferredFrom(v, "") 
 
 // pruneDeferredFrom plans the step of PruneDeferredAssignments that begins at a key.
 func pruneDeferredFrom(v *View, from string) Result {
-	recs, next := deferred.Prune(v.Image, from, maxRecords)
+	recs, next := stored.PruneAssignments(v.Image, from, maxRecords)
 	if next == "" {
 		return Result{Records: recs}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -31,8 +31,8 @@ func init() {
 
 	// forget: deletes the deferred assignments. An older release stores none.
 	storyCommands["forget"] = func(s *story, _ *datadriven.TestData) string {
-		for key := range s.image.Configs(image.ConfigBroker, ownstate.Resource) {
-			s.write(&records.Config{ResourceType: image.ConfigBroker, ResourceName: ownstate.Resource, Name: key})
+		for key := range s.image.Configs(image.ConfigBroker, stored.Resource) {
+			s.write(&records.Config{ResourceType: image.ConfigBroker, ResourceName: stored.Resource, Name: key})
 		}
 		return ""
 	}
@@ -71,7 +71,7 @@ func (s *story) failOver() {
 
 // deferredText returns the short form of a record that stores deferred assignments.
 func (s *story) deferredText(r *records.Config) string {
-	key := strings.Split(strings.TrimPrefix(r.Name, ownstate.DeferredPrefix), ".")
+	key := strings.Split(strings.TrimPrefix(r.Name, stored.DeferredPages.Prefix), ".")
 	dir := func(text string) string {
 		id, _ := records.ParseUUID(text)
 		return dirs([]records.UUID{id})
@@ -216,7 +216,7 @@ func TestAssignmentsThatAnotherControllerHasIgnoredAreApplied(t *testing.T) {
 	})
 
 	steps := allSteps(s, PruneDeferredAssignments)
-	if left := s.image.NumConfigs(image.ConfigBroker, ownstate.Resource); left > 0 || steps != 2 {
+	if left := s.image.NumConfigs(image.ConfigBroker, stored.Resource); left > 0 || steps != 2 {
 		t.Errorf("%d configs are left after %d steps, expected none after 2", left, steps)
 	}
 }

@@ -13,14 +13,11 @@ import (
 	"strings"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 	"yakt/records/collections"
 )
-
-// suspendedCordon is the key under which a suspended cordon is stored. It is among the broker's own configs, so that a starting
-// broker finds those changed, and not just absent.
-const suspendedCordon = "yakt.suspended." + cordonedLogDirs
 
 // LogDirPaths returns the log.dirs of a broker's registered process, or nil if they are unknown. awaited says that they may still come.
 type LogDirPaths func(b *image.Broker) (paths []string, awaited bool)
@@ -57,13 +54,13 @@ func (v *View) suspendCordon(old *image.Broker, logDirs []records.UUID) []record
 	}
 
 	// The balancer's entries end with the process. If one came back, it would look like an operator's, and outlast its drain.
-	paths = collections.Without(paths, pathsOf(goals.Read(v.Image).Cordons, old.ID)...)
-	return []records.Record{setCordon(old.ID, cordonedLogDirs, nil), setCordon(old.ID, suspendedCordon, paths)}
+	paths = collections.Without(paths, pathsOf(stored.Cordons.Read(v.Image), old.ID)...)
+	return []records.Record{setCordon(old.ID, cordonedLogDirs, nil), setCordon(old.ID, stored.SuspendedCordon, paths)}
 }
 
 // HasSuspendedCordon reports whether ReviseCordons has yet to restore the cordon of a broker. Any new one would replace that.
 func HasSuspendedCordon(img *image.Image, broker int32) bool {
-	return len(cordonOf(img, broker, suspendedCordon)) > 0
+	return len(cordonOf(img, broker, stored.SuspendedCordon)) > 0
 }
 
 // ReviseCordons returns the records that take each path out of a cordon which is not among the broker's log.dirs, and that end the
@@ -71,7 +68,7 @@ func HasSuspendedCordon(img *image.Image, broker int32) bool {
 func ReviseCordons(img *image.Image, logDirsOf LogDirPaths) (recs []records.Record) {
 	for b := range img.Brokers() {
 		inForce := cordonOf(img, b.ID, cordonedLogDirs)
-		suspended := cordonOf(img, b.ID, suspendedCordon)
+		suspended := cordonOf(img, b.ID, stored.SuspendedCordon)
 		if len(inForce)+len(suspended) == 0 {
 			continue
 		}
@@ -90,7 +87,7 @@ func ReviseCordons(img *image.Image, logDirsOf LogDirPaths) (recs []records.Reco
 			recs = append(recs, setCordon(b.ID, cordonedLogDirs, valid))
 		}
 		if len(suspended) > 0 {
-			recs = append(recs, setCordon(b.ID, suspendedCordon, nil))
+			recs = append(recs, setCordon(b.ID, stored.SuspendedCordon, nil))
 		}
 	}
 	return recs

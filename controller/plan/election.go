@@ -31,6 +31,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 	"yakt/records/collections"
@@ -200,7 +201,7 @@ func (c *partitionChange) uncleanCandidates() []int32 {
 		return c.replicas
 	}
 	move, hasMove := goals.MoveOf(c.view.Image, image.PartitionKey{Topic: c.topic, ID: c.partition})
-	if !hasMove || move.Stage(c.old) != goals.Copying {
+	if !hasMove || move.Stage(c.old) != stored.Copying {
 		return c.replicas
 	}
 
@@ -324,7 +325,7 @@ type electionGoals struct {
 // cachedGoals reads the goals once for each image.
 func (v *View) cachedGoals() electionGoals {
 	return v.goals.get(v.Image, func(img *image.Image) electionGoals {
-		return electionGoals{demoted: goals.Demoted(img), hasMoves: goals.HasMoves(img)}
+		return electionGoals{demoted: goals.Demoted(img), hasMoves: stored.Moves.Any(img)}
 	})
 }
 

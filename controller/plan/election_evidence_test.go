@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
@@ -250,8 +251,8 @@ func TestDemotedBrokerLeadsOnlyIfNoOtherCan(t *testing.T) {
 func TestRefusedPreferredElectionNamesTheDemotion(t *testing.T) {
 	messages := map[string]bool{}
 	for _, demote := range []func(*story){
-		func(s *story) { s.write(goals.Demotion{Broker: 3, Cause: goals.Stalled}.Record()) },
-		func(s *story) { s.write(goals.Demotion{Broker: 1, Cause: goals.Stalled}.Record()) },
+		func(s *story) { s.write(stored.Demotion{Broker: 3, Cause: stored.Stalled}.Record()) },
+		func(s *story) { s.write(stored.Demotion{Broker: 1, Cause: stored.Stalled}.Record()) },
 		func(s *story) { s.write(goals.State{Demote: map[int32]bool{1: true}}.Records(s.image)...) },
 	} {
 		s := withOrders(t, records.Partition{Replicas: idList(1, 2), ISR: idList(2), Leader: 2})

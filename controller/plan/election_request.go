@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 	"yakt/records/text/errortext"
@@ -329,7 +330,7 @@ func (e *elector) whyNoWinner(c *partitionChange) *Refusal {
 
 	preferred := c.old.Preferred()
 	_, registered := e.view.Image.Broker(preferred)
-	demotion, isDemoting := goals.DemotionIn(e.view.Image)
+	demotion, isDemoting := stored.SickBroker.Get(e.view.Image)
 	switch {
 	case !registered:
 		return refuse(kerr.PreferredLeaderNotAvailable,

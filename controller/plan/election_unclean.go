@@ -10,7 +10,6 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/bestlog"
-	"yakt/controller/internal/stored/lastknown"
 	"yakt/records"
 )
 
@@ -95,7 +94,7 @@ func (c *partitionChange) mayHaveOnlyCopy(broker int32) bool {
 	inLastKnownELR := hasRestarted && c.rules.needsLastKnownELR(c.replicas, c.isr)
 
 	// A departure counts in any topic, so that neither enabling ELR nor changing the minimum ends a wait.
-	return inLastKnownELR || c.view.hasMark(lastknown.Left, broker)
+	return inLastKnownELR || c.view.hasLeftMark(broker)
 }
 
 // describeReplica describes a replica by its broker's state and answer.

@@ -6,9 +6,8 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/bestlog"
-	"yakt/controller/internal/stored/deferred"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/lastknown"
 	"yakt/records"
 )
 
@@ -27,8 +26,8 @@ func amendEvidence(v *View, amend func(*bestlog.Evidence)) {
 // deferFromOld stores that a broker has reported its replica of orders-0, which was in the directory "old", in another one.
 func (s *story) deferFromOld(broker int32, to records.UUID) {
 	b, _ := s.image.Broker(broker)
-	assignments := deferred.Of(s.image, b)
-	assignments.Put(image.PartitionKey{Topic: ordersID}, deferred.Assignment{From: dirID("old"), To: to})
+	assignments := stored.AssignmentsOf(s.image, b)
+	assignments.Put(image.PartitionKey{Topic: ordersID}, stored.Assignment{From: dirID("old"), To: to})
 	s.write(assignments.Records()...)
 }
 
@@ -76,7 +75,7 @@ func TestElectionDoesWithoutALogOnlyIfItsDiskHasFailed(t *testing.T) {
 		s := withOrders(t, records.Partition{
 			Replicas: idList(1, 2), LastKnownELR: idList(1), Leader: records.NoLeader, Directories: []records.UUID{dirID("d1"), test.dir},
 		})
-		s.write(lastknown.Restarted.Set(2))
+		s.write(stored.RestartedMarks.Of(2).Set(true))
 		answer := bestlog.Answer{Broker: 2, BrokerEpoch: s.epoch(2), NoLog: test.noLog}
 		evidence := func(v *View) {
 			s.logsOf(map[int32]int64{1: 5})(v)
@@ -142,8 +141,8 @@ func TestReplicaThatIsStillBeingCopiedWinsOnlyAsALastResort(t *testing.T) {
 		"another move has taken over":      {replaced, idList(1, 3), ElectLeaderless, 0},
 	} {
 		s := withOrders(t, test.partition)
-		move := goals.Move{Add: 0, Remove: 3, FinalReplicas: idList(0, 1)}
-		s.write(goals.State{Moves: map[image.PartitionKey]goals.Move{{Topic: ordersID}: move}}.Records(s.image)...)
+		move := stored.Move{Add: 0, Remove: 3, FinalReplicas: idList(0, 1)}
+		s.write(goals.State{Moves: map[image.PartitionKey]stored.Move{{Topic: ordersID}: move}}.Records(s.image)...)
 		for _, id := range test.fenced {
 			request(s, FenceBroker, id)
 		}
@@ -182,7 +181,7 @@ func TestReplicaIsRequiredOnlyIfItMayHaveTheOnlyCopy(t *testing.T) {
 		request(s, FenceBroker, 2)
 		s.write(&records.Config{ResourceType: image.ConfigTopic, ResourceName: "orders", Name: "min.insync.replicas", Value: &test.minISR})
 		if test.marked {
-			s.write(lastknown.Restarted.Set(2))
+			s.write(stored.RestartedMarks.Of(2).Set(true))
 		}
 		s.settings.UncleanElection = test.unclean
 
@@ -240,8 +239,8 @@ func TestOnlyAReplicaThatTheBalancerHasNotFilledYetDisplacesNobody(t *testing.T)
 		if test.hasMove {
 			moving.ID = 0
 		}
-		move := goals.Move{Add: 0, Remove: 9, FinalReplicas: idList(1, 0)}
-		s.write(goals.State{Moves: map[image.PartitionKey]goals.Move{moving: move}}.Records(s.image)...)
+		move := stored.Move{Add: 0, Remove: 9, FinalReplicas: idList(1, 0)}
+		s.write(goals.State{Moves: map[image.PartitionKey]stored.Move{moving: move}}.Records(s.image)...)
 		s.settings.UncleanElection = true
 		s.doAll(s.logsOf(map[int32]int64{0: 9, 1: 5}), electOrdersByLogs)
 		if p := s.orders(0); p.Leader != test.leader {

@@ -3,11 +3,13 @@ package plan
 // This file has what a change of min.insync.replicas does to the eligible leader replicas (ELR, KIP-966).
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/lastknown"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -31,7 +33,7 @@ func (v *View) requiredInOutages(recs []records.Record) (required departures) {
 		return nil
 	}
 
-	for _, id := range v.marks.get(v.Image, lastknown.In).Brokers(lastknown.Restarted) {
+	for _, id := range slices.Sorted(stored.RestartedMarks.Subjects(v.Image)) {
 		v.Image.EachLeaderlessOfBroker(id, func(t *image.Topic, _ int32, p *image.Partition) bool {
 			isRequired := cleared.has(t) && !hasAnyClaim(p, id) && v.topicRules(t).needsLastKnownELR(p.Replicas, p.ISR)
 			if isRequired {

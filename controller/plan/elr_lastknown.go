@@ -1,6 +1,6 @@
 package plan
 
-// This file keeps the marks of package lastknown. A broker is marked when it loses its claim to have all records of a partition
+// This file keeps stored.RestartedMarks. A broker is marked when it loses its claim to have all records of a partition
 // that has too few replicas in sync. It keeps the mark until none of its partitions is like that.
 
 import (
@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/lastknown"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -47,18 +47,15 @@ func (v *View) appendMarks(recs []records.Record, lost lostClaims) []records.Rec
 	}
 	for _, id := range slices.Sorted(maps.Keys(lost)) {
 		if !v.isMarked(id) {
-			recs = append(recs, lastknown.Restarted.Set(id))
+			recs = append(recs, stored.RestartedMarks.Of(id).Set(true))
 		}
 	}
 	return recs
 }
 
 // isMarked reports whether a broker may be in a last known ELR.
-func (v *View) isMarked(broker int32) bool { return v.hasMark(lastknown.Restarted, broker) }
-
-// hasMark reports whether the image has a mark on a broker.
-func (v *View) hasMark(kind lastknown.Kind, broker int32) bool {
-	return v.marks.get(v.Image, lastknown.In).Has(kind, broker)
+func (v *View) isMarked(broker int32) bool {
+	return v.restartedMarks.get(v.Image, stored.RestartedMarks.Read)[broker]
 }
 
 // PruneLastKnownELR clears the marks of the brokers whose partitions all have min.insync.replicas in sync again, whether
@@ -67,10 +64,7 @@ func (v *View) hasMark(kind lastknown.Kind, broker int32) bool {
 // Nothing else clears a mark. After a clean restart, the broker may still have the only copy of some records. After an
 // election, the new leader may lose its own copy before another replica has joined its ISR.
 func PruneLastKnownELR(v *View) Result {
-	var unneeded map[int32]bool
-	for _, id := range v.marks.get(v.Image, lastknown.In).Brokers(lastknown.Restarted) {
-		collections.Put(&unneeded, id, true)
-	}
+	unneeded := stored.RestartedMarks.Read(v.Image)
 	if len(unneeded) == 0 {
 		return Result{}
 	}
@@ -96,7 +90,7 @@ func PruneLastKnownELR(v *View) Result {
 
 	var result Result
 	for _, id := range slices.Sorted(maps.Keys(unneeded)) {
-		result.Records = append(result.Records, lastknown.Restarted.Clear(id))
+		result.Records = append(result.Records, stored.RestartedMarks.Of(id).Delete())
 	}
 	return result
 }

@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/bestlog"
-	"yakt/controller/internal/stored/lastknown"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 )
 
@@ -27,7 +27,7 @@ func TestUncleanRestartOfAnInSyncReplicaIsMarkedInItsFirstStep(t *testing.T) {
 	})
 
 	recs, next := v.removeIncarnation(2, false, image.Place{})
-	marked := lastknown.In(v.afterRecords(recs).Image).Brokers(lastknown.Restarted)
+	marked := slices.Sorted(stored.RestartedMarks.Subjects(v.afterRecords(recs).Image))
 	if next == nil || !slices.Equal(marked, []int32{2}) {
 		t.Errorf("the step marks %v and continues at %v, expected broker 2 and another step", marked, next)
 	}
@@ -60,7 +60,7 @@ func TestBrokerIsMarkedOnlyIfItLosesAClaimThatThePartitionDependsOn(t *testing.T
 		s.sessions.forget(2)
 		s.doAll(s.logsOf(nil), func(v *View) Result { return RegisterBroker(v, restart) })
 
-		if marked := lastknown.In(s.image).Brokers(lastknown.Restarted); !slices.Equal(marked, test.marked) {
+		if marked := slices.Sorted(stored.RestartedMarks.Subjects(s.image)); !slices.Equal(marked, test.marked) {
 			t.Errorf("%s: %v are marked, expected %v", name, marked, test.marked)
 		}
 	}

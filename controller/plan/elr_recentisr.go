@@ -2,7 +2,7 @@ package plan
 
 // This file stands in for the last known ELR (elr_lastknown.go) in a cluster without ELR, and in a topic whose minimum is 1.
 // There the last member of an ISR has the only claim. If all brokers die together, chance decides which one that is, and it may
-// be the one that has lost power. Two marks of package lastknown let an election find the records on the others:
+// be the one that has lost power. Two marks of package stored let an election find the records on the others:
 //   - Left is for a broker that has lately left an ISR. Its replicas are required.
 //   - Crashed is for a last member that returns from an unclean shutdown, and stays in the ISR for lack of an ELR. It leads
 //     only after a comparison of the logs.
@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/lastknown"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 )
 
@@ -41,7 +41,7 @@ func (v *View) appendDepartures(recs []records.Record, left departures) []record
 	}
 	for _, id := range left {
 		if b, registered := v.Image.Broker(id); registered && !b.Manual() {
-			recs = append(recs, lastknown.MarkDeparture(id, v.NextOffset))
+			recs = append(recs, stored.LeftMarks.Of(id).Set(v.NextOffset))
 		}
 	}
 	return recs
@@ -54,31 +54,36 @@ func (v *View) appendCrashMark(recs []records.Record, broker int32) []records.Re
 	if v.Inquiry == nil || !v.partitionsOf(broker, isLastMember).moreThan(0) {
 		return recs
 	}
-	return append(recs, lastknown.Crashed.Set(broker))
+	return append(recs, stored.CrashedMarks.Of(broker).Set(true))
+}
+
+// hasLeftMark reports whether a broker has lately left an ISR.
+func (v *View) hasLeftMark(broker int32) bool {
+	_, marked := v.leftMarks.get(v.Image, stored.LeftMarks.Read)[broker]
+	return marked
 }
 
 // mayHaveLostRecords reports whether a broker with a clean claim may have crashed since the partition last had a leader.
 func (c *partitionChange) mayHaveLostRecords(broker int32) bool {
-	return !c.old.HasLeader() && c.view.hasMark(lastknown.Crashed, broker)
+	return !c.old.HasLeader() && c.view.crashedMarks.get(c.view.Image, stored.CrashedMarks.Read)[broker]
 }
 
 // PruneRecentISR clears the marks that no partition without a leader needs. Of the departures it clears only those that are
 // too old for an outage that begins now. Only the controller calls it.
-func PruneRecentISR(v *View, expired []lastknown.Departure) Result {
+func PruneRecentISR(v *View, expired []stored.Departure) Result {
 	var result Result
-	marks := v.marks.get(v.Image, lastknown.In)
-	for _, id := range marks.Brokers(lastknown.Crashed) {
+	for _, id := range slices.Sorted(stored.CrashedMarks.Subjects(v.Image)) {
 		if !v.anyLeaderlessOf(id, func(p *image.Partition) bool { return hasAnyClaim(p, id) }) {
-			result.Records = append(result.Records, lastknown.Crashed.Clear(id))
+			result.Records = append(result.Records, stored.CrashedMarks.Of(id).Delete())
 		}
 	}
 
 	// A partition in which the broker has the claim waits for it anyway. It must not keep the mark for the broker's other
 	// partitions, which may lose their leaders days later.
-	for _, d := range marks.Departures() {
+	for _, d := range stored.Departures(v.Image) {
 		needsMark := func(p *image.Partition) bool { return !hasAnyClaim(p, d.Broker) }
 		if slices.Contains(expired, d) && !v.anyLeaderlessOf(d.Broker, needsMark) {
-			result.Records = append(result.Records, lastknown.Left.Clear(d.Broker))
+			result.Records = append(result.Records, stored.LeftMarks.Of(d.Broker).Delete())
 		}
 	}
 	return result

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -173,7 +173,7 @@ func TestUnfencingLeavesTheRestToElectLeaderless(t *testing.T) {
 	}
 
 	// The operation has no room to record a cordon or to forget a delay.
-	s.write(goals.ShutdownDelay{Epoch: s.epoch(1)}.Record(1))
+	s.write(stored.ShutdownDelay{Epoch: s.epoch(1)}.Record(1))
 	cordon := func(r *kmsg.BrokerHeartbeatRequest) { r.CordonedLogDirs = [][16]byte{dirID("d1")} }
 	if r := s.do(s.heartbeat(1, cordon)); len(r.Records) != maxRecords || s.ledBy(1) != maxRecords-1 {
 		t.Fatalf("unfencing wrote %d records; the broker leads %d partitions", len(r.Records), s.ledBy(1))

@@ -16,7 +16,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/suspension"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 	"yakt/records/text/printed"
 	"yakt/records/text/shell"
@@ -205,8 +205,8 @@ func ResumeQueries(v *View, broker int32) (ManualResponse, Result) {
 	if refusal != nil {
 		return refuseManual(refusal)
 	}
-	if !suspension.Read(v.Image).Covers(b) {
+	if epoch, suspended := stored.Suspensions.Of(broker).Get(v.Image); !suspended || epoch != b.Epoch {
 		return ManualResponse{}, Result{}
 	}
-	return ManualResponse{}, Result{Records: []records.Record{suspension.Resume(broker)}}
+	return ManualResponse{}, Result{Records: []records.Record{stored.Suspensions.Of(broker).Delete()}}
 }

@@ -16,8 +16,8 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
 )
 
@@ -120,7 +120,7 @@ func (v *View) checkManualBroker(m ManualBroker, old *image.Broker) *Refusal {
 		return refuse(kerr.InvalidRegistration, "%d is not a broker id; use 0 or more.", m.BrokerID)
 	case v.isController(m.BrokerID):
 		return refuse(kerr.InvalidRegistration, "Id %d belongs to a controller; use another id.", m.BrokerID)
-	case m.BrokerID == ownstate.BrokerID && goals.Stored(v.Image):
+	case m.BrokerID == stored.BrokerID && goals.Stored(v.Image):
 		return errGoalsID
 	}
 

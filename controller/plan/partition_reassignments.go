@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 	"yakt/records/collections"
 	"yakt/records/text/errortext"
@@ -128,7 +128,7 @@ func (v *View) reassign(
 	}
 
 	// The replication factor is the number of replicas that remain once the current reassignment, if any, has ended.
-	var noMove goals.Move
+	var noMove stored.Move
 	factor := len(noMove.Target(&p))
 	if !allowFactorChange && len(wanted.Replicas) != factor {
 		return refuse(kerr.InvalidReplicationFactor,

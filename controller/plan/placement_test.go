@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -279,7 +279,7 @@ func TestDrainedBrokerGetsNoNewPartition(t *testing.T) {
 	img, yes := clusterOf(make([]string, 3), nil), "true"
 	e := img.Edit()
 	e.Replay(&records.Config{
-		ResourceType: image.ConfigBroker, ResourceName: ownstate.Resource, Name: "yakt.balance.drain.1", Value: &yes,
+		ResourceType: image.ConfigBroker, ResourceName: stored.Resource, Name: "yakt.balance.drain.1", Value: &yes,
 	}, img.EndOffset())
 	v := &View{Image: e.Image(), Rand: rand.New(rand.NewPCG(1, 2))}
 	if placed, r := v.place(nil, 10, 2); r != nil || slices.Contains(slices.Concat(placed...), 1) {

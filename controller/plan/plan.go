@@ -42,8 +42,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/bestlog"
-	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/lastknown"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 )
 
@@ -115,7 +114,7 @@ type View struct {
 	ShutdownsWait func() bool
 	// DelayShutdown reports whether the policy max.shutdown.delay holds back an active broker that asks to shut down, and
 	// returns the state to store. Nil means that no shutdown is delayed.
-	DelayShutdown func(*image.Image, *image.Broker) (goals.ShutdownDelay, bool)
+	DelayShutdown func(*image.Image, *image.Broker) (stored.ShutdownDelay, bool)
 
 	// Awaited reports whether unclean elections must wait for a broker. That is so if the controller may have taken it
 	// for crashed, and its session has not ended yet: it could still be alive. Nil means that none is awaited.
@@ -157,8 +156,9 @@ type View struct {
 	goals imageCache[electionGoals]
 	// deferred remembers the deferred assignments of each broker that a plan has asked about.
 	deferred imageCache[deferredByBroker]
-	// marks remembers the marks of unclean recovery, once a plan has asked.
-	marks imageCache[lastknown.Marks]
+	// These remember the marks of unclean recovery, once a plan has asked.
+	restartedMarks, crashedMarks imageCache[map[int32]bool]
+	leftMarks                    imageCache[map[int32]int64]
 	// storedRestore remembers the latest loss of metadata, once a plan has asked.
 	storedRestore imageCache[*image.Restore]
 	storedLineage imageCache[image.Lineage]

@@ -12,7 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/bestlog"
-	"yakt/controller/internal/stored/ownstate"
+	"yakt/controller/internal/stored"
 	"yakt/controller/report"
 	"yakt/records"
 )
@@ -307,8 +307,8 @@ func TestSecondRestoreOfABackupSkipsTheEpochsOfTheFirst(t *testing.T) {
 // Otherwise an older release would show the key as a config, or wake its balancer.
 func TestRestoreIsStoredWithTheStateOfUncleanRecovery(t *testing.T) {
 	for _, key := range []string{image.RestoreKey, image.LossKey, image.LineageKey} {
-		if !ownstate.IsKey(key) || ownstate.IsBalancerKey(key) {
-			t.Errorf("%s does not begin with %s", key, ownstate.RecoveryPrefix)
+		if !strings.HasPrefix(key, stored.RecoveryPrefix) {
+			t.Errorf("%s does not begin with %s", key, stored.RecoveryPrefix)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/ownstate"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 )
 
@@ -458,7 +458,7 @@ func (s *story) short(r records.Record) string {
 		}
 		return out + ")"
 	case *records.Config:
-		if strings.HasPrefix(r.Name, ownstate.DeferredPrefix) {
+		if strings.HasPrefix(r.Name, stored.DeferredPages.Prefix) {
 			return s.deferredText(r)
 		}
 		value := "nothing"

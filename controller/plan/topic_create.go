@@ -16,7 +16,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 	"yakt/records/text/errortext"
 )
@@ -211,7 +211,7 @@ func (c *topicCreation) create(
 	}
 	factor := len(partitions[0].Replicas)
 	if c.view.growsLater(requested, factor) {
-		c.autoFactors = append(c.autoFactors, goals.AutoFactor{Replicas: factor, Created: c.view.Now}.Record(id))
+		c.autoFactors = append(c.autoFactors, stored.AutoFactor{Replicas: factor, Created: c.view.Now}.Record(id))
 	}
 
 	answer := kmsg.NewCreateTopicsResponseTopic()

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
@@ -68,14 +69,14 @@ func (v *View) endGrowth(topics []string) []records.Record {
 	}
 
 	state := goals.Read(v.Image)
-	ended := goals.GrowthChange{Factors: map[records.UUID]goals.AutoFactor{}}
+	ended := goals.GrowthChange{Factors: map[records.UUID]stored.AutoFactor{}}
 	for _, name := range topics {
 		t, _ := v.Image.TopicByName(name)
-		f, stored := goals.StoredAutoFactor(v.Image, t.ID)
-		if !stored {
+		f, isAutomatic := stored.AutoFactors.Of(t.ID).Get(v.Image)
+		if !isAutomatic {
 			continue
 		}
-		ended.Factors[t.ID] = goals.AutoFactor{}
+		ended.Factors[t.ID] = stored.AutoFactor{}
 		if state.Factors[t.ID] == f.Replicas {
 			delete(state.Factors, t.ID)
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 )
 
@@ -36,7 +37,7 @@ func ListPartitionReassignments(q *Context, req *kmsg.ListPartitionReassignments
 func IsBalancerMove(img *image.Image, t *image.Topic, partition int32) bool {
 	p, exists := t.Partition(partition)
 	move, hasMove := goals.MoveOf(img, image.PartitionKey{Topic: t.ID, ID: partition})
-	return exists && hasMove && p.Reassigning() && move.Stage(&p) == goals.Copying
+	return exists && hasMove && p.Reassigning() && move.Stage(&p) == stored.Copying
 }
 
 // reassignmentList collects the topics of a response. It takes no more partitions once the size is exceeded.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/deferred"
+	"yakt/controller/internal/stored"
 )
 
 // BrokerStatus is what the active controller knows about the registered process of a broker, from all evidence. Each feature
@@ -60,7 +60,9 @@ type BrokerStatus struct {
 // BrokersWithNewReplicas returns the brokers that have reported replicas in a new log directory, which their partitions
 // do not name until they have a leader (docs/design/elections.md#a-replica-in-a-new-directory-cannot-lead). A broker
 // stays in the result for some seconds after that.
-func BrokersWithNewReplicas(img *image.Image) map[int32]bool { return deferred.Brokers(img) }
+func BrokersWithNewReplicas(img *image.Image) map[int32]bool {
+	return stored.BrokersWithAssignments(img)
+}
 
 // Condition is the reason why a node serves, does not serve, or is unknown.
 type Condition string

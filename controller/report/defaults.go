@@ -4,6 +4,7 @@ package report
 
 import (
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 )
 
@@ -40,5 +41,5 @@ func (w *WaitingTopics) Add(topic, reason string) {
 
 // OnlyGrowthIsPaused reports whether an operator has paused the growth of topics, and no policy could start a move either.
 func OnlyGrowthIsPaused(img *image.Image) bool {
-	return goals.GrowthPaused(img) && !goals.ReadPolicies(img).Automatic()
+	return stored.GrowthPaused.Exists(img) && !goals.ReadPolicies(img).Automatic()
 }

@@ -6,9 +6,9 @@ package report
 
 import (
 	"slices"
-
 	"time"
 
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 )
 
@@ -49,9 +49,9 @@ type Goal struct {
 // These are the values of Goal.LocalMoves.
 const (
 	// LocalMovesAccepted also allows moves within a broker whose release has known bugs in them.
-	LocalMovesAccepted = string(goals.LocalAccepted)
+	LocalMovesAccepted = string(stored.LocalAccepted)
 	// LocalMovesNever sends all replicas to other brokers.
-	LocalMovesNever = string(goals.LocalNever)
+	LocalMovesNever = string(stored.LocalNever)
 )
 
 // AnyLogDir is the entry of log_dirs that leaves the choice to the broker.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/text/printed"
 	"yakt/records/text/shell"
@@ -64,7 +65,7 @@ func uncordonCommands(img *image.Image) (commands []string) {
 	for b := range img.Brokers() {
 		paths, _ := goals.Cordoned(img, b.ID)
 		others := slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
-			_, isOwn := cordons[goals.Disk{Broker: b.ID, Path: path}]
+			_, isOwn := cordons[stored.Disk{Broker: b.ID, Path: path}]
 			return isOwn
 		})
 		if len(others) < len(paths) {
@@ -96,7 +97,7 @@ func unthrottleCommands(img *image.Image) []string {
 	}
 
 	// A rate goes back to its earlier value, unless somebody else has changed it since the balancer has set it.
-	restore := func(key string, throttle goals.Throttle) {
+	restore := func(key string, throttle stored.Throttle) {
 		if rate, isSet := img.Config(image.ConfigBroker, "", key); isSet && rate == throttle.Ours {
 			commands = append(commands, configCommand("brokers --entity-default", key, throttle.Previous))
 		}

@@ -4,14 +4,14 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/lastknown"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 )
 
 // IsCrashedLastMember reports whether a broker has restarted uncleanly as the last member of an ISR, and the election has yet to
 // compare its log. Meanwhile the broker may be fenced, or restart cleanly.
 func IsCrashedLastMember(img *image.Image, broker int32) bool {
-	return lastknown.In(img).Has(lastknown.Crashed, broker)
+	return stored.CrashedMarks.Of(broker).Exists(img)
 }
 
 // Recoveries is the active controller's report on the elections that go by the replicas' logs

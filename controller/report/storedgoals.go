@@ -1,22 +1,30 @@
 package report
 
 // This file reads the balancer's goals from an image, for packages that cannot import the internal package goals. The
-// balancer stores its state as configs of one broker resource, ownstate.Resource, with a key for each goal
+// balancer stores its state as configs of one broker resource, stored.Resource, with a key for each goal
 // (docs/design/goals-and-balancer.md#the-balancer-stores-goals-not-plans).
 
 import (
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
 )
+
+// goalPrefixes begin the keys that decodeGoal knows, in order. The name of a rebalance also begins that of a scoped one.
+var goalPrefixes = []string{
+	stored.Demotes.Prefix, stored.DiskDrains.Prefix, stored.Drains.Prefix, stored.Rebalance.Name, stored.Factors.Prefix,
+	stored.AnyPlacement.Name, stored.Reliefs.Prefix,
+}
 
 // Goals returns the goals that an image stores. The list is never nil.
 func Goals(img *image.Image) []Goal {
 	all := []Goal{}
-	for key, value := range ownstate.OfBalancer(img) {
-		if g, ok := decodeGoal(img, key, value); ok {
-			all = append(all, g)
+	for _, prefix := range goalPrefixes {
+		for key, value := range stored.WithPrefix(img, prefix) {
+			if g, ok := decodeGoal(img, key, value); ok {
+				all = append(all, g)
+			}
 		}
 	}
 	return all
@@ -25,8 +33,8 @@ func Goals(img *image.Image) []Goal {
 // GoalOf returns the goal that a record stores or removes, or nil. before is the image without the record.
 // own reports whether the record is part of the balancer's state, which is no config of any broker.
 func GoalOf(before *image.Image, r *records.Config) (_ *Goal, own bool) {
-	inGoalsResource := r.ResourceType == image.ConfigBroker && r.ResourceName == ownstate.Resource
-	if !inGoalsResource || !ownstate.IsKey(r.Name) {
+	inGoalsResource := r.ResourceType == image.ConfigBroker && r.ResourceName == stored.Resource
+	if !inGoalsResource || !stored.IsKey(r.Name) {
 		return nil, false
 	}
 
@@ -45,39 +53,38 @@ func GoalOf(before *image.Image, r *records.Config) (_ *Goal, own bool) {
 // decodeGoal returns the goal that one config of the balancer stores. It returns false if the config stores something else,
 // such as a move, or a goal for a topic that does not exist.
 func decodeGoal(img *image.Image, key, value string) (Goal, bool) {
-	if key == goals.PlacementsKey {
+	switch key {
+	case stored.AnyPlacement.Name:
 		return Goal{Kind: GoalLogDirs}, true
+	case stored.Rebalance.Name:
+		return Goal{Kind: GoalRebalance}, true
+	case stored.ScopedRebalance.Name:
+		scope, _ := stored.ScopedRebalance.Decode(value)
+		return Goal{Kind: GoalRebalance, Topics: scope.Topics, Except: scope.Except}, true
 	}
 
-	// The state gets this one config only, so each loop below finds at most one entry.
-	var state goals.State
-	state.Decode(key, value)
-
-	for topicID, factor := range state.Factors {
-		if t, ok := img.Topic(topicID); ok {
+	if topicID, factor, ok := stored.Factors.Decode(key, value); ok {
+		if t, exists := img.Topic(topicID); exists {
 			return Goal{Kind: GoalReplicas, Topic: t.Name, Replicas: factor}, true
 		}
 	}
-
-	// A repair is a drain that a policy has set. It is in state.Drain too, so it must be looked for first.
-	for broker := range state.Repair {
-		return Goal{Kind: GoalDrain, Broker: &broker, Policy: goals.RepairAfter.String()}, true
+	if broker, drain, ok := stored.Drains.Decode(key, value); ok {
+		goal := Goal{Kind: GoalDrain, Broker: new(broker)}
+		if drain.Repair {
+			goal.Policy = goals.RepairAfter.String()
+		}
+		return goal, true
 	}
-	for broker := range state.Relieve {
-		return Goal{Kind: GoalRelieve, Broker: &broker, Policy: goals.RelieveAbove.String()}, true
+	if broker, _, ok := stored.Reliefs.Decode(key, value); ok {
+		return Goal{Kind: GoalRelieve, Broker: new(broker), Policy: goals.RelieveAbove.String()}, true
 	}
-	for broker := range state.Drain {
-		return Goal{Kind: GoalDrain, Broker: &broker}, true
+	if disk, drain, ok := stored.DiskDrains.Decode(key, value); ok {
+		return Goal{Kind: GoalDrainDir, Broker: new(disk.Broker), Dir: disk.Path, LocalMoves: string(drain.Rule)}, true
 	}
-	for disk, drain := range state.DiskDrains {
-		return Goal{Kind: GoalDrainDir, Broker: &disk.Broker, Dir: disk.Path, LocalMoves: string(drain.Rule)}, true
+	if broker, ok := stored.Demotes.Subject(key); ok {
+		return Goal{Kind: GoalDemote, Broker: new(broker)}, true
 	}
-	for broker := range state.Demote {
-		return Goal{Kind: GoalDemote, Broker: &broker}, true
-	}
-
-	// What remains is a rebalance, or no goal at all.
-	return Goal{Kind: GoalRebalance, Topics: state.Scope.Topics, Except: state.Scope.Except}, state.Rebalance
+	return Goal{}, false
 }
 
 // Drained returns the brokers that are to give up their replicas.
@@ -96,8 +103,8 @@ type AutomaticDemotion struct {
 
 // AutomaticDemotionIn returns the automatic demotion that an image stores, or nil.
 func AutomaticDemotionIn(img *image.Image) *AutomaticDemotion {
-	d, stored := goals.DemotionIn(img)
-	if !stored {
+	d, isDemoting := stored.SickBroker.Get(img)
+	if !isDemoting {
 		return nil
 	}
 	return &AutomaticDemotion{Broker: d.Broker, Policy: goals.DemoteAfter.String(), Reason: d.Cause.Symptom()}

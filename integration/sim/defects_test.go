@@ -297,7 +297,7 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "trust-the-last-member", // without ELR, it leads again after a crash, and no logs are compared
 		File: "controller/plan/elr_recentisr.go",
-		Old:  "return append(recs, lastknown.Crashed.Set(broker))",
+		Old:  "return append(recs, stored.CrashedMarks.Of(broker).Set(true))",
 		New:  "return recs",
 	}, "recent-replicas-are-awaited"},
 	{harness.Defect{

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"yakt/controller/internal/elections"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/collections"
 )
@@ -21,7 +22,7 @@ type action struct {
 	// sharedReason is a reason for that wait which applies to many partitions, and is shown only once. It may be empty.
 	sharedReason string
 	// move is the move to announce or to start.
-	move goals.Move
+	move stored.Move
 	// leader and replicas are what the partition gets with actionHandOver.
 	leader   int32
 	replicas []int32
@@ -87,21 +88,21 @@ func (r *round) apply(p partition, a action) outcome {
 
 // announce stores a move without starting it. Brokers would copy at full speed if the throttle came no earlier than
 // the reassignment. It also reserves the room, so that no other move counts on it.
-func (r *round) announce(p partition, m goals.Move) {
+func (r *round) announce(p partition, m stored.Move) {
 	r.storeAndTakeSlots(p, m)
 	r.scan.Incoming[m.Add] += r.sizes.SpaceNeeded(p.at)
 }
 
 // start begins the reassignment of a move. It only appends the new replica. A reassignment that also removed the old
 // one would drop it as soon as the new one joins the ISR, which does not show that the new one has all records.
-func (r *round) start(p partition, m goals.Move) {
+func (r *round) start(p partition, m stored.Move) {
 	r.storeAndTakeSlots(p, m)
 	r.addChange(p, goals.Start, append(slices.Clone(p.Replicas), m.Add))
 }
 
 // storeAndTakeSlots keeps a move in the stored state, and counts its slots. Without a live leader it copies nothing, so
 // it takes none, and does not hold up other moves.
-func (r *round) storeAndTakeSlots(p partition, m goals.Move) {
+func (r *round) storeAndTakeSlots(p partition, m stored.Move) {
 	r.step.After.Moves[p.at] = m
 	if !r.cluster.Live(p.Leader) {
 		return

@@ -11,7 +11,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/policies"
 	"yakt/controller/internal/balance/workplan"
-	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored"
 	"yakt/records/collections"
 )
 
@@ -49,7 +49,7 @@ func (r *round) decidePolicyWait(source int32) (_ action, waits bool) {
 }
 
 // recordStuck records whether an automatic move gets on. problem says why it is slow, if it is.
-func (r *round) recordStuck(p partition, m goals.Move, progress *moveProgress, problem string) {
+func (r *round) recordStuck(p partition, m stored.Move, progress *moveProgress, problem string) {
 	isStuck := problem != "" && !progress.lastPace.catchesUp
 	if problem != "" && r.crawls(p, m, progress.lastPace) {
 		collections.Put(&r.stuck, m.Remove, problem)
@@ -75,7 +75,7 @@ func (r *round) recordStuck(p partition, m goals.Move, progress *moveProgress, p
 
 // recordHeldUpPolicies records a blocked move for each broker whose policy waits for it. A repair also waits for an operator's
 // move of the same partition, and would otherwise leave a dead replica in place without a warning.
-func (r *round) recordHeldUpPolicies(p partition, m goals.Move, reason string) {
+func (r *round) recordHeldUpPolicies(p partition, m stored.Move, reason string) {
 	if m.Automatic {
 		collections.Put(&r.stuck, m.Remove, reason)
 	}
@@ -87,13 +87,13 @@ func (r *round) recordHeldUpPolicies(p partition, m goals.Move, reason string) {
 }
 
 // crawls reports whether a move comes closer to its end, but would need more than crawlTime at its pace.
-func (r *round) crawls(p partition, m goals.Move, last *pace) bool {
+func (r *round) crawls(p partition, m stored.Move, last *pace) bool {
 	reachable := max(last.gained-last.written, 0) * int64(crawlTime/time.Second)
 	return last.catchesUp && reachable < r.sizes.LeftToCopy(p.at, m.Add)
 }
 
 // whyPolicyGivesUp says why an automatic move that copies is to be cancelled, or returns "".
-func (r *round) whyPolicyGivesUp(p partition, m goals.Move, progress *moveProgress, problem string) string {
+func (r *round) whyPolicyGivesUp(p partition, m stored.Move, progress *moveProgress, problem string) string {
 	if !progress.stuckSince.IsZero() {
 		timeout := fallingBehindTimeout
 		if progress.lastPace.gained == 0 || progress.lastPace.catchesUp {
@@ -112,14 +112,14 @@ func (r *round) whyPolicyGivesUp(p partition, m goals.Move, progress *moveProgre
 
 // stopsWrites reports whether the new replica of a move is all that keeps its partition from taking writes. A dead broker may
 // have returned since the move began, or somebody has raised min.insync.replicas.
-func (r *round) stopsWrites(p partition, m goals.Move) bool {
+func (r *round) stopsWrites(p partition, m stored.Move) bool {
 	old := collections.Without(p.Replicas, m.Add)
 	allOldAreInSync := len(collections.Without(old, p.ISR...)) == 0
 	return allOldAreInSync && len(old) < r.cluster.MinISROf(p.topic, p.Leader).Needed
 }
 
 // recordFailure tells the policies that a move is cancelled, and has the next round plan their moves again.
-func (r *round) recordFailure(p partition, m goals.Move, cause string) {
+func (r *round) recordFailure(p partition, m stored.Move, cause string) {
 	r.balancer.policies.Setbacks.RecordFailure(p.at, m.Add, cause, r.cluster.Now)
 	r.balancer.scannedAt = time.Time{}
 }

@@ -34,6 +34,7 @@ import (
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/elections"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -88,7 +89,7 @@ type Balancer struct {
 	// blocked names the partitions that the plan could not help at that time.
 	blocked report.NamedPartitions
 	// workLeft has the moves and bytes that remained at that time.
-	workLeft goals.Work
+	workLeft stored.Work
 
 	// copying has what has been seen of each move that copies, by its new replica.
 	copying map[brokerinfo.Replica]*moveProgress
@@ -286,7 +287,7 @@ func (b *Balancer) replan(c *Cluster, s goals.State) {
 }
 
 // workLeft returns the moves and bytes that remain of a plan, and of the work of the policies.
-func workLeft(c *Cluster, s goals.State, sizes *brokerinfo.Sizes, work workplan.Plan, automatic policies.Work) (left goals.Work) {
+func workLeft(c *Cluster, s goals.State, sizes *brokerinfo.Sizes, work workplan.Plan, automatic policies.Work) (left stored.Work) {
 	all := withAutomatic(work, automatic)
 	moves, bytes := c.CopiesLeft(s, sizes, all.AllTasks())
 	localMoves, localBytes := c.LocalCopiesLeft(s, sizes, all.Local)

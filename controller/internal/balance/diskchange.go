@@ -13,6 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -66,27 +67,27 @@ func refuseUnknownDirectory(broker int32, name string, dirs []brokerinfo.Directo
 }
 
 // addDiskDrain adds the drain of a directory, or changes its rule for local moves.
-func addDiskDrain(c *Cluster, s *goals.State, sizes *brokerinfo.Sizes, g report.Goal) (goals.Disk, *plan.Refusal) {
+func addDiskDrain(c *Cluster, s *goals.State, sizes *brokerinfo.Sizes, g report.Goal) (stored.Disk, *plan.Refusal) {
 	b, registered := c.Image.Broker(*g.Broker)
 	switch {
 	case !registered:
-		return goals.Disk{}, refuseUnknownBroker(*g.Broker)
+		return stored.Disk{}, refuseUnknownBroker(*g.Broker)
 	case b.Manual():
-		return goals.Disk{}, refuse(kerr.LogDirNotFound, "Broker %d is a dummy broker, which has no disks.", b.ID)
+		return stored.Disk{}, refuse(kerr.LogDirNotFound, "Broker %d is a dummy broker, which has no disks.", b.ID)
 	}
 
 	dir, refusal := findDirectoryToDrain(c, *s, sizes, b, g.Dir)
 	if refusal != nil {
-		return goals.Disk{}, refusal
+		return stored.Disk{}, refusal
 	}
-	disk := goals.Disk{Broker: b.ID, Path: dir.Path}
+	disk := stored.Disk{Broker: b.ID, Path: dir.Path}
 	drain, isStored := s.DiskDrains[disk]
 	if !isStored {
 		drain.ID = dir.ID
 	}
-	drain.Rule = goals.LocalMoveRule(g.LocalMoves)
+	drain.Rule = stored.LocalMoveRule(g.LocalMoves)
 	if dir.Path == dir.ID.String() {
-		drain.Rule = goals.LocalNever // A request to a broker needs the path.
+		drain.Rule = stored.LocalNever // A request to a broker needs the path.
 	}
 	collections.Put(&s.DiskDrains, disk, drain)
 
@@ -135,14 +136,14 @@ func findDirectoryToDrain(
 }
 
 // findDiskDrain returns the drained directory that an operator means by a path or an id.
-func findDiskDrain(s goals.State, broker int32, name string) (_ goals.Disk, found bool) {
+func findDiskDrain(s goals.State, broker int32, name string) (_ stored.Disk, found bool) {
 	for _, disk := range s.DrainedDisks() {
 		drain := s.DiskDrains[disk]
 		if disk.Broker == broker && (samePath(disk.Path, name) || (drain.HasID() && drain.ID.String() == name)) {
 			return disk, true
 		}
 	}
-	return goals.Disk{}, false
+	return stored.Disk{}, false
 }
 
 func undoDiskDrain(s *goals.State, broker int32, name string) *plan.Refusal {
@@ -183,13 +184,13 @@ func undoPlacements(s *goals.State) *plan.Refusal {
 func addPlacements(
 	c *Cluster, s *goals.State, sizes *brokerinfo.Sizes, placements []report.Placement,
 ) (placed []report.Placement, _ *plan.Refusal) {
-	promised := map[goals.Disk]int64{}
+	promised := map[stored.Disk]int64{}
 	for _, wanted := range placements {
 		t, exists := c.Image.TopicByName(wanted.Topic)
 		if !exists {
 			return nil, refuseUnknownTopic(wanted.Topic)
 		}
-		r := goals.Replica{PartitionKey: image.PartitionKey{Topic: t.ID, ID: wanted.Partition}, Broker: wanted.Broker}
+		r := stored.Replica{PartitionKey: image.PartitionKey{Topic: t.ID, ID: wanted.Partition}, Broker: wanted.Broker}
 		cannot := func(reason string) *plan.Refusal {
 			return refuse(kerr.PolicyViolation, "Cannot put the replica of %s-%d into %.200q, as log_dirs asks. %s",
 				t.Name, r.ID, wanted.Dir, reason)
@@ -212,7 +213,7 @@ func addPlacements(
 			continue
 		}
 
-		disk := goals.Disk{Broker: r.Broker, Path: dir.Path}
+		disk := stored.Disk{Broker: r.Broker, Path: dir.Path}
 		if !isThere {
 			promised[disk] += sizes.SizeOnceInSync(r.PartitionKey, r.Broker)
 		}
@@ -232,7 +233,7 @@ func addPlacements(
 
 // whyNoPlacement says why a replica cannot move into a directory that is to get some bytes in all, or returns "".
 func whyNoPlacement(
-	c *Cluster, s goals.State, sizes *brokerinfo.Sizes, t *image.Topic, r goals.Replica, dir brokerinfo.Directory, bytes int64,
+	c *Cluster, s goals.State, sizes *brokerinfo.Sizes, t *image.Topic, r stored.Replica, dir brokerinfo.Directory, bytes int64,
 ) string {
 	if s.Paused(c.Image) {
 		return "The balancer, which moves replicas between disks, is paused; see `yakt goals`."
@@ -250,7 +251,7 @@ func whyNoPlacement(
 		return reason
 	}
 	if workplan.RoomIn(s, sizes, r.Broker, dir, s.DiskLimit()) < bytes {
-		return workplan.NoRoomReason(goals.Disk{Broker: r.Broker, Path: dir.Path}, s.DiskLimit())
+		return workplan.NoRoomReason(stored.Disk{Broker: r.Broker, Path: dir.Path}, s.DiskLimit())
 	}
 	return workplan.WhyNameIsTooLong(t, r.ID)
 }

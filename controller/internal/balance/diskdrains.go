@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/records"
@@ -50,7 +51,7 @@ func (l *localRound) updateCordons() {
 		_, isDrained := after.DiskDrains[d.Disk]
 
 		// A cancellation names the directory that has the replica, and a broker refuses a cordoned one.
-		cancels := after.HasLocalMove(func(m goals.LocalMove) bool { return m.Broker == d.Broker && m.Cancelled })
+		cancels := after.HasLocalMove(func(m stored.LocalMove) bool { return m.Broker == d.Broker && m.Cancelled })
 		if !isDrained || cancels {
 			continue
 		}
@@ -64,32 +65,32 @@ func (l *localRound) updateCordons() {
 }
 
 // cordonFor returns the cordon for a drained disk, or says why it gets none, as a part of a sentence.
-func cordonFor(c *Cluster, d *workplan.DrainedDisk) (_ goals.Cordon, whyNot string) {
+func cordonFor(c *Cluster, d *workplan.DrainedDisk) (_ stored.Cordon, whyNot string) {
 	b, registered := c.Image.Broker(d.Broker)
 	switch {
 	case !c.Image.MetadataVersion().HasCordonedDirectories():
-		return goals.Cordon{}, "that needs metadata.version 4.3-IV0"
+		return stored.Cordon{}, "that needs metadata.version 4.3-IV0"
 	case !registered || d.Dir.Path == "" || d.Dir.Failed:
-		return goals.Cordon{}, "the broker does not list it as working"
+		return stored.Cordon{}, "the broker does not list it as working"
 	case plan.HasSuspendedCordon(c.Image, d.Broker):
-		return goals.Cordon{}, "the controller has yet to restore the broker's earlier cordon"
+		return stored.Cordon{}, "the controller has yet to restore the broker's earlier cordon"
 	case c.Configs == nil:
-		return goals.Cordon{}, "the controller reads no configs of brokers"
+		return stored.Cordon{}, "the controller reads no configs of brokers"
 	}
 
 	// No broker checks this change, so the entry must be one that this very process accepts.
 	settings, known := c.Configs.DirSettings(b)
 	switch {
 	case !known:
-		return goals.Cordon{}, "the controller could not read the broker's log.dirs, which needs DescribeConfigs on the cluster"
+		return stored.Cordon{}, "the controller could not read the broker's log.dirs, which needs DescribeConfigs on the cluster"
 	case !slices.Contains(settings.LogDirs, d.Path):
-		return goals.Cordon{}, "the broker's log.dirs spells its path in another way"
+		return stored.Cordon{}, "the broker's log.dirs spells its path in another way"
 	}
-	return goals.Cordon{BrokerEpoch: b.Epoch, Static: settings.Cordoned}, ""
+	return stored.Cordon{BrokerEpoch: b.Epoch, Static: settings.Cordoned}, ""
 }
 
 // isCordonedByOthers reports whether a disk without a cordon of the balancer has another one. The end of the drain must not lift that.
-func isCordonedByOthers(c *Cluster, disk goals.Disk, cordon goals.Cordon) bool {
+func isCordonedByOthers(c *Cluster, disk stored.Disk, cordon stored.Cordon) bool {
 	paths, isSet := goals.Cordoned(c.Image, disk.Broker)
 	if !isSet {
 		paths = goals.SplitPaths(cordon.Static)
@@ -136,7 +137,7 @@ func (r *roundReport) mayMissNewReplica(img *image.Image) bool {
 // endReachedPlacements removes the placements once all their replicas are where they should be.
 func (r *round) endReachedPlacements() {
 	isPlaced := func(task workplan.LocalTask) bool {
-		_, found := r.state.Placements[goals.Replica{PartitionKey: task.PartitionKey, Broker: task.Broker}]
+		_, found := r.state.Placements[stored.Replica{PartitionKey: task.PartitionKey, Broker: task.Broker}]
 		return found
 	}
 	if !slices.ContainsFunc(r.balancer.plan.Local, isPlaced) {

@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -126,7 +127,7 @@ func checkHasEffect(s *goals.State, change report.GoalChange) *plan.Refusal {
 func checkFields(g report.Goal) *plan.Refusal {
 	hasBroker := g.Broker != nil
 	hasTopicFields := g.Topic != "" || g.Replicas != 0
-	hasScope := scopeOf(g) != goals.Scope{}
+	hasScope := scopeOf(g) != stored.Scope{}
 	hasDirFields := g.Dir != "" || g.LocalMoves != ""
 
 	var valid bool
@@ -155,7 +156,7 @@ func checkFields(g report.Goal) *plan.Refusal {
 	return nil
 }
 
-func scopeOf(g report.Goal) goals.Scope { return goals.Scope{Topics: g.Topics, Except: g.Except} }
+func scopeOf(g report.Goal) stored.Scope { return stored.Scope{Topics: g.Topics, Except: g.Except} }
 
 // addGoal adds one goal to a state.
 func addGoal(c *Cluster, s *goals.State, g report.Goal) *plan.Refusal {
@@ -231,7 +232,7 @@ func addFactor(c *Cluster, s *goals.State, topic string, factor int) *plan.Refus
 }
 
 // scopePatterns returns the names and patterns of a scope. It does not split a list further once that is too long.
-func scopePatterns(scope goals.Scope) (patterns []string) {
+func scopePatterns(scope stored.Scope) (patterns []string) {
 	for _, list := range []string{scope.Topics, scope.Except} {
 		if list != "" {
 			patterns = append(patterns, strings.SplitN(list, ",", maxScopePatterns+1)...)
@@ -241,7 +242,7 @@ func scopePatterns(scope goals.Scope) (patterns []string) {
 }
 
 // checkScope refuses the scope of a rebalance if it is too long.
-func checkScope(scope goals.Scope) *plan.Refusal {
+func checkScope(scope stored.Scope) *plan.Refusal {
 	patterns := scopePatterns(scope)
 	fitsInConfig := len(scope.Topics)+len(scope.Except) < configs.MaxValue
 	if len(patterns) > maxScopePatterns || !fitsInConfig {
@@ -299,15 +300,15 @@ func undoDemotion(s *goals.State, broker int32) *plan.Refusal {
 }
 
 // undoRebalance removes the rebalance. If the operator names a scope, it has to be the stored one.
-func undoRebalance(s *goals.State, scope goals.Scope) *plan.Refusal {
+func undoRebalance(s *goals.State, scope stored.Scope) *plan.Refusal {
 	if !s.Rebalance {
 		return refuseNotStored()
 	}
-	if scope != (goals.Scope{}) && scope != s.Scope {
+	if scope != (stored.Scope{}) && scope != s.Scope {
 		return refuse(kerr.InvalidRequest, "The stored rebalance covers different topics; to undo it, omit --topics and --except.")
 	}
 	s.Rebalance = false
-	s.Scope = goals.Scope{}
+	s.Scope = stored.Scope{}
 	return nil
 }
 

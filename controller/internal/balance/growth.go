@@ -13,6 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records"
@@ -76,7 +77,7 @@ func (b *Balancer) grow(c *Cluster, collector *brokerinfo.Collector) *goals.Step
 	b.growth.sizesMissingSince = time.Time{}
 	if len(topics) > 0 {
 		pass.lookAtCluster(collector, c.Now.Sub(missingSince).Abs())
-	} else if goals.GrowthPaused(c.Image) {
+	} else if stored.GrowthPaused.Exists(c.Image) {
 		pass.step.Growth.Pause = new(false) // Like the pause of goals, it ends with the last thing that it holds back.
 	}
 	if pass.scan != nil && pass.room == nil {
@@ -99,7 +100,7 @@ func (b *Balancer) grow(c *Cluster, collector *brokerinfo.Collector) *goals.Step
 func (p *growthPass) collectTopics() []*image.Topic {
 	img, s := p.cluster.Image, p.step.Before
 	var growing, others []*image.Topic
-	for id := range goals.TopicsWithAutoFactor(img) {
+	for id := range stored.AutoFactors.Subjects(img) {
 		t, applies := img.Topic(id)
 		if applies {
 			_, applies = s.AutoFactor(img, t)
@@ -107,7 +108,7 @@ func (p *growthPass) collectTopics() []*image.Topic {
 
 		switch {
 		case !applies && len(p.step.Growth.Factors) < maxGrowingTopics:
-			collections.Put(&p.step.Growth.Factors, id, goals.AutoFactor{})
+			collections.Put(&p.step.Growth.Factors, id, stored.AutoFactor{})
 		case applies && s.Grows(img, id):
 			growing = append(growing, t)
 		case applies && s.LacksReplicas(img, t):
@@ -143,7 +144,7 @@ func (p *growthPass) lookAtCluster(collector *brokerinfo.Collector, sizesMissing
 // decide gives a topic its goal if it can grow, and otherwise takes that away.
 func (p *growthPass) decide(t *image.Topic) {
 	img, s := p.cluster.Image, p.step.Before
-	f, _ := goals.StoredAutoFactor(img, t.ID)
+	f, _ := stored.AutoFactors.Of(t.ID).Get(img)
 	hasGoal := s.Grows(img, t.ID)
 	reason := p.whyTopicWaits(t, f, hasGoal)
 
@@ -164,7 +165,7 @@ func (p *growthPass) decide(t *image.Topic) {
 }
 
 // whyTopicWaits says why a topic cannot grow now. Otherwise it reserves the room for that, and returns "".
-func (p *growthPass) whyTopicWaits(t *image.Topic, f goals.AutoFactor, hasGoal bool) string {
+func (p *growthPass) whyTopicWaits(t *image.Topic, f stored.AutoFactor, hasGoal bool) string {
 	if p.whyAllWait != "" {
 		return p.whyAllWait
 	}
@@ -194,13 +195,13 @@ func (p *growthPass) whyTopicWaits(t *image.Topic, f goals.AutoFactor, hasGoal b
 }
 
 // setGoal adds the goal of a topic to the step, and its work to the totals of the progress.
-func (p *growthPass) setGoal(t *image.Topic, f goals.AutoFactor) {
+func (p *growthPass) setGoal(t *image.Topic, f stored.AutoFactor) {
 	img, s := p.cluster.Image, &p.step.After
 	if !s.HasGoal() {
 		s.Confirmed = img.Epoch() // It would otherwise count as paused.
 	}
 	if !p.scan.NeedsPlan(*s) {
-		s.Planned = goals.Work{Sized: p.room != nil, Offset: img.EndOffset()}
+		s.Planned = stored.Work{Sized: p.room != nil, Offset: img.EndOffset()}
 	}
 	for id, partition := range t.Partitions() {
 		lacking := max(goals.SafeFactor-len(partition.Replicas), 0)
@@ -213,7 +214,7 @@ func (p *growthPass) setGoal(t *image.Topic, f goals.AutoFactor) {
 }
 
 // isGrowth reports whether a move adds a replica that nobody has asked for.
-func (r *round) isGrowth(p partition, m goals.Move) bool {
+func (r *round) isGrowth(p partition, m stored.Move) bool {
 	return m.Add != goals.None && m.Remove == goals.None && r.state.Grows(r.cluster.Image, p.at.Topic)
 }
 

@@ -16,6 +16,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/minisr"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -152,7 +153,7 @@ func TestGrowthWaitsForEachConditionAndThenGoesOn(t *testing.T) {
 	}
 	drainOnlyDisk := func(w *world) {
 		cordonThird(nil)(w)
-		s := goals.State{Confirmed: w.img.Epoch(), DiskDrains: map[goals.Disk]goals.DiskDrain{{Broker: 3, Path: "/disk 0"}: {ID: dirs[0]}}}
+		s := goals.State{Confirmed: w.img.Epoch(), DiskDrains: map[stored.Disk]stored.DiskDrain{{Broker: 3, Path: "/disk 0"}: {ID: dirs[0]}}}
 		w.write(s.Records(w.img)...)
 	}
 
@@ -419,7 +420,7 @@ func TestDrainLowersNothingThatSomebodyHasChosen(t *testing.T) {
 		"the factor": func(w *world) { w.store(add(factor("orders", 3))); w.finish() },
 		"the factor, under another controller": func(w *world) {
 			orders, _ := w.img.TopicByName("orders")
-			w.write(goals.AutoFactor{Replicas: 1}.Record(orders.ID))
+			w.write(stored.AutoFactor{Replicas: 1}.Record(orders.ID))
 		},
 		"the minimum": func(w *world) { w.setConfig(image.ConfigTopic, "orders", configs.MinISR, new("3")) },
 	} {

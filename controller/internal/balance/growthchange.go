@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/minisr"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records/collections"
@@ -23,8 +24,8 @@ func growthChangeOf(img *image.Image, before goals.State, change report.GoalChan
 			continue
 		}
 		t, _ := img.TopicByName(g.Topic)
-		if _, stored := goals.StoredAutoFactor(img, t.ID); stored {
-			collections.Put(&growth.Factors, t.ID, goals.AutoFactor{})
+		if stored.AutoFactors.Of(t.ID).Exists(img) {
+			collections.Put(&growth.Factors, t.ID, stored.AutoFactor{})
 		}
 	}
 
@@ -54,7 +55,7 @@ func lowerableTopics(c *Cluster, s goals.State) (topics []*image.Topic, remainin
 		return nil, nil
 	}
 
-	for id := range goals.TopicsWithAutoFactor(c.Image) {
+	for id := range stored.AutoFactors.Subjects(c.Image) {
 		t, exists := c.Image.Topic(id)
 		if !exists {
 			continue
@@ -79,7 +80,7 @@ func lowerFactors(c *Cluster, s *goals.State, growth *goals.GrowthChange) (names
 		if _, isChosen := growth.Factors[t.ID]; isChosen {
 			continue
 		}
-		f, _ := goals.StoredAutoFactor(c.Image, t.ID)
+		f, _ := stored.AutoFactors.Of(t.ID).Get(c.Image)
 		_, most := s.ReplicaRange(t)
 		factor := min(most, len(remaining))
 		collections.Put(&s.Factors, t.ID, factor)

@@ -13,8 +13,8 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/elections"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/controller/transport"
@@ -275,7 +275,7 @@ func TestMoveInOneStepStillFinishes(t *testing.T) {
 	w.topic("orders", 100*mib, []int32{1, 2})
 	w.store(add(drain(2)))
 	topic, _ := w.img.TopicByName("orders")
-	w.setConfig(image.ConfigBroker, ownstate.Resource, "yakt.balance.move."+topic.ID.String()+".0", new("3 2 false"))
+	w.setConfig(image.ConfigBroker, stored.Resource, "yakt.balance.move."+topic.ID.String()+".0", new("3 2 false"))
 	w.reassign("orders", 0, 3, 1)
 	w.untilMoving(1)
 	w.finish()

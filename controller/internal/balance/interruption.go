@@ -4,7 +4,7 @@ package balance
 //
 // Say that a move from A to B has copied its replica when C dies, and that A and B share a rack. Dropping A would leave too
 // few replicas for min.insync.replicas, and dropping C would leave all in one rack. So the move keeps both, while a second
-// one replaces C by D. That one is stored in its place, and remembers it (goals.Move.InEffect):
+// one replaces C by D. That one is stored in its place, and remembers it (stored.Move.InEffect):
 //
 //	[A,C] → [A,C,B] → [A,C,B,D] → [A,D,B] → [B,D]
 //
@@ -16,6 +16,7 @@ package balance
 import (
 	"slices"
 
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/collections"
 )
@@ -32,7 +33,7 @@ func (r *round) waitsForMove(task task) bool {
 }
 
 // replicaToReplace returns the replica that a task may replace beside a running move, or None.
-func (r *round) replicaToReplace(task task, p partition, running goals.Move) int32 {
+func (r *round) replicaToReplace(task task, p partition, running stored.Move) int32 {
 	// A repair counts a stranded move as taken back, and all plans count any other as done. A task that does not is older than the move.
 	if task.isAutomatic && r.isStranded(p, running) {
 		isCurrent := slices.Equal(task.From, collections.Without(p.Replicas, running.NewReplicas()...))
@@ -51,12 +52,12 @@ func (r *round) replicaToReplace(task task, p partition, running goals.Move) int
 }
 
 // isStranded reports whether a policy's move has failed, and cannot be taken back.
-func (r *round) isStranded(p partition, m goals.Move) bool {
+func (r *round) isStranded(p partition, m stored.Move) bool {
 	return r.balancer.policies.Setbacks.IsStranded(r.cluster, p.at, m)
 }
 
 // decideInterruption returns the next action of a task that may interrupt a running move.
-func (r *round) decideInterruption(task task, p partition, running goals.Move, announced *goals.Move) action {
+func (r *round) decideInterruption(task task, p partition, running stored.Move, announced *stored.Move) action {
 	abandoned := r.replicaToReplace(task, p, running)
 
 	// An operator's plan may need no further copy: it lowers the factor, or has no broker left but the move's source.
@@ -66,11 +67,11 @@ func (r *round) decideInterruption(task task, p partition, running goals.Move, a
 	}
 
 	racksWith := func(target int32) int {
-		return r.cluster.NumRacks(goals.Move{Add: target, Remove: abandoned}.Apply(task.From))
+		return r.cluster.NumRacks(stored.Move{Add: target, Remove: abandoned}.Apply(task.From))
 	}
 	target := slices.MaxFunc(targets, func(a, b int32) int { return racksWith(a) - racksWith(b) })
 
-	m := goals.Move{Add: target, Remove: abandoned, Automatic: task.isAutomatic, Interrupted: &running}
+	m := stored.Move{Add: target, Remove: abandoned, Automatic: task.isAutomatic, Interrupted: &running}
 	m.FinalReplicas = m.Apply(p.Replicas)
 	return r.decideStep(p, m, m.FinalReplicas, announced)
 }

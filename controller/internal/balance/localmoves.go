@@ -26,7 +26,7 @@ import (
 	"yakt/controller/internal/balance/policies"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored"
 	"yakt/controller/report"
 	"yakt/records/collections"
 )
@@ -52,7 +52,7 @@ type localMemory struct {
 	// paces has the brokers with stored moves.
 	paces map[int32]*localPace
 	// failures has the moves that have failed within localBackoff.
-	failures map[goals.Replica]localFailure
+	failures map[stored.Replica]localFailure
 	// throttledSince is when a round first saw the stored throttle. It is zero without one.
 	throttledSince time.Time
 	// lastEnd is when a round last found a replica in another directory than the plan has it. A plan needs newer sizes than that.
@@ -67,8 +67,8 @@ type localFailure struct {
 }
 
 // recentFailures forgets the failures that have expired, and returns the reasons of the others.
-func (m *localMemory) recentFailures(now time.Time) (reasons map[goals.Replica]string) {
-	maps.DeleteFunc(m.failures, func(_ goals.Replica, f localFailure) bool { return hasPassed(localBackoff, f.at, now) })
+func (m *localMemory) recentFailures(now time.Time) (reasons map[stored.Replica]string) {
+	maps.DeleteFunc(m.failures, func(_ stored.Replica, f localFailure) bool { return hasPassed(localBackoff, f.at, now) })
 	for replica, failure := range m.failures {
 		collections.Put(&reasons, replica, failure.reason)
 	}
@@ -227,7 +227,7 @@ func (l *localRound) superviseLocalMoves() {
 }
 
 // store keeps a move in the stored state, and counts its slots.
-func (l *localRound) store(b *localBroker, at image.PartitionKey, m goals.LocalMove) {
+func (l *localRound) store(b *localBroker, at image.PartitionKey, m stored.LocalMove) {
 	collections.Put(&l.step.After.LocalMoves, at, m)
 	b.usedSlots += l.localSlots(b, at)
 	b.keepListing(at)
@@ -240,7 +240,7 @@ func (l *localRound) localSlots(b *localBroker, at image.PartitionKey) int {
 	return largeLocalSlots
 }
 
-func (l *localRound) showRunningLocally(b *localBroker, p partition, m goals.LocalMove, problem string) {
+func (l *localRound) showRunningLocally(b *localBroker, p partition, m stored.LocalMove, problem string) {
 	future, _ := b.listing.FutureOf(p.at, b.id)
 	l.progress.Running = append(l.progress.Running, report.RunningMove{
 		Topic:     p.topic.Name,
@@ -256,7 +256,7 @@ func (l *localRound) showRunningLocally(b *localBroker, p partition, m goals.Loc
 }
 
 // decideLocalMove says how a stored move fares. It may add a request for its broker, and may cancel the move.
-func (l *localRound) decideLocalMove(b *localBroker, p partition, m *goals.LocalMove) outcome {
+func (l *localRound) decideLocalMove(b *localBroker, p partition, m *stored.LocalMove) outcome {
 	if b.whyUnlisted != "" {
 		return l.await(b.id, b.whyUnlisted)
 	}
@@ -286,7 +286,7 @@ func (l *localRound) decideLocalMove(b *localBroker, p partition, m *goals.Local
 
 // requestCopy asks for the copy of a move that has none, as soon as it is throttled. It returns false if the move is over, or must
 // not begin. If a goal still needs it then, its task says why it waits.
-func (l *localRound) requestCopy(b *localBroker, p partition, m goals.LocalMove) (goesOn bool) {
+func (l *localRound) requestCopy(b *localBroker, p partition, m stored.LocalMove) (goesOn bool) {
 	// Without the replica, a broker would remember the request for as long as it runs.
 	hasLeft := b.listing.PathOf(p.at, b.id) != m.From
 	if hasLeft || m.Cancelled || l.paused || !workplan.IsLocalMoveWanted(l.state, p.topic, p.at, m) {
@@ -326,8 +326,8 @@ func (l *localRound) requestCancellation(b *localBroker, p partition) {
 }
 
 // shouldCancel reports whether a running move is to be taken back.
-func (l *localRound) shouldCancel(b *localBroker, p partition, m goals.LocalMove) bool {
-	limit := l.hardDiskLimit(goals.Move{Automatic: m.Automatic})
+func (l *localRound) shouldCancel(b *localBroker, p partition, m stored.LocalMove) bool {
+	limit := l.hardDiskLimit(stored.Move{Automatic: m.Automatic})
 	target, _ := workplan.FindDirectory(b.listing.Directories(b.id), m.To)
 	pace := l.memory.paces[b.id]
 
@@ -345,8 +345,8 @@ func (l *localRound) shouldCancel(b *localBroker, p partition, m goals.LocalMove
 }
 
 // recordLocalFailure makes plans avoid a move for a while, and has the next round plan again.
-func (l *localRound) recordLocalFailure(p partition, m goals.LocalMove, reason string) {
-	replica := goals.Replica{PartitionKey: p.at, Broker: m.Broker}
+func (l *localRound) recordLocalFailure(p partition, m stored.LocalMove, reason string) {
+	replica := stored.Replica{PartitionKey: p.at, Broker: m.Broker}
 	collections.Put(&l.memory.failures, replica, localFailure{reason: reason, at: l.cluster.Now})
 	l.balancer.scannedAt = time.Time{}
 }
@@ -438,11 +438,11 @@ func (l *localRound) decideLocalTask(b *localBroker, p partition, task workplan.
 
 // whyLocalMoveIsUnsafe says why a move must not begin now, or returns "". bytes is the room that it needs besides that of the
 // stored moves.
-func (l *localRound) whyLocalMoveIsUnsafe(b *localBroker, p partition, m goals.LocalMove, bytes int64) string {
+func (l *localRound) whyLocalMoveIsUnsafe(b *localBroker, p partition, m stored.LocalMove, bytes int64) string {
 	if b.whyNoAlter != "" {
 		return b.whyNoAlter
 	}
-	replica := goals.Replica{PartitionKey: p.at, Broker: b.id}
+	replica := stored.Replica{PartitionKey: p.at, Broker: b.id}
 	if failure, hasFailed := l.memory.failures[replica]; hasFailed {
 		return failure.reason
 	}
@@ -478,7 +478,7 @@ func (l *localRound) whyLocalMoveIsUnsafe(b *localBroker, p partition, m goals.L
 	for at, announced := range l.step.After.LocalMoves {
 		collections.Put(&withNewMoves.LocalMoves, at, announced)
 	}
-	limit := l.state.DiskLimitOf(goals.Move{Automatic: m.Automatic})
+	limit := l.state.DiskLimitOf(stored.Move{Automatic: m.Automatic})
 	if workplan.RoomIn(withNewMoves, b.listing.Sizes, b.id, target, limit) < bytes {
 		return workplan.NoRoomReason(m.Target(), limit)
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored"
 )
 
 // localPace is what the listings have shown about the local moves of one broker.
@@ -23,7 +23,7 @@ type localPace struct {
 }
 
 // observe records the latest listing of a broker. moves has the stored ones of all brokers.
-func (p *localPace) observe(b *localBroker, moves map[image.PartitionKey]goals.LocalMove, now time.Time) {
+func (p *localPace) observe(b *localBroker, moves map[image.PartitionKey]stored.LocalMove, now time.Time) {
 	const notBegun = 1 << 62
 
 	lags := map[image.PartitionKey]int64{}

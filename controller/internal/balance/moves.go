@@ -3,7 +3,7 @@ package balance
 // This file decides the next step of each move that is stored.
 //
 // A move adds one replica, and then removes at most one. So neither its end nor its cancellation leaves
-// fewer replicas in sync than before. goals.Stage names its stages, and each takes at least one round. The first step is
+// fewer replicas in sync than before. stored.Stage names its stages, and each takes at least one round. The first step is
 // one of Kafka's reassignments (KIP-455). The second is a handover, which waits until the brokers' log ends show that it
 // loses no records.
 
@@ -17,6 +17,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/policies"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/collections"
 )
@@ -26,13 +27,13 @@ const targetDownTimeout = time.Minute
 
 const leaderlessReason = "The partition's leader is unavailable; the move continues once the partition has a healthy leader."
 
-func (r *round) isWanted(p partition, m goals.Move) bool {
+func (r *round) isWanted(p partition, m stored.Move) bool {
 	return r.cluster.IsWanted(r.state, p.topic, m)
 }
 
 // hardDiskLimit returns the percentage of a disk at which a running move is cancelled. It is halfway from the move's disk
 // limit to a full disk.
-func (r *round) hardDiskLimit(m goals.Move) int { return (r.state.DiskLimitOf(m) + 100) / 2 }
+func (r *round) hardDiskLimit(m stored.Move) int { return (r.state.DiskLimitOf(m) + 100) / 2 }
 
 // superviseMoves makes the next step of each stored move. A move that is over is not stored again, so the writer removes
 // its throttle.
@@ -50,22 +51,22 @@ func (r *round) superviseMoves() {
 		}
 
 		// A task decides whether an announced move starts. One that has just been cancelled has to wait for its turn again.
-		if m.Stage(p.Partition) == goals.Announced && wereCopying[brokerinfo.ReplicaOf(at, m.Add)] == nil {
+		if m.Stage(p.Partition) == stored.Announced && wereCopying[brokerinfo.ReplicaOf(at, m.Add)] == nil {
 			r.announced[at] = m
 		}
 
 		m = m.InEffect(p.Partition)
 		o := outcome{status: done}
 		switch m.Stage(p.Partition) {
-		case goals.Announced:
+		case stored.Announced:
 			// Only its task stores it again.
-		case goals.Copying:
+		case stored.Copying:
 			o = r.superviseCopying(p, m, reserved)
-		case goals.Added:
+		case stored.Added:
 			o = r.superviseAdded(p, m)
-		case goals.Ended:
+		case stored.Ended:
 			o = r.apply(p, r.decideEnded(p, m))
-		case goals.Replaced:
+		case stored.Replaced:
 			// The reassignment of somebody else is left alone.
 		}
 
@@ -78,7 +79,7 @@ func (r *round) superviseMoves() {
 
 // superviseCopying shows how a move copies, and lets it go on or cancels it. If the move needs the whole rate of its
 // target, it adds that broker to reserved.
-func (r *round) superviseCopying(p partition, m goals.Move, reserved map[int32]bool) outcome {
+func (r *round) superviseCopying(p partition, m stored.Move, reserved map[int32]bool) outcome {
 	progress := r.balancer.copying[brokerinfo.ReplicaOf(p.at, m.Add)]
 	found := r.diagnose(p, m, progress)
 	if found.needsFullRate {
@@ -112,7 +113,7 @@ func (r *round) superviseCopying(p partition, m goals.Move, reserved map[int32]b
 
 // decideCopying returns the action for a move whose new replica is not in the ISR. problem says why the move is slow, if
 // it is. targetIsReserved says that its target needs its whole rate for another move.
-func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress, problem string, targetIsReserved bool) action {
+func (r *round) decideCopying(p partition, m stored.Move, progress *moveProgress, problem string, targetIsReserved bool) action {
 	// Without a leader, a cancellation could elect any replica.
 	if !r.cluster.Live(p.Leader) {
 		return block(leaderlessReason)
@@ -152,7 +153,7 @@ func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress,
 }
 
 // whyReplicaStays returns the reason for a failed move that keeps its new replica, and what keeps a repair from trying another broker.
-func (r *round) whyReplicaStays(p partition, m goals.Move, failure string) string {
+func (r *round) whyReplicaStays(p partition, m stored.Move, failure string) string {
 	reason := fmt.Sprintf("%s The replica stays while too few others are in sync, because it may have acknowledged records "+
 		"that they lack; to remove it anyway, move all replicas off that broker with `yakt drain %d --yes`.", failure, m.Add)
 	if obstacle := r.balancer.automatic.BlockerAt(p.at); obstacle != "" {
@@ -163,7 +164,7 @@ func (r *round) whyReplicaStays(p partition, m goals.Move, failure string) strin
 
 // whyMoveFails says why a move that copies is to be taken back, or returns "". If a goal still needs it, a later plan has
 // it again.
-func (r *round) whyMoveFails(p partition, m goals.Move, progress *moveProgress, problem string, targetIsReserved bool) string {
+func (r *round) whyMoveFails(p partition, m stored.Move, progress *moveProgress, problem string, targetIsReserved bool) string {
 	room, _ := r.sizes.Room(m.Add, r.hardDiskLimit(m))
 	switch {
 	case r.cluster.Now.Sub(progress.targetServedAt) > targetDownTimeout:
@@ -182,7 +183,7 @@ func (r *round) whyMoveFails(p partition, m goals.Move, progress *moveProgress, 
 }
 
 // superviseAdded makes the second step of a move, or shows why that waits.
-func (r *round) superviseAdded(p partition, m goals.Move) outcome {
+func (r *round) superviseAdded(p partition, m stored.Move) outcome {
 	a := r.decideAdded(p, m)
 	if a.outcome.status == blocked {
 		r.showRunning(p, m, a.outcome.reason)
@@ -192,7 +193,7 @@ func (r *round) superviseAdded(p partition, m goals.Move) outcome {
 
 // decideAdded returns the action for a move whose new replica is in the ISR. That is its second step, or the undoing of the
 // first if no goal wants the move any more.
-func (r *round) decideAdded(p partition, m goals.Move) action {
+func (r *round) decideAdded(p partition, m stored.Move) action {
 	unwanted := !r.isWanted(p, m)
 
 	// A move that drops no replica only has the order left to change. It ends without that if nobody wants it, or if
@@ -245,7 +246,7 @@ func (r *round) decideAdded(p partition, m goals.Move) action {
 
 // leaderAfter returns the leader that the end of a move gives a partition. An automatic move has no reason to change it,
 // unless it replaces the leader or the preferred one.
-func (r *round) leaderAfter(p partition, m goals.Move) int32 {
+func (r *round) leaderAfter(p partition, m stored.Move) int32 {
 	keepsLeader := m.Remove != p.Leader && m.FinalReplicas[0] == p.Preferred()
 	if keepsLeader && m.Automatic {
 		return p.Leader
@@ -256,7 +257,7 @@ func (r *round) leaderAfter(p partition, m goals.Move) int32 {
 // missingForDrop returns a replica that has to be in sync and serving before the replica on dropped may give way to the one
 // on replacement, or None. The replacement always has to be. If the partition cannot spare the dropped one, all others have to
 // be as well, so that it never gives up a good copy while it lacks another.
-func (r *round) missingForDrop(p partition, m goals.Move, dropped, replacement int32) int32 {
+func (r *round) missingForDrop(p partition, m stored.Move, dropped, replacement int32) int32 {
 	dropsGoodCopy := r.cluster.CannotSpare(p.topic, p.Partition, m, dropped)
 	for _, id := range p.Replicas {
 		needed := id == replacement || (dropsGoodCopy && id != dropped)
@@ -275,7 +276,7 @@ func waitsToDrop(missing int32) string {
 
 // decideEnded returns the action for a move whose partition has its final replicas. The second step of a move elects the
 // leader, so only a move without one may still need an election.
-func (r *round) decideEnded(p partition, m goals.Move) action {
+func (r *round) decideEnded(p partition, m stored.Move) action {
 	if m.FinalReplicas == nil && !r.paused && r.isWanted(p, m) {
 		return r.decideLeader(p)
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/report"
 	"yakt/integration/harness/tier"
 )
@@ -93,10 +93,10 @@ func TestMoveOfAnOlderReleaseGoesOn(t *testing.T) {
 	for name, origin := range map[string]*string{"no origin": nil, "that of an earlier move": new("3 2 false"), "damaged": new("x")} {
 		t.Run(name, func(t *testing.T) {
 			w, key := repairing(t)
-			w.setConfig(image.ConfigBroker, ownstate.Resource, key, origin)
+			w.setConfig(image.ConfigBroker, stored.Resource, key, origin)
 			w.failOver(nil)
 			w.step()
-			if stored, _ := w.img.Config(image.ConfigBroker, ownstate.Resource, key); stored != "3 1 true" {
+			if stored, _ := w.img.Config(image.ConfigBroker, stored.Resource, key); stored != "3 1 true" {
 				t.Errorf("the origin is %q, expected that of an automatic move", stored)
 			}
 			w.finishWithoutCancellation()
@@ -106,7 +106,7 @@ func TestMoveOfAnOlderReleaseGoesOn(t *testing.T) {
 
 func TestOriginThatAnOlderReleaseHasLeftIsDeleted(t *testing.T) {
 	w := newWorld(t, brokers(1)...)
-	w.setConfig(image.ConfigBroker, ownstate.Resource, "yakt.balance.policy.origin.AAAAAAAAAAAAAAAAAAAAAQ.0", new("3 1 true"))
+	w.setConfig(image.ConfigBroker, stored.Resource, "yakt.balance.policy.origin.AAAAAAAAAAAAAAAAAAAAAQ.0", new("3 1 true"))
 	w.until("the balancer rests", func() bool { return !goals.HasWork(w.img) })
 	if goals.Stored(w.img) {
 		t.Error("the origin is still stored")

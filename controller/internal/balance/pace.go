@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/text/printed"
 )
@@ -88,7 +89,7 @@ func (r *round) measureMoves() {
 			continue
 		}
 		m = m.InEffect(p.Partition)
-		if m.Stage(p.Partition) != goals.Copying {
+		if m.Stage(p.Partition) != stored.Copying {
 			continue
 		}
 
@@ -104,7 +105,7 @@ func (r *round) measureMoves() {
 }
 
 // measure records whether the target of a move serves, and what it gains.
-func (r *round) measure(p partition, m goals.Move, progress *moveProgress) {
+func (r *round) measure(p partition, m stored.Move, progress *moveProgress) {
 	targetServes := r.cluster.Serves(m.Add) && r.cluster.DirectoryOnline(p.Partition, m.Add)
 	if targetServes {
 		progress.targetServedAt = r.cluster.Now
@@ -199,7 +200,7 @@ type diagnosis struct {
 }
 
 // diagnose says why a move is slow. Only one that falls behind while it has the whole rate gets the advice to raise that.
-func (r *round) diagnose(p partition, m goals.Move, progress *moveProgress) diagnosis {
+func (r *round) diagnose(p partition, m stored.Move, progress *moveProgress) diagnosis {
 	last := progress.lastPace
 	if last == nil {
 		return diagnosis{}
@@ -239,7 +240,7 @@ func (r *round) diagnose(p partition, m goals.Move, progress *moveProgress) diag
 
 // whyPaceIsUnknown explains a move that has long looked nearly done, or returns "". Without offsets, retention can make one that
 // catches up slowly look like one that never will. So this is only shown: a cancellation could throw a good copy away.
-func (r *round) whyPaceIsUnknown(m goals.Move, progress *moveProgress) string {
+func (r *round) whyPaceIsUnknown(m stored.Move, progress *moveProgress) string {
 	if progress.trailsSince.IsZero() || r.cluster.Now.Sub(progress.trailsSince) < maxTrailTime {
 		return ""
 	}
@@ -249,7 +250,7 @@ func (r *round) whyPaceIsUnknown(m goals.Move, progress *moveProgress) string {
 
 // isSlowedByOthers reports whether something else than the balancer's rate limits a move, so that a higher rate would not
 // help. intake is what its target gains in all moves.
-func (r *round) isSlowedByOthers(p partition, m goals.Move, last *pace, intake int64) bool {
+func (r *round) isSlowedByOthers(p partition, m stored.Move, last *pace, intake int64) bool {
 	rate := r.state.BytesPerSecond()
 
 	// A move that only the rate limits reaches about four fifths of it. Below a quarter, something else is the limit.

@@ -13,6 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records/text/printed"
@@ -329,7 +330,7 @@ func (v *previewer) causeOfGap(fullest, emptiest report.BrokerLoad) string {
 	switch {
 	case emptiestBroker.Cordoned():
 		return fmt.Sprintf("all log directories of broker %d are cordoned", emptiest.Broker)
-	case v.state.Scope != goals.Scope{}:
+	case v.state.Scope != stored.Scope{}:
 		return "only some topics may move"
 	case emptiest.Rack != fullest.Rack:
 		return noSwap + " while each partition stays spread over the racks"

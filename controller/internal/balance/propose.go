@@ -21,6 +21,7 @@ import (
 	"yakt/controller/internal/balance/policies"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -86,7 +87,7 @@ func (b *Balancer) Propose(
 		scan.MovedLately = mayStillTakeSpace(report.movedAt, c.Now)
 	}
 	if agrees {
-		s.Planned = goals.Work{Sized: sizes.Complete(), Offset: c.Image.EndOffset()}
+		s.Planned = stored.Work{Sized: sizes.Complete(), Offset: c.Image.EndOffset()}
 	}
 	automatic := policies.Plan(&c, s, scan, new(policies.Setbacks))
 	work := withAutomatic(c.Plan(s, scan), automatic)
@@ -159,7 +160,7 @@ func checkPossible(c *Cluster, s goals.State, change report.GoalChange, work wor
 		t, p := c.Partition(b.PartitionKey)
 		concernsPartition := func(g report.Goal) bool {
 			drainsReplica := g.Kind == report.GoalDrain && !change.Partial && p.HasReplica(*g.Broker)
-			drainsItsDisk := g.Kind == report.GoalDrainDir && !change.Partial && b.Disk == goals.Disk{Broker: *g.Broker, Path: g.Dir}
+			drainsItsDisk := g.Kind == report.GoalDrainDir && !change.Partial && b.Disk == stored.Disk{Broker: *g.Broker, Path: g.Dir}
 			return drainsReplica || drainsItsDisk || g.Topic == t.Name
 		}
 		if b.Reason != planner.NoSource && slices.ContainsFunc(added, concernsPartition) {

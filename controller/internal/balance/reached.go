@@ -8,7 +8,7 @@ import (
 	"maps"
 
 	"yakt/controller/internal/balance/policies"
-	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 )
 
@@ -55,8 +55,8 @@ func (r *round) endLimits() {
 
 // hasOperatorsMove reports whether a move is stored that is not automatic.
 func (r *round) hasOperatorsMove() bool {
-	return r.state.HasMove(func(m goals.Move) bool { return !m.Automatic }) ||
-		r.state.HasLocalMove(func(m goals.LocalMove) bool { return !m.Automatic })
+	return r.state.HasMove(func(m stored.Move) bool { return !m.Automatic }) ||
+		r.state.HasLocalMove(func(m stored.LocalMove) bool { return !m.Automatic })
 }
 
 // endGoalsOfGoneBrokers removes the drains and demotions of brokers that are unregistered. The goals of a broker that is

@@ -14,6 +14,7 @@ import (
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/elections"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 )
@@ -89,7 +90,7 @@ type round struct {
 	hasHandovers bool
 
 	// announced has the stored moves that have not started. One is dropped unless a task starts it in this round.
-	announced map[image.PartitionKey]goals.Move
+	announced map[image.PartitionKey]stored.Move
 	// allSlots counts the slots of all moves, and automaticSlots those of the automatic moves that are not stuck. An
 	// automatic move waits only for the latter, so that neither an operator's goal nor a stuck move holds it up.
 	allSlots, automaticSlots slotCounts
@@ -142,7 +143,7 @@ func newRound(b *Balancer, c *Cluster, s goals.State) *round {
 	after.Relieve = maps.Clone(s.Relieve)
 	after.Relieved = maps.Clone(s.Relieved)
 	after.DiskDrains = maps.Clone(s.DiskDrains)
-	after.Moves = map[image.PartitionKey]goals.Move{}
+	after.Moves = map[image.PartitionKey]stored.Move{}
 	after.LocalMoves = nil
 	after.Cordons = nil
 
@@ -157,7 +158,7 @@ func newRound(b *Balancer, c *Cluster, s goals.State) *round {
 		step:           goals.Step{Before: s, After: after},
 		progress:       report.Progress{Blocked: blockedByPlan},
 		changed:        map[image.PartitionKey]bool{},
-		announced:      map[image.PartitionKey]goals.Move{},
+		announced:      map[image.PartitionKey]stored.Move{},
 		failedTargets:  b.policies.Setbacks.FailedTargets(),
 		allSlots:       newSlotCounts(),
 		automaticSlots: newSlotCounts(),
@@ -200,7 +201,7 @@ func (r *round) count(counts *statusCounts, p partition, o outcome) {
 }
 
 // showRunning adds a move to those that the progress lists. problem says why it is slow or waits, and may be empty.
-func (r *round) showRunning(p partition, m goals.Move, problem string) {
+func (r *round) showRunning(p partition, m stored.Move, problem string) {
 	r.progress.Running = append(r.progress.Running, report.RunningMove{
 		Topic:     p.topic.Name,
 		Partition: p.at.ID,

@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -288,7 +289,7 @@ func TestReplicaThatIsBackInTheISRIsNotStranded(t *testing.T) {
 	w.topic("orders", mib, []int32{1, 2, 3, 4})
 	topic, _ := w.img.TopicByName("orders")
 	c, p := w.cluster(), w.partition("orders", 0)
-	move := goals.Move{Add: 4, Remove: 2, FinalReplicas: []int32{1, 4, 3}}
+	move := stored.Move{Add: 4, Remove: 2, FinalReplicas: []int32{1, 4, 3}}
 	for follower, want := range map[int32]bool{3: true, 4: false} {
 		p.ISR = []int32{1, follower}
 		if got := c.MayHaveSecondCopy(topic, &p, move); got != want {

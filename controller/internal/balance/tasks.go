@@ -13,6 +13,7 @@ import (
 	"yakt/controller/internal/balance/policies"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/collections"
 	"yakt/records/text/shell"
@@ -130,7 +131,7 @@ func (r *round) waitsForTurn(task task) bool {
 
 // decideTask returns the next action of a task. announced is the partition's move that was announced in an earlier
 // round, or nil. Only such a move is started.
-func (r *round) decideTask(task task, p partition, announced *goals.Move) action {
+func (r *round) decideTask(task task, p partition, announced *stored.Move) action {
 	if running, moving := r.step.After.Moves[p.at]; moving {
 		return r.decideInterruption(task, p, running, announced)
 	}
@@ -152,7 +153,7 @@ func (r *round) decideTask(task task, p partition, announced *goals.Move) action
 }
 
 // decideStep returns the action for the next move of a task, which leaves its partition with some replicas.
-func (r *round) decideStep(p partition, m goals.Move, replicas []int32, announced *goals.Move) action {
+func (r *round) decideStep(p partition, m stored.Move, replicas []int32, announced *stored.Move) action {
 	if r.cluster.AnyUnheard(m.Add) || r.cluster.AnyUnheard(p.ISR...) {
 		return waitAs(awaitingBroker)
 	}
@@ -216,7 +217,7 @@ func (r *round) whyDropIsUnsafe(p partition, remaining []int32) string {
 }
 
 // decideNewReplica returns the action for a move that gives a partition a new replica.
-func (r *round) decideNewReplica(p partition, m goals.Move, announced *goals.Move) action {
+func (r *round) decideNewReplica(p partition, m stored.Move, announced *stored.Move) action {
 	if reason := r.whyCopyIsUnsafe(p, m, announced); reason != "" {
 		return block(reason)
 	}
@@ -251,7 +252,7 @@ func (r *round) decideNewReplica(p partition, m goals.Move, announced *goals.Mov
 
 // awaitSharedDisk returns the action for a move that fits its target only if that shares no disk with the brokers that look
 // alike. The end of their copies will show that.
-func (r *round) awaitSharedDisk(p partition, m goals.Move) action {
+func (r *round) awaitSharedDisk(p partition, m stored.Move) action {
 	// A blocked move may never end, such as a stranded one. A wait for it would be endless, and would show no reason.
 	moves := max(len(r.state.Moves), len(r.step.After.Moves))
 	someProceed, allHaveJustEnded := moves > r.moveCounts[blocked], moves == 0 && r.scan.MovedLately
@@ -268,7 +269,7 @@ func (r *round) awaitSharedDisk(p partition, m goals.Move) action {
 }
 
 // whyCopyIsUnsafe says why a partition must not get the new replica of a move now, or returns "".
-func (r *round) whyCopyIsUnsafe(p partition, m goals.Move, announced *goals.Move) string {
+func (r *round) whyCopyIsUnsafe(p partition, m stored.Move, announced *stored.Move) string {
 	if !r.cluster.Serves(m.Add) {
 		return fmt.Sprintf("The target broker %d is unavailable.", m.Add)
 	}
@@ -325,7 +326,7 @@ func noSizesReason(sizes *brokerinfo.Sizes) string {
 }
 
 // whyAllWait returns a reason for an operator's move to wait that applies to all moves of its kind, or "".
-func (r *round) whyAllWait(p partition, m goals.Move) string {
+func (r *round) whyAllWait(p partition, m stored.Move) string {
 	// While any partition lacks a replica in sync, a move may copy only if it gives such a partition that replica.
 	copies := m.Add != goals.None && p.HasLeader()
 	if r.scan.UnderReplicated > 0 && copies && !r.restoresCopy(p, m) {
@@ -335,26 +336,26 @@ func (r *round) whyAllWait(p partition, m goals.Move) string {
 }
 
 // restoresCopy reports whether a partition lacks a live replica in sync, and a move takes no such replica from it.
-func (r *round) restoresCopy(p partition, m goals.Move) bool {
+func (r *round) restoresCopy(p partition, m stored.Move) bool {
 	_, lacksCopy := r.cluster.MissingCopy(p.Partition, goals.None)
 	return lacksCopy && !r.cluster.IsLiveCopy(p.Partition, m.Remove)
 }
 
 // nextMove returns the next move of a partition towards the list to, and its replicas after that move. If there is
 // nothing to add, the move's Add and Remove are None, and all that remains happens at once.
-func (r *round) nextMove(p partition, to []int32) (best goals.Move, replicas []int32) {
+func (r *round) nextMove(p partition, to []int32) (best stored.Move, replicas []int32) {
 	additions := collections.Without(to, p.Replicas...)
 	removals := collections.Without(p.Replicas, to...)
 	if len(p.Replicas) < len(to) {
 		removals = []int32{goals.None} // The partition first grows to its new replication factor.
 	}
 
-	best = goals.Move{Add: goals.None, Remove: goals.None}
+	best = stored.Move{Add: goals.None, Remove: goals.None}
 	replicas = to
 	bestScore := -1
 	for _, add := range additions {
 		for _, remove := range removals {
-			move := goals.Move{Add: add, Remove: remove}
+			move := stored.Move{Add: add, Remove: remove}
 			after := move.Apply(p.Replicas)
 			score := r.scoreMove(p, remove, after)
 			if score > bestScore {

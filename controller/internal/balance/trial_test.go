@@ -9,8 +9,8 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/policies"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/records"
@@ -160,8 +160,8 @@ func TestConfirmationUnderItsEarlierKeyCountsUntilAPause(t *testing.T) {
 	w.exempt(plan.PolicyChange{Exempt: []string{"orders"}})
 	w.store(report.GoalChange{Pause: new(true)})
 
-	const key = goals.Feature + "." + goals.PolicyConfirmedExempting
-	w.write(&records.Config{ResourceType: image.ConfigBroker, ResourceName: ownstate.Resource, Name: key, Value: new(fmt.Sprint(w.img.Epoch()))})
+	key := stored.PoliciesConfirmedExempting.Name
+	w.write(&records.Config{ResourceType: image.ConfigBroker, ResourceName: stored.Resource, Name: key, Value: new(fmt.Sprint(w.img.Epoch()))})
 	wantPaused("after the previous release has resumed the policies", false)
 
 	w.store(report.GoalChange{Pause: new(true)})

@@ -13,7 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/internal/stored/deferred"
+	"yakt/controller/internal/stored"
 	"yakt/controller/report"
 	"yakt/records"
 )
@@ -71,8 +71,8 @@ func loseDirectory(w *world) {
 func replaceDirectory(w *world) {
 	loseDirectory(w)
 	b, _ := w.img.Broker(2)
-	assignments := deferred.Of(w.img, b)
-	assignments.Put(image.PartitionKey{Topic: offlineTopic}, deferred.Assignment{From: records.DirectoryLost, To: records.DirectoryUnassigned})
+	assignments := stored.AssignmentsOf(w.img, b)
+	assignments.Put(image.PartitionKey{Topic: offlineTopic}, stored.Assignment{From: records.DirectoryLost, To: records.DirectoryUnassigned})
 	w.write(assignments.Records()...)
 }
 

@@ -25,7 +25,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/rules/bestlog"
-	"yakt/controller/internal/stored/lastknown"
+	"yakt/controller/internal/stored"
 	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/records"
@@ -63,7 +63,7 @@ type Recovery struct {
 	// asking has the processes whose last reply is outstanding.
 	asking map[process]bool
 	// departures says since when the rounds have seen each mark of a broker that has left an ISR.
-	departures map[lastknown.Departure]uptime
+	departures map[stored.Departure]uptime
 	// rounds counts the calls of Round, and lastRound is the time of the latest.
 	rounds    int
 	lastRound time.Time
@@ -172,7 +172,7 @@ func (r *Recovery) Round(v *plan.View) func(*plan.View) plan.Result {
 }
 
 // pruneMarks returns the records that delete the marks which no election needs any more.
-func pruneMarks(v *plan.View, expired []lastknown.Departure) []records.Record {
+func pruneMarks(v *plan.View, expired []stored.Departure) []records.Record {
 	return append(plan.PruneLastKnownELR(v).Records, plan.PruneRecentISR(v, expired).Records...)
 }
 

@@ -4,7 +4,7 @@ package elections
 // in memory, so a new active controller starts it again. The time in which all controllers are down does not count.
 
 import (
-	"yakt/controller/internal/stored/lastknown"
+	"yakt/controller/internal/stored"
 	"yakt/controller/plan"
 )
 
@@ -14,8 +14,8 @@ const departureSessions = 2
 
 // observeDepartures notes since when the term knows each departure.
 func (r *Recovery) observeDepartures(v *plan.View) {
-	seenAt := map[lastknown.Departure]uptime{}
-	for _, d := range lastknown.In(v.Image).Departures() {
+	seenAt := map[stored.Departure]uptime{}
+	for _, d := range stored.Departures(v.Image) {
 		since, isKnown := r.departures[d]
 		if !isKnown {
 			since = r.uptime
@@ -26,7 +26,7 @@ func (r *Recovery) observeDepartures(v *plan.View) {
 }
 
 // expiredDepartures returns those that are no longer recent.
-func (r *Recovery) expiredDepartures(v *plan.View) (expired []lastknown.Departure) {
+func (r *Recovery) expiredDepartures(v *plan.View) (expired []stored.Departure) {
 	for d, since := range r.departures {
 		if r.uptime-since >= departureSessions*v.Settings.SessionTimeout {
 			expired = append(expired, d)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/lastknown"
+	"yakt/controller/internal/stored"
 	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/records"
@@ -16,7 +16,7 @@ func afterDeparture(edit *image.Edit, p records.Partition) *plan.View {
 	p.TopicID = records.UUID{1}
 	v := viewAfter(edit, []records.Record{
 		registration(1, 1), &records.RegisterBroker{BrokerID: 2, BrokerEpoch: 2, IncarnationID: records.UUID{2}, Fenced: true},
-		&records.Topic{Name: "orders", TopicID: p.TopicID}, &p, lastknown.MarkDeparture(2, 7),
+		&records.Topic{Name: "orders", TopicID: p.TopicID}, &p, stored.LeftMarks.Of(2).Set(7),
 	})
 	v.Settings = &plan.Settings{MinISR: 1, SessionTimeout: 9 * time.Second}
 	return v
@@ -58,7 +58,7 @@ func TestDepartureThatIsRenewedBeforeThePlanStays(t *testing.T) {
 	if recs := prune(v).Records; len(recs) != 1 {
 		t.Errorf("the plan has %d records, expected that the mark is cleared", len(recs))
 	}
-	if recs := prune(viewAfter(edit, []records.Record{lastknown.MarkDeparture(2, 8)})).Records; len(recs) != 0 {
+	if recs := prune(viewAfter(edit, []records.Record{stored.LeftMarks.Of(2).Set(8)})).Records; len(recs) != 0 {
 		t.Errorf("the plan has %d records, expected that the mark stays", len(recs))
 	}
 }

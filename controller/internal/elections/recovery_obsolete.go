@@ -9,17 +9,17 @@ import (
 	"regexp"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/ownstate"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 )
 
-var obsoleteKey = regexp.MustCompile(`^` + regexp.QuoteMeta(ownstate.RecoveryPrefix) + `(-?\d+\.\d+|starting|read\.\d+)$`)
+var obsoleteKey = regexp.MustCompile(`^` + regexp.QuoteMeta(stored.RecoveryPrefix) + `(-?\d+\.\d+|starting|read\.\d+)$`)
 
 // deleteObsolete returns the records that delete those keys from an image.
 func deleteObsolete(img *image.Image) (recs []records.Record) {
-	for key := range ownstate.WithPrefix(img, ownstate.RecoveryPrefix) {
+	for key := range stored.WithPrefix(img, stored.RecoveryPrefix) {
 		if obsoleteKey.MatchString(key) {
-			recs = append(recs, ownstate.Record(key, nil))
+			recs = append(recs, stored.Record(key, nil))
 		}
 	}
 	return recs

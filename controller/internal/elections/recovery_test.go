@@ -12,9 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/rules/bestlog"
-	"yakt/controller/internal/stored/deferred"
-	"yakt/controller/internal/stored/lastknown"
-	"yakt/controller/internal/stored/ownstate"
+	"yakt/controller/internal/stored"
 	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/controller/transport"
@@ -101,17 +99,17 @@ func answerWithBrokerIDs(r *Recovery, img *image.Image, at image.PartitionKey) {
 // All their times are long past. b27433c3 has stored which brokers it has read.
 func TestStoredWaitsOfEarlierReleasesEndNoWaitAndAreDeleted(t *testing.T) {
 	topic := records.UUID{1}
-	stored := func(key, value string) records.Record {
-		return &records.Config{ResourceType: image.ConfigBroker, ResourceName: ownstate.Resource, Name: key, Value: &value}
+	config := func(key, value string) records.Record {
+		return &records.Config{ResourceType: image.ConfigBroker, ResourceName: stored.Resource, Name: key, Value: &value}
 	}
 	const ofLaterRelease = "yakt.balance.policy.recovery.unknown"
 	edit := new(image.Image).Edit()
 	v := viewAfter(edit, append(offlineTopic(topic), registration(1, 1), registration(2, 2),
-		stored("yakt.balance.policy.recovery.1700000000000.0", topic.String()+":0/1,1/1"),
-		stored("yakt.balance.policy.recovery.1700000900000.1", topic.String()+":0/1"),
-		stored("yakt.balance.policy.recovery.starting", "3/7/0 2/2/1700000010000"),
-		stored("yakt.balance.policy.recovery.read.2", "true"),
-		stored(ofLaterRelease, "true"),
+		config("yakt.balance.policy.recovery.1700000000000.0", topic.String()+":0/1,1/1"),
+		config("yakt.balance.policy.recovery.1700000900000.1", topic.String()+":0/1"),
+		config("yakt.balance.policy.recovery.starting", "3/7/0 2/2/1700000010000"),
+		config("yakt.balance.policy.recovery.read.2", "true"),
+		config(ofLaterRelease, "true"),
 	))
 
 	r := newWithSilentBrokers(v)
@@ -120,7 +118,7 @@ func TestStoredWaitsOfEarlierReleasesEndNoWaitAndAreDeleted(t *testing.T) {
 	if listed := r.Report(after).Partitions; len(listed) != 1 || !listed[0].Until.Equal(v.Now.Add(time.Minute)) {
 		t.Errorf("the report has %+v, expected a wait of one timeout", listed)
 	}
-	left := maps.Collect(after.Configs(image.ConfigBroker, ownstate.Resource))
+	left := maps.Collect(after.Configs(image.ConfigBroker, stored.Resource))
 	if len(left) != 1 || left[ofLaterRelease] == "" {
 		t.Errorf("the configs are %v, expected only %s", left, ofLaterRelease)
 	}
@@ -167,7 +165,7 @@ func crashedTopic(edit *image.Edit, topic records.UUID, partitions int32) *plan.
 	recs := []records.Record{
 		&records.FeatureLevel{Name: "eligible.leader.replicas.version", Level: 1},
 		&records.Topic{Name: "orders", TopicID: topic},
-		registration(1, 1), registration(2, 2), lastknown.Restarted.Set(1), lastknown.Restarted.Set(2),
+		registration(1, 1), registration(2, 2), stored.RestartedMarks.Of(1).Set(true), stored.RestartedMarks.Of(2).Set(true),
 	}
 	for id := range partitions {
 		recs = append(recs, &records.Partition{
@@ -180,7 +178,7 @@ func crashedTopic(edit *image.Edit, topic records.UUID, partitions int32) *plan.
 // withOptionalRival is crashedTopic, but broker 2 was out of sync, so only the timeout waits for it.
 func withOptionalRival(edit *image.Edit, topic records.UUID, partitions int32) *plan.View {
 	crashedTopic(edit, topic, partitions)
-	return withCleanElections(viewAfter(edit, []records.Record{lastknown.Restarted.Clear(2)}))
+	return withCleanElections(viewAfter(edit, []records.Record{stored.RestartedMarks.Of(2).Delete()}))
 }
 
 func withCleanElections(v *plan.View) *plan.View {
@@ -309,8 +307,8 @@ func withMovedLastLeader(edit *image.Edit) *plan.View {
 
 	img := viewAfter(edit, []records.Record{change, restart}).Image
 	b, _ := img.Broker(1)
-	assignments := deferred.Of(img, b)
-	assignments.Put(askedPartition, deferred.Assignment{From: old, To: current})
+	assignments := stored.AssignmentsOf(img, b)
+	assignments.Put(askedPartition, stored.Assignment{From: old, To: current})
 	return withCleanElections(viewAfter(edit, assignments.Records()))
 }
 
@@ -331,7 +329,7 @@ func TestMovedReplicaWaitsForTheOtherLogsWithoutADeadline(t *testing.T) {
 func TestReportNamesTheReplicasWhoseLogsWillStayUnknown(t *testing.T) {
 	edit := new(image.Image).Edit()
 	v := withMovedLastLeader(edit)
-	v.Image = viewAfter(edit, []records.Record{lastknown.Restarted.Clear(1), lastknown.Restarted.Clear(2)}).Image
+	v.Image = viewAfter(edit, []records.Record{stored.RestartedMarks.Of(1).Delete(), stored.RestartedMarks.Of(2).Delete()}).Image
 	v.Inquiry.Status = func(*image.Broker) bestlog.BrokerStatus { return bestlog.BrokerStatus{Runs: true} }
 	r := newWithSilentBrokers(v)
 	r.Round(v)

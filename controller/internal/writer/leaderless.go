@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/ownstate"
+	"yakt/controller/internal/stored"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -82,7 +82,7 @@ func mayAllowElection(img *image.Image, r records.Record) bool {
 
 	case *records.Config:
 		// A topic with unclean elections may elect the new replica of a deferred assignment.
-		defersAssignment := r.Value != nil && strings.HasPrefix(r.Name, ownstate.DeferredPrefix)
+		defersAssignment := r.Value != nil && strings.HasPrefix(r.Name, stored.DeferredPages.Prefix)
 		return defersAssignment || r.Name == "unclean.leader.election.enable" || r.Name == "min.insync.replicas"
 
 	case *records.PartitionChange:

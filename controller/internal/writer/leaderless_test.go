@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"yakt/controller/internal/stored/ownstate"
+	"yakt/controller/internal/stored"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -44,8 +44,8 @@ func TestOnlyChangesThatMayAllowAnElectionCauseASearch(t *testing.T) {
 		"a broker returns":         {unfenceFirst[0], 1},
 		"unclean elections":        {config("unclean.leader.election.enable", new("true")), 1},
 		"min.insync.replicas":      {config("min.insync.replicas", new("1")), 1},
-		"a deferred assignment":    {config(ownstate.DeferredPrefix+"1", new("")), 1},
-		"the end of one":           {config(ownstate.DeferredPrefix+"1", nil), 0},
+		"a deferred assignment":    {config(stored.DeferredPages.Prefix+"1", new("")), 1},
+		"the end of one":           {config(stored.DeferredPages.Prefix+"1", nil), 0},
 		"another config":           {config("retention.ms", new("1")), 0},
 		"the partition changes":    {records.NewPartitionChange(records.UUID{1}, 0), 1},
 		"another topic is created": {topicNamed("a")[0], 0},

@@ -18,6 +18,7 @@ import (
 	"yakt/controller/internal/balance/planner"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/collections"
 	"yakt/records/text/printed"
@@ -168,7 +169,7 @@ func newPlacer(c *workplan.Cluster, s goals.State, v *workplan.Scan, setbacks *S
 		if partition == nil || !isOurs || !partition.HasReplica(m.Remove) || p.isExempt(topic) {
 			continue
 		}
-		if m.Stage(partition) == goals.Announced && p.mayStart(at, partition, m) {
+		if m.Stage(partition) == stored.Announced && p.mayStart(at, partition, m) {
 			p.addTask(at, partition, m.Remove, m.Add)
 		}
 	}
@@ -177,7 +178,7 @@ func newPlacer(c *workplan.Cluster, s goals.State, v *workplan.Scan, setbacks *S
 
 // mayStart reports whether a policy may start a move that is announced. It need not be one that a policy would choose now: its
 // target may have been drained since. A move that has just been cancelled also looks like one that is announced.
-func (p *placer) mayStart(at image.PartitionKey, partition *image.Partition, m goals.Move) bool {
+func (p *placer) mayStart(at image.PartitionKey, partition *image.Partition, m stored.Move) bool {
 	isTarget := slices.ContainsFunc(p.targets, func(t *target) bool { return t.ID == m.Add })
 	backsOff := p.setbacks.whyBacksOff(at, m.Add, p.cluster.Now) != ""
 	return isTarget && !backsOff && p.keepsSpread(at, partition, m.Remove, m.Add)
@@ -186,7 +187,7 @@ func (p *placer) mayStart(at image.PartitionKey, partition *image.Partition, m g
 // addTask adds the task that gives a target the place of the source in a partition's list.
 func (p *placer) addTask(at image.PartitionKey, partition *image.Partition, source, target int32) {
 	from := p.replicasOf(at, partition)
-	move := goals.Move{Add: target, Remove: source}
+	move := stored.Move{Add: target, Remove: source}
 	p.work.Tasks = append(p.work.Tasks, workplan.Task{PartitionKey: at, From: from, To: move.Apply(from)})
 	p.planned[at] = true
 }

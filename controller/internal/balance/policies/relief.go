@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"yakt/controller/internal/balance/workplan"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records/collections"
@@ -64,12 +65,12 @@ func (p *pass) endReliefs() {
 		}
 	}
 
-	maps.DeleteFunc(s.Relieved, func(id int32, relief goals.Relief) bool { return p.causeIsGone(id, relief, marginToForget) })
+	maps.DeleteFunc(s.Relieved, func(id int32, relief stored.Relief) bool { return p.causeIsGone(id, relief, marginToForget) })
 }
 
 // causeIsGone reports whether a relief is no longer needed: its disk is more than margin percentage points below the
 // threshold, its broker is unregistered, or the policy is off.
-func (p *pass) causeIsGone(broker int32, relief goals.Relief, margin int) bool {
+func (p *pass) causeIsGone(broker int32, relief stored.Relief, margin int) bool {
 	_, registered := p.Cluster.Image.Broker(broker)
 	if !registered || threshold(p.state) == 0 {
 		return true
@@ -351,7 +352,7 @@ func (p *pass) beginRelief(v *workplan.Scan, disk *contents, bytes int64, result
 
 	p.prepareGoal(v, work)
 	delete(p.state.Relieved, disk.broker)
-	collections.Put(&p.state.Relieve, disk.broker, goals.Relief{
+	collections.Put(&p.state.Relieve, disk.broker, stored.Relief{
 		Dir:     disk.path,
 		Keep:    disk.staying - bytes,
 		Space:   space - result.freed/3,

@@ -11,7 +11,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored"
 	"yakt/records/collections"
 )
 
@@ -84,7 +84,7 @@ func (p *placer) addReplica(disk *contents, t *image.Topic, at image.PartitionKe
 	move := p.state.Moves[at].InEffect(partition)
 	leavesByMove := isMoving && move.Remove == disk.broker && !p.cannotEnd(move, t, partition)
 	local := p.state.LocalMoves[at]
-	leavesLocally := local.Source() == goals.Disk{Broker: disk.broker, Path: disk.path} && !local.Cancelled
+	leavesLocally := local.Source() == stored.Disk{Broker: disk.broker, Path: disk.path} && !local.Cancelled
 	switch {
 	case (leavesByMove && move.Automatic) || (leavesLocally && local.Automatic):
 		// Such a move is cancelled if it gets stuck, so the relief can rely on it.
@@ -100,8 +100,8 @@ func (p *placer) addReplica(disk *contents, t *image.Topic, at image.PartitionKe
 }
 
 // cannotEnd reports whether a move has copied its replica, but has to keep the old one until another is in sync.
-func (p *placer) cannotEnd(m goals.Move, t *image.Topic, partition *image.Partition) bool {
-	return m.Stage(partition) == goals.Added && !KeepsWrites(p.cluster, t, partition, m.FinalReplicas)
+func (p *placer) cannotEnd(m stored.Move, t *image.Topic, partition *image.Partition) bool {
+	return m.Stage(partition) == stored.Added && !KeepsWrites(p.cluster, t, partition, m.FinalReplicas)
 }
 
 // continueReliefs adds the tasks of the stored reliefs. The fullest disk comes first, so it gets the room and the slots.

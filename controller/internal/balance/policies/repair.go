@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records/collections"
@@ -47,8 +48,8 @@ func (p *pass) hasReplicas(broker int32) bool {
 
 // hasMoveOff reports whether an automatic move takes a replica off a broker.
 func hasMoveOff(s goals.State, broker int32) bool {
-	return s.HasMove(func(m goals.Move) bool { return m.Automatic && m.Remove == broker }) ||
-		s.HasLocalMove(func(m goals.LocalMove) bool { return m.Automatic && m.Broker == broker })
+	return s.HasMove(func(m stored.Move) bool { return m.Automatic && m.Remove == broker }) ||
+		s.HasLocalMove(func(m stored.LocalMove) bool { return m.Automatic && m.Broker == broker })
 }
 
 // considerRepairs begins the repair of a broker whose countdown has ended. It adds an intent for each broker whose repair

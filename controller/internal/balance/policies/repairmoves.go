@@ -10,7 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
-	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored"
 	"yakt/records/collections"
 )
 
@@ -77,7 +77,7 @@ func (p *placer) lostReplicas(dead int32) (lost []lostReplica) {
 }
 
 // mayReplaceBeside reports whether a move is stranded, and the replica on a dead broker may be replaced before it has ended.
-func (p *placer) mayReplaceBeside(at image.PartitionKey, move goals.Move, dead int32) bool {
+func (p *placer) mayReplaceBeside(at image.PartitionKey, move stored.Move, dead int32) bool {
 	added := move.NewReplicas()
 	return p.setbacks.IsStranded(p.cluster, at, move) && !slices.Contains(added, dead) && len(added) < maxStrandedReplicas
 }

@@ -11,6 +11,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/collections"
 )
@@ -52,7 +53,7 @@ type failedMove struct {
 type futileRelief struct {
 	// noticedAt is when that was first seen.
 	noticedAt time.Time
-	// space is its goals.Relief.Space, which tells it from a later relief.
+	// space is its stored.Relief.Space, which tells it from a later relief.
 	space int64
 	// targets has the brokers that have got its replicas, or those of futile reliefs before it.
 	targets []int32
@@ -83,7 +84,7 @@ func (s *Setbacks) whyBacksOff(at image.PartitionKey, target int32, now time.Tim
 }
 
 // IsStranded reports whether a policy's move has failed, but keeps its new replica because that may have the second copy.
-func (s *Setbacks) IsStranded(c *workplan.Cluster, at image.PartitionKey, m goals.Move) bool {
+func (s *Setbacks) IsStranded(c *workplan.Cluster, at image.PartitionKey, m stored.Move) bool {
 	if _, failed := s.failedMoves[brokerinfo.ReplicaOf(at, m.Add)]; !failed || !m.Automatic {
 		return false
 	}
@@ -102,7 +103,7 @@ func (s *Setbacks) FailedTargets() map[int32]bool {
 
 // recordFutile records that a relief of a broker has freed too little space, and returns what is remembered of it. It may be
 // told so several times.
-func (s *Setbacks) recordFutile(broker int32, relief goals.Relief, now time.Time) futileRelief {
+func (s *Setbacks) recordFutile(broker int32, relief stored.Relief, now time.Time) futileRelief {
 	earlier := s.futileReliefs[broker]
 	if s.isFutile(broker, relief) {
 		return earlier
@@ -121,7 +122,7 @@ func (s *Setbacks) recordFutile(broker int32, relief goals.Relief, now time.Time
 }
 
 // isFutile reports whether recordFutile has been told of a relief.
-func (s *Setbacks) isFutile(broker int32, relief goals.Relief) bool {
+func (s *Setbacks) isFutile(broker int32, relief stored.Relief) bool {
 	known, ok := s.futileReliefs[broker]
 	return ok && known.space == relief.Space
 }

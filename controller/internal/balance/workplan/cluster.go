@@ -26,6 +26,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/planner"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records/collections"
@@ -112,25 +113,25 @@ func (c *Cluster) Brokers(s goals.State) (all []planner.Broker) {
 
 // BegunMove returns the balancer's move of a partition, if the partition has its new replica and the move is not over.
 // Otherwise it returns a move that adds and removes nothing.
-func BegunMove(s goals.State, at image.PartitionKey, p *image.Partition) (_ goals.Move, ok bool) {
-	m, stored := s.Moves[at]
+func BegunMove(s goals.State, at image.PartitionKey, p *image.Partition) (_ stored.Move, ok bool) {
+	m, hasMove := s.Moves[at]
 	m = m.InEffect(p)
-	if stored && m.Begun(p) {
+	if hasMove && m.Begun(p) {
 		return m, true
 	}
-	return goals.Move{Add: goals.None, Remove: goals.None}, false
+	return stored.Move{Add: goals.None, Remove: goals.None}, false
 }
 
 // CannotSpare reports whether a moving partition needs a replica until all its others are in sync. It needs a live one in sync.
 // It also needs a dead one unless enough others are known to have all acknowledged records, because that replica may have the
 // second copy of records which the leader has not flushed.
-func (c *Cluster) CannotSpare(t *image.Topic, p *image.Partition, m goals.Move, broker int32) bool {
+func (c *Cluster) CannotSpare(t *image.Topic, p *image.Partition, m stored.Move, broker int32) bool {
 	otherCopies := len(collections.Without(slices.Concat(p.ISR, p.ELR), broker))
 	return c.IsLiveCopy(p, broker) || (p.HasReplica(broker) && otherCopies < c.copiesNeeded(t, p, m))
 }
 
 // copiesNeeded returns how many replicas of a moving partition must be in sync for its acknowledged records to be safe.
-func (c *Cluster) copiesNeeded(t *image.Topic, p *image.Partition, m goals.Move) int {
+func (c *Cluster) copiesNeeded(t *image.Topic, p *image.Partition, m stored.Move) int {
 	// A file that cannot be read may demand two replicas, whatever the controller's own setting is.
 	minimum := c.MinISROf(t, p.Leader)
 	if !minimum.Known {
@@ -144,8 +145,8 @@ func (c *Cluster) copiesNeeded(t *image.Topic, p *image.Partition, m goals.Move)
 
 // AbandonedReplica returns a replica for which the second step of a move would wait in vain, or None. It is not in sync,
 // and its broker is being drained. A move that interrupts another has none: it leaves such a replica to that one.
-func (c *Cluster) AbandonedReplica(s goals.State, t *image.Topic, p *image.Partition, m goals.Move) int32 {
-	waitsForOthers := m.Stage(p) == goals.Added && c.CannotSpare(t, p, m, m.Remove)
+func (c *Cluster) AbandonedReplica(s goals.State, t *image.Topic, p *image.Partition, m stored.Move) int32 {
+	waitsForOthers := m.Stage(p) == stored.Added && c.CannotSpare(t, p, m, m.Remove)
 	if !waitsForOthers || m.Interrupted != nil {
 		return goals.None
 	}
@@ -160,7 +161,7 @@ func (c *Cluster) AbandonedReplica(s goals.State, t *image.Topic, p *image.Parti
 // ReplicaToReplace returns the AbandonedReplica of a move if the new replica cannot stand in for it, because that would
 // spread the partition worse over the racks. Otherwise it returns None. Such a replica needs a task although its
 // partition moves, or the move and the drain would wait for each other.
-func (c *Cluster) ReplicaToReplace(s goals.State, t *image.Topic, p *image.Partition, m goals.Move) int32 {
+func (c *Cluster) ReplicaToReplace(s goals.State, t *image.Topic, p *image.Partition, m stored.Move) int32 {
 	abandoned := c.AbandonedReplica(s, t, p, m)
 	if abandoned == goals.None || c.KeepsSpread(collections.Without(p.Replicas, m.Add), abandoned, m.Add) {
 		return goals.None
@@ -170,14 +171,14 @@ func (c *Cluster) ReplicaToReplace(s goals.State, t *image.Topic, p *image.Parti
 
 // MayHaveSecondCopy reports whether the new replica of a move has left the ISR again, and too few others are in sync. If the
 // balancer removed that replica, one loss of power at the leader could cost acknowledged records.
-func (c *Cluster) MayHaveSecondCopy(t *image.Topic, p *image.Partition, m goals.Move) bool {
-	hasLeftISR := m.Stage(p) == goals.Copying && !p.Reassigning()
+func (c *Cluster) MayHaveSecondCopy(t *image.Topic, p *image.Partition, m stored.Move) bool {
+	hasLeftISR := m.Stage(p) == stored.Copying && !p.Reassigning()
 	return hasLeftISR && len(p.ISR) < c.copiesNeeded(t, p, m)
 }
 
 // IsWanted reports whether a goal may still need a move of a partition of a topic. No policy takes an operator's move over,
 // because that need not obey the rules for automatic moves.
-func (c *Cluster) IsWanted(s goals.State, t *image.Topic, m goals.Move) bool {
+func (c *Cluster) IsWanted(s goals.State, t *image.Topic, m stored.Move) bool {
 	switch {
 	case s.Drain[m.Add]:
 		return false

@@ -13,6 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/planner"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 	"yakt/records/collections"
@@ -32,7 +33,7 @@ type diskPlan struct {
 
 // eviction is a replica that is to leave a directory for another broker.
 type eviction struct {
-	from goals.Disk
+	from stored.Disk
 	// whyNotLocal says why no other directory of its broker gets it.
 	whyNotLocal string
 	// mayStayLocal says that one may after all, if no other broker can take it.
@@ -62,8 +63,8 @@ func (c *Cluster) planDisks(s goals.State, v *Scan, rebalances bool) *diskPlan {
 // it can start. A later drain of the directory overrules the operator's earlier wish.
 func (d *diskPlan) followPlacements() {
 	sizes := d.scan.Sizes
-	for _, r := range slices.SortedFunc(maps.Keys(d.state.Placements), goals.Replica.Compare) {
-		m := goals.LocalMove{Broker: r.Broker, To: d.state.Placements[r]}
+	for _, r := range slices.SortedFunc(maps.Keys(d.state.Placements), stored.Replica.Compare) {
+		m := stored.LocalMove{Broker: r.Broker, To: d.state.Placements[r]}
 		_, p := d.cluster.Partition(r.PartitionKey)
 		_, drainsTarget := d.state.DiskDrains[m.Target()]
 		if p == nil || !p.HasReplica(r.Broker) || drainsTarget {
@@ -81,8 +82,8 @@ func (d *diskPlan) followPlacements() {
 
 // isPlacedElsewhere reports whether a placement takes a replica out of a directory that is being drained.
 func (d *diskPlan) isPlacedElsewhere(at image.PartitionKey, broker int32) bool {
-	path, isPlaced := d.state.Placements[goals.Replica{PartitionKey: at, Broker: broker}]
-	_, isDrained := d.state.DiskDrains[goals.Disk{Broker: broker, Path: path}]
+	path, isPlaced := d.state.Placements[stored.Replica{PartitionKey: at, Broker: broker}]
+	_, isDrained := d.state.DiskDrains[stored.Disk{Broker: broker, Path: path}]
 	return isPlaced && !isDrained
 }
 
@@ -124,7 +125,7 @@ func (d *diskPlan) drain(disk *DrainedDisk) {
 // evictionFrom returns what applies to all replicas of a drained disk. It has no reason if they try the broker's other disks first.
 func (d *diskPlan) evictionFrom(disk *DrainedDisk) eviction {
 	e := eviction{from: disk.Disk}
-	if disk.Rule == goals.LocalNever {
+	if disk.Rule == stored.LocalNever {
 		e.whyNotLocal = "The goal rules out the broker's other disks."
 		return e
 	}
@@ -133,7 +134,7 @@ func (d *diskPlan) evictionFrom(disk *DrainedDisk) eviction {
 	}
 
 	e.whyNotLocal = d.cluster.WhyLocalMovesAreRisky(disk.Broker)
-	e.mayStayLocal = e.whyNotLocal != "" && disk.Rule == goals.LocalAccepted
+	e.mayStayLocal = e.whyNotLocal != "" && disk.Rule == stored.LocalAccepted
 	if e.whyNotLocal != "" && !e.mayStayLocal {
 		broker := []string{fmt.Sprint(disk.Broker)}
 		e.whyNotLocal += " To accept that for the replicas that no other broker can take, preview `" +
@@ -210,12 +211,12 @@ func (d *diskPlan) relieve(broker int32, dir brokerinfo.Directory) {
 	sizeOf := func(at image.PartitionKey) int64 { return d.scan.Sizes.ReplicaSize(at, broker) }
 	replicas := slices.DeleteFunc(d.scan.Sizes.ReplicasIn(broker, dir.Path), func(at image.PartitionKey) bool {
 		t, p := d.cluster.Partition(at)
-		_, isPlaced := d.state.Placements[goals.Replica{PartitionKey: at, Broker: broker}]
+		_, isPlaced := d.state.Placements[stored.Replica{PartitionKey: at, Broker: broker}]
 		return p == nil || !p.HasReplica(broker) || !d.state.Rebalances(t.Name) || isPlaced || sizeOf(at) == 0
 	})
 	slices.SortStableFunc(replicas, func(a, b image.PartitionKey) int { return cmp.Compare(sizeOf(a), sizeOf(b)) })
 
-	disk := goals.Disk{Broker: broker, Path: dir.Path}
+	disk := stored.Disk{Broker: broker, Path: dir.Path}
 	open := d.openBrokers()
 	excess := -dir.RoomBelow(d.limit())
 	var whyReplicaStays string
@@ -248,7 +249,7 @@ func (d *diskPlan) relieve(broker int32, dir brokerinfo.Directory) {
 }
 
 // leaveFull records that a directory stays beyond the limit. The first reason counts.
-func (d *diskPlan) leaveFull(disk goals.Disk, whyNotLocal string) {
+func (d *diskPlan) leaveFull(disk stored.Disk, whyNotLocal string) {
 	if !slices.ContainsFunc(d.unrelieved, func(u Unrelieved) bool { return u.Disk == disk }) {
 		d.unrelieved = append(d.unrelieved, Unrelieved{Disk: disk, WhyNotLocal: whyNotLocal})
 	}
@@ -297,13 +298,13 @@ func (d *diskPlan) complete(plan *Plan) {
 		return slices.ContainsFunc(d.Tasks, func(task LocalTask) bool { return task.Broker == broker })
 	})
 
-	leaves := map[goals.Replica]bool{}
+	leaves := map[stored.Replica]bool{}
 	for _, task := range plan.Tasks {
 		for _, e := range d.evictions[task.PartitionKey] {
 			if slices.Contains(task.To, e.from.Broker) {
 				continue
 			}
-			leaves[goals.Replica{PartitionKey: task.PartitionKey, Broker: e.from.Broker}] = true
+			leaves[stored.Replica{PartitionKey: task.PartitionKey, Broker: e.from.Broker}] = true
 			if !slices.Contains(plan.Detours, e.whyNotLocal) {
 				plan.Detours = append(plan.Detours, e.whyNotLocal)
 			}
@@ -313,7 +314,7 @@ func (d *diskPlan) complete(plan *Plan) {
 	var stillBlocked []Blocked
 	for _, blocked := range plan.Blocked {
 		staying := slices.DeleteFunc(slices.Clone(d.evictions[blocked.PartitionKey]), func(e eviction) bool {
-			return leaves[goals.Replica{PartitionKey: blocked.PartitionKey, Broker: e.from.Broker}]
+			return leaves[stored.Replica{PartitionKey: blocked.PartitionKey, Broker: e.from.Broker}]
 		})
 		if len(staying) == 0 || d.staysBlocked(&blocked, staying) {
 			stillBlocked = append(stillBlocked, blocked)

@@ -9,14 +9,15 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
 
 // DrainedDisk is what a scan has found out about a directory that is being drained.
 type DrainedDisk struct {
-	goals.Disk
-	goals.DiskDrain
+	stored.Disk
+	stored.DiskDrain
 
 	// Answered says that the broker's present process has listed its directories.
 	Answered bool

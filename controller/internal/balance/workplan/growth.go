@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/text/shell"
 )
@@ -30,7 +31,7 @@ func (c *Cluster) WhyNoTopicGrows(s goals.State) string {
 	if targets := len(c.growthTargets(s)); targets < goals.SafeFactor {
 		return fmt.Sprintf("Only %d of the %d brokers that it needs can take a replica; start or add more.", targets, goals.SafeFactor)
 	}
-	if s.Paused(c.Image) || goals.GrowthPaused(c.Image) {
+	if s.Paused(c.Image) || stored.GrowthPaused.Exists(c.Image) {
 		return "The balancer is paused; continue with `yakt goals --resume`."
 	}
 	return s.WhyPoliciesWait(c.Image, c.Now)

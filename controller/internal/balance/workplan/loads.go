@@ -6,6 +6,7 @@ package workplan
 import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records/collections"
@@ -76,7 +77,7 @@ func addReplica(load *report.Load, bytes int64, leads bool) {
 func (c *Cluster) EachCopy(s goals.State, sizes *brokerinfo.Sizes, tasks []Task, yield func(from, to int32, bytes int64)) {
 	for at, m := range s.Moves {
 		t, p := c.Partition(at)
-		if p != nil && m.Stage(p) == goals.Copying && c.IsWanted(s, t, m) {
+		if p != nil && m.Stage(p) == stored.Copying && c.IsWanted(s, t, m) {
 			yield(p.Leader, m.Add, sizes.LeftToCopy(at, m.Add))
 		}
 	}

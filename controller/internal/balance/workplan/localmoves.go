@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records/collections"
@@ -31,7 +32,7 @@ const (
 // LocalTask is a local move that has yet to end. Its From is empty if the broker has not listed the replica.
 type LocalTask struct {
 	image.PartitionKey
-	goals.LocalMove
+	stored.LocalMove
 	Bytes int64
 }
 
@@ -159,23 +160,23 @@ func RoomIn(s goals.State, sizes *brokerinfo.Sizes, broker int32, dir brokerinfo
 }
 
 // NoRoomReason says that a directory is too full for a local move.
-func NoRoomReason(disk goals.Disk, limit int) string {
+func NoRoomReason(disk stored.Disk, limit int) string {
 	return fmt.Sprintf("The replica could fill the log directory %.200q of broker %d beyond %d %%.", disk.Path, disk.Broker, limit)
 }
 
 // IsLocalMoveWanted reports whether a goal may still need a local move of a partition of a topic.
-func IsLocalMoveWanted(s goals.State, t *image.Topic, at image.PartitionKey, m goals.LocalMove) bool {
+func IsLocalMoveWanted(s goals.State, t *image.Topic, at image.PartitionKey, m stored.LocalMove) bool {
 	drain, drainsSource := s.DiskDrains[m.Source()]
 	_, drainsTarget := s.DiskDrains[m.Target()]
 	switch {
 	case drainsTarget:
 		return false
-	case drainsSource && drain.Rule != goals.LocalNever:
+	case drainsSource && drain.Rule != stored.LocalNever:
 		return true
 	case m.Automatic:
 		return s.Relieve[m.Broker].Dir == m.From
 	}
-	return s.Rebalances(t.Name) || s.Placements[goals.Replica{PartitionKey: at, Broker: m.Broker}] == m.To
+	return s.Rebalances(t.Name) || s.Placements[stored.Replica{PartitionKey: at, Broker: m.Broker}] == m.To
 }
 
 // LocalPlacer chooses the targets of local moves, and keeps account of the room that they take.
@@ -203,7 +204,7 @@ func (c *Cluster) NewLocalPlacer(s goals.State, v *Scan, automatic bool) *LocalP
 	return &LocalPlacer{cluster: c, state: s, scan: v, automatic: automatic}
 }
 
-func (p *LocalPlacer) limit() int { return p.state.DiskLimitOf(goals.Move{Automatic: p.automatic}) }
+func (p *LocalPlacer) limit() int { return p.state.DiskLimitOf(stored.Move{Automatic: p.automatic}) }
 
 func (p *LocalPlacer) targetsOf(broker int32) []*localTarget {
 	if targets, known := p.targets[broker]; known {
@@ -257,7 +258,7 @@ func (p *LocalPlacer) placeAmong(at image.PartitionKey, broker int32, targets []
 	if reason := WhyNameIsTooLong(t, at.ID); reason != "" {
 		return reason
 	}
-	if reason := p.scan.LocalFailures[goals.Replica{PartitionKey: at, Broker: broker}]; reason != "" {
+	if reason := p.scan.LocalFailures[stored.Replica{PartitionKey: at, Broker: broker}]; reason != "" {
 		return reason
 	}
 	if sizes.HasAbandonedCopy(at, broker) {
@@ -280,7 +281,7 @@ func (p *LocalPlacer) placeAmong(at image.PartitionKey, broker int32, targets []
 		case target.dir.Path == from:
 		case target.dir.Path == copiedTo:
 			// Another tool has begun this move. Another target would discard its copy, which has its room already.
-			p.add(at, goals.LocalMove{Broker: broker, From: from, To: copiedTo}, bytes)
+			p.add(at, stored.LocalMove{Broker: broker, From: from, To: copiedTo}, bytes)
 			return ""
 		case target.room < max(bytes, 1):
 			whyNot = fmt.Sprintf("No other disk of broker %d has room for the replica below %d %%.", broker, p.limit())
@@ -294,17 +295,17 @@ func (p *LocalPlacer) placeAmong(at image.PartitionKey, broker int32, targets []
 
 	best.room -= bytes
 	best.replicas++
-	p.add(at, goals.LocalMove{Broker: broker, From: from, To: best.dir.Path}, bytes)
+	p.add(at, stored.LocalMove{Broker: broker, From: from, To: best.dir.Path}, bytes)
 	return ""
 }
 
-func (p *LocalPlacer) add(at image.PartitionKey, m goals.LocalMove, bytes int64) {
+func (p *LocalPlacer) add(at image.PartitionKey, m stored.LocalMove, bytes int64) {
 	m.Automatic = p.automatic
 	p.Tasks = append(p.Tasks, LocalTask{PartitionKey: at, LocalMove: m, Bytes: bytes})
 }
 
 // leftToCopyLocally returns the bytes that a stored local move has yet to copy.
-func leftToCopyLocally(sizes *brokerinfo.Sizes, at image.PartitionKey, m goals.LocalMove) int64 {
+func leftToCopyLocally(sizes *brokerinfo.Sizes, at image.PartitionKey, m stored.LocalMove) int64 {
 	if sizes.PathOf(at, m.Broker) == m.To {
 		return 0
 	}

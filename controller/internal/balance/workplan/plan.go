@@ -13,6 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/planner"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records"
@@ -99,13 +100,13 @@ type Blocked struct {
 	image.PartitionKey
 	Reason planner.Reason
 	// Disk is the drained directory that a replica cannot leave, if any. WhyNotLocal says why its broker's other ones cannot help.
-	Disk        goals.Disk
+	Disk        stored.Disk
 	WhyNotLocal string
 }
 
 // Unrelieved is a directory that stays too full, because no other broker can take its replicas.
 type Unrelieved struct {
-	goals.Disk
+	stored.Disk
 	// WhyNotLocal says why its broker's other directories cannot either.
 	WhyNotLocal string
 }

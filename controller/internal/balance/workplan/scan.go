@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records"
@@ -48,7 +49,7 @@ type Scan struct {
 	// Disks has the log directories that are being drained.
 	Disks []*DrainedDisk
 	// LocalFailures says why some replicas have lately failed to move within their brokers. Package balance sets it.
-	LocalFailures map[goals.Replica]string
+	LocalFailures map[stored.Replica]string
 	// MovedLately says that the old replicas of moves may not have freed their space yet. Package balance sets it.
 	MovedLately bool
 	// largest is the bytes of the largest partition that a goal may move.

@@ -27,6 +27,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/brokers/scheduler"
+	"yakt/controller/internal/stored"
 	"yakt/controller/transport"
 )
 
@@ -59,8 +60,7 @@ type Gate struct {
 	// processes has the latest process of each broker.
 	processes map[int32]*process
 	// anyAnswers says that some unfenced broker answers this node, as of the latest Tick.
-	anyAnswers  bool
-	suspensions suspensionCache
+	anyAnswers bool
 }
 
 // process is the gate's record of one registration of a broker. The next process has all its handlers again.
@@ -139,14 +139,15 @@ func (g *Gate) observe(img *image.Image) {
 		}
 	}
 
-	marks := g.suspensions.read(img)
+	suspensions := stored.Suspensions.Read(img)
 	g.anyAnswers = false
 	for b := range img.Brokers() {
 		p := g.processOf(b)
 		if p == nil {
 			continue
 		}
-		p.observeSuspension(marks.Covers(b), g.active)
+		epoch, isSuspended := suspensions[b.ID]
+		p.observeSuspension(isSuspended && epoch == b.Epoch, g.active)
 		if b.Fenced {
 			// A starting broker accepts connections, and answers only once it is unfenced. But one that has served may still hang.
 			mayHang := p.contact.awaitsProbe || p.contact.answers || p.contact.silentChecks > 0

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/internal/stored/suspension"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 )
 
@@ -96,7 +96,7 @@ func TestHangThatEndedBeforeItsMarkDoesNotClearTheNextMark(t *testing.T) {
 
 func TestAbandonedRequestIsClosedAndCannotFreeTheLaneOfAnother(t *testing.T) {
 	for name, abandon := range map[string]func(*world){
-		"the operator": func(w *world) { w.write(suspension.Resume(1)) },
+		"the operator": func(w *world) { w.write(stored.Suspensions.Of(1).Delete()) },
 		"a new epoch":  func(w *world) { w.register(1) },
 		"an unregistration": func(w *world) {
 			w.write(&records.UnregisterBroker{BrokerID: 1, BrokerEpoch: w.broker().Epoch})

@@ -1,6 +1,6 @@
 package brokergate
 
-// This file decides when the queries to a broker are suspended, which package suspension stores. Only a sign that the handlers
+// This file decides when the queries to a broker are suspended, which package stored keeps. Only a sign that the handlers
 // are free ends a suspension: a late answer, a new process, metadata that resumes after a stall, or the operator's word.
 // Time never does, because even one request a day would take all handlers in a week.
 
@@ -9,23 +9,9 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/suspension"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 )
-
-// suspensionCache keeps the suspensions of the latest image, because reading them scans all of the controller's own configs.
-type suspensionCache struct {
-	img    *image.Image
-	epochs suspension.Epochs
-}
-
-// read returns the suspensions of an image. The caller must not change them.
-func (c *suspensionCache) read(img *image.Image) suspension.Epochs {
-	if c.img != img {
-		*c = suspensionCache{img: img, epochs: suspension.Read(img)}
-	}
-	return c.epochs
-}
 
 // suspensionState is what the gate knows about the suspension of one process.
 type suspensionState struct {
@@ -63,15 +49,12 @@ type MetadataProgress func(*image.Broker) (offset int64, stalled bool)
 // SuspensionChanges returns the records that set and clear suspensions, so that an image matches the gate's evidence. The active controller
 // calls it at each tick, unless it is still writing the last result.
 func (g *Gate) SuspensionChanges(img *image.Image, progress MetadataProgress) (recs []records.Record) {
-	g.mu.Lock()
-	marks := g.suspensions.read(img)
-	g.mu.Unlock()
-
-	for _, id := range slices.Sorted(maps.Keys(marks)) {
+	epochs := stored.Suspensions.Read(img)
+	for _, id := range slices.Sorted(maps.Keys(epochs)) {
 		b, registered := img.Broker(id)
-		if !registered || !marks.Covers(b) || g.hasRecovered(b, progress) {
+		if !registered || epochs[id] != b.Epoch || g.hasRecovered(b, progress) {
 			g.cfg.Logger.Info("resuming the queries to a broker", "broker", id)
-			recs = append(recs, suspension.Resume(id))
+			recs = append(recs, stored.Suspensions.Of(id).Delete())
 		}
 	}
 
@@ -81,7 +64,7 @@ func (g *Gate) SuspensionChanges(img *image.Image, progress MetadataProgress) (r
 		if p := g.processOf(b); p != nil && p.isSuspended() && !p.suspension.stored {
 			g.cfg.Logger.Warn("suspending the queries to a broker that has left two requests unanswered", "broker", b.ID)
 			p.suspension.hangEnded = false
-			recs = append(recs, suspension.Suspend(b))
+			recs = append(recs, stored.Suspensions.Of(b.ID).Set(b.Epoch))
 		}
 	}
 	return recs

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"yakt/controller/internal/stored/suspension"
+	"yakt/controller/internal/stored"
 	"yakt/integration/harness/handlerpool"
 	"yakt/records"
 )
@@ -55,7 +55,7 @@ func TestLateAnswerAtAStandbyDoesNotClearALaterMark(t *testing.T) {
 func TestOnlyASignOfRecoveryClearsTheMark(t *testing.T) {
 	for name, sign := range map[string]func(*world){
 		"a new epoch":  func(w *world) { w.register(1) },
-		"the operator": func(w *world) { w.write(suspension.Resume(1)) },
+		"the operator": func(w *world) { w.write(stored.Suspensions.Of(1).Delete()) },
 		"metadata resumes": func(w *world) {
 			w.stalled = true
 			w.wantStates(time.Minute, "suspended+marked")
@@ -64,7 +64,7 @@ func TestOnlyASignOfRecoveryClearsTheMark(t *testing.T) {
 		"an unregistration": func(w *world) {
 			w.write(&records.UnregisterBroker{BrokerID: 1, BrokerEpoch: w.broker().Epoch})
 			w.pass(time.Second)
-			if marks := suspension.Read(w.img); len(marks) > 0 {
+			if marks := stored.Suspensions.Read(w.img); len(marks) > 0 {
 				w.Errorf("the marks are %v", marks)
 			}
 			w.register(1)
@@ -92,7 +92,7 @@ func TestMistakenOperatorDoesNotMakeAHungBrokerHealthy(t *testing.T) {
 			w.ask(w.gate().Routine(), onSickDisk)
 			w.wantStateAfter(time.Minute, "hung+marked")
 
-			w.write(suspension.Resume(1))
+			w.write(stored.Suspensions.Of(1).Delete())
 			w.wantStates(time.Minute, "hung pending hung hung+marked")
 			w.wantBlocked(4)
 		})

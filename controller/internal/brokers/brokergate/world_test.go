@@ -13,7 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
-	"yakt/controller/internal/stored/suspension"
+	"yakt/controller/internal/stored"
 	"yakt/integration/harness/brokerstub"
 	"yakt/integration/harness/handlerpool"
 	"yakt/records"
@@ -155,7 +155,7 @@ func (w *world) state() string {
 	default:
 		words = append(words, "healthy")
 	}
-	if len(suspension.Read(w.img)) > 0 {
+	if len(stored.Suspensions.Read(w.img)) > 0 {
 		words = append(words, "marked")
 	}
 	return strings.Join(words, "+")

@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/scheduler"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records"
@@ -233,7 +234,7 @@ func (c *Collector) askMoveOffsets(img *image.Image, now time.Time) map[image.Pa
 	var leaders, targets []Replica
 	for at, m := range goals.Read(img).Moves {
 		_, p := at.Lookup(img)
-		if p != nil && p.HasLeader() && m.Stage(p) == goals.Copying {
+		if p != nil && p.HasLeader() && m.Stage(p) == stored.Copying {
 			leaders = append(leaders, Replica{at, p.Leader})
 			targets = append(targets, Replica{at, m.Add})
 		}

@@ -19,6 +19,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -109,7 +110,7 @@ func (p *Policy) decide(c *cluster) Change {
 		if !isHandled && isDue && c.mayDemoteStalled(id) {
 			s.acted = true
 			p.stalls[id] = s
-			return demote(goals.Demotion{Broker: id, Cause: goals.Stalled}, false)
+			return demote(stored.Demotion{Broker: id, Cause: stored.Stalled}, false)
 		}
 	}
 
@@ -142,7 +143,7 @@ func (p *Policy) forgetObservations() {
 	p.healthyFor = 0
 }
 
-func demote(d goals.Demotion, takesWrites bool) Change {
+func demote(d stored.Demotion, takesWrites bool) Change {
 	return func(v *plan.View) plan.Result { return plan.DemoteSickBroker(v, d, takesWrites) }
 }
 
@@ -157,7 +158,7 @@ func forgetDemotions(brokers []int32) Change {
 	}
 	var recs []records.Record
 	for _, id := range brokers {
-		recs = append(recs, goals.DemotionCount(id, 0))
+		recs = append(recs, stored.DemotionCounts.Of(id).Delete())
 	}
 	return func(*plan.View) plan.Result { return plan.Result{Records: recs} }
 }

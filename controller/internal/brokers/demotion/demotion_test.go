@@ -11,6 +11,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/elections"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -216,7 +217,7 @@ var otherFaults = map[string]func(*world) string{
 		return "Broker 5 cannot replicate from broker 4"
 	},
 	"another broker is demoted": func(w *world) string {
-		w.write(goals.Demotion{Broker: 4, Cause: goals.Unreachable, HandedOver: true}.Record())
+		w.write(stored.Demotion{Broker: 4, Cause: stored.Unreachable, HandedOver: true}.Record())
 		return "Broker 4 is still demoted"
 	},
 	"a maintenance window is open": func(w *world) string {
@@ -385,7 +386,7 @@ func TestNextControllerFinishesADemotion(t *testing.T) {
 func TestDemotionEndsAlthoughLeadersUndoItsSteps(t *testing.T) {
 	w := threeBrokers(t)
 	w.settings.StepRecords = 1
-	change := demote(goals.Demotion{Broker: 1, Cause: goals.Stalled}, false)
+	change := demote(stored.Demotion{Broker: 1, Cause: stored.Stalled}, false)
 	for steps := 0; change != nil; steps++ {
 		if steps > 6 {
 			t.Fatal("the demotion takes more steps than there are partitions")
@@ -398,11 +399,11 @@ func TestDemotionEndsAlthoughLeadersUndoItsSteps(t *testing.T) {
 func TestOvertakenDecisionChangesNothing(t *testing.T) {
 	for name, r := range map[string]records.Record{
 		"the policy is off":         goals.DemoteAfter.Record(0),
-		"another broker is demoted": goals.Demotion{Broker: 2, Cause: goals.Unreachable}.Record(),
+		"another broker is demoted": stored.Demotion{Broker: 2, Cause: stored.Unreachable}.Record(),
 	} {
 		w := threeBrokers(t)
 		w.write(r)
-		for _, change := range []Change{demote(goals.Demotion{Broker: 1, Cause: goals.Stalled}, false), endDemotion(1)} {
+		for _, change := range []Change{demote(stored.Demotion{Broker: 1, Cause: stored.Stalled}, false), endDemotion(1)} {
 			if recs := w.step(change).Records; len(recs) > 0 {
 				t.Errorf("%s, but the plan has %d records", name, len(recs))
 			}
@@ -440,7 +441,7 @@ func TestLeaderThatIsBeingDemotedDropsNoFollower(t *testing.T) {
 
 func TestDemotedLeaderStillDropsASickFollower(t *testing.T) {
 	w := newWorld(t, []int32{1, 2})
-	w.write(goals.Demotion{Broker: 1, Cause: goals.Unreachable, HandedOver: true}.Record())
+	w.write(stored.Demotion{Broker: 1, Cause: stored.Unreachable, HandedOver: true}.Record())
 	w.proposeISR(0, 1)
 	w.expectPartition(0, 1, 1)
 }

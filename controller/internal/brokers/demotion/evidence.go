@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 )
@@ -32,14 +33,14 @@ type cluster struct {
 
 	demoteAfter time.Duration
 	// demotion is the stored one, if isDemoting is set.
-	demotion   goals.Demotion
+	demotion   stored.Demotion
 	isDemoting bool
 }
 
 func (p *Policy) cluster(img *image.Image, now time.Time) *cluster {
 	c := &cluster{img: img, now: now, liveness: p.liveness, links: p.links.Load()}
 	c.demoteAfter = time.Duration(goals.DemoteAfter.In(img)) * time.Millisecond
-	c.demotion, c.isDemoting = goals.DemotionIn(img)
+	c.demotion, c.isDemoting = stored.SickBroker.Get(img)
 	return c
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records"
@@ -84,7 +85,7 @@ func TestReplicasThatCannotBeInSyncDoNotProlongADemotion(t *testing.T) {
 	w.write(
 		&records.Partition{TopicID: topicID, Replicas: []int32{2, 3, 1}, ISR: []int32{2, 3}, AddingReplicas: []int32{1}, Leader: 2},
 		&records.BrokerRegistrationChange{BrokerID: 4, Fenced: 1},
-		goals.Demotion{Broker: 1, Cause: goals.Stalled, HandedOver: true}.Record(),
+		stored.Demotion{Broker: 1, Cause: stored.Stalled, HandedOver: true}.Record(),
 	)
 	w.proposeISR(1, 1)
 	w.timeUntilReturn()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/records/collections"
 )
@@ -32,7 +33,7 @@ func (p *Policy) measureRecovery(c *cluster, found findings, elapsed time.Durati
 
 	earlier := p.sinceDemotion
 	p.sinceDemotion = nil
-	for id := range goals.DemotionCounts(c.img) {
+	for id := range stored.DemotionCounts.Read(c.img) {
 		if !c.isDemoting || c.demotion.Broker != id {
 			collections.Put(&p.sinceDemotion, id, earlier[id]+elapsed)
 		}
@@ -56,7 +57,7 @@ func (p *Policy) mayEndDemotion(c *cluster) bool {
 // requiredHealth returns for how long the demoted broker must be healthy.
 func (c *cluster) requiredHealth() time.Duration {
 	wait := firstWaitFactor * c.demoteAfter
-	for relapses := goals.DemotionCounts(c.img)[c.demotion.Broker]; relapses > 0 && wait < longestWait; relapses-- {
+	for relapses := stored.DemotionCounts.Read(c.img)[c.demotion.Broker]; relapses > 0 && wait < longestWait; relapses-- {
 		wait *= 2
 	}
 	return min(wait, longestWait)

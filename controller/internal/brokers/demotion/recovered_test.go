@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -46,7 +47,7 @@ func TestEachRelapseDoublesTheWaitUntilItIsForgotten(t *testing.T) {
 	w.run(Interval)
 	relapse(10 * demoteAfter)
 
-	w.write(goals.DemotionCount(1, 1000), goals.Demotion{Broker: 1, Cause: goals.Stalled}.Record())
+	w.write(stored.DemotionCounts.Of(1).Set(1000), stored.Demotion{Broker: 1, Cause: stored.Stalled}.Record())
 	if wait := w.policy.cluster(w.img, w.now).requiredHealth(); wait != longestWait {
 		t.Errorf("after very many relapses, the wait is %v", wait)
 	}
@@ -62,7 +63,7 @@ func TestDemotionLastsAsLongAsAFault(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, []int32{2, 1, 3}, []int32{1, 2})
-			w.write(goals.Demotion{Broker: 1, Cause: goals.Stalled, HandedOver: true}.Record())
+			w.write(stored.Demotion{Broker: 1, Cause: stored.Stalled, HandedOver: true}.Record())
 			w.run(9 * demoteAfter)
 			fault(w)
 			w.run(20 * demoteAfter)
@@ -73,7 +74,7 @@ func TestDemotionLastsAsLongAsAFault(t *testing.T) {
 
 func TestSecondSickBrokerGetsItsTurn(t *testing.T) {
 	w := newWorld(t, []int32{1, 2, 3}, []int32{2, 1, 3})
-	w.write(goals.Demotion{Broker: 1, Cause: goals.Unreachable, HandedOver: true}.Record())
+	w.write(stored.Demotion{Broker: 1, Cause: stored.Unreachable, HandedOver: true}.Record())
 	w.stall(2)
 	w.proposeISR(0, 1, 3)
 	w.proposeISR(1, 2, 3)
@@ -85,7 +86,7 @@ func TestSecondSickBrokerGetsItsTurn(t *testing.T) {
 
 func TestBreakInItsHealthRestartsTheWait(t *testing.T) {
 	w := newWorld(t, []int32{2, 1, 3})
-	w.write(goals.Demotion{Broker: 1, Cause: goals.Stalled, HandedOver: true}.Record())
+	w.write(stored.Demotion{Broker: 1, Cause: stored.Stalled, HandedOver: true}.Record())
 	w.run(9 * demoteAfter)
 	w.proposeISR(0, 2, 3)
 	w.run(Interval)
@@ -113,7 +114,7 @@ func TestDemotionEndsWithThePolicyOrTheBroker(t *testing.T) {
 	if !goals.Read(w.img).Return[2] {
 		t.Error("the balancer is not told to return the broker's leaders")
 	}
-	if counts := goals.DemotionCounts(w.img); counts != nil {
+	if counts := stored.DemotionCounts.Read(w.img); counts != nil {
 		t.Errorf("the policy is off, but has left the counts %v", counts)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records/text/printed"
@@ -18,7 +19,7 @@ import (
 // suspect is a broker against which there is evidence now.
 type suspect struct {
 	broker int32
-	cause  goals.Sickness
+	cause  stored.Sickness
 	// objection says why the policy does not act. It is empty if the policy only waits for its moment.
 	objection string
 }
@@ -27,7 +28,7 @@ type suspect struct {
 func (c *cluster) suspects() (all []suspect) {
 	for _, b := range c.stalledBrokers(report.BriefPause) {
 		objection := cmp.Or(c.objection(b.ID), c.whyStallIsShared(b), c.whyItMayServe(b.ID))
-		all = append(all, suspect{b.ID, goals.Stalled, objection})
+		all = append(all, suspect{b.ID, stored.Stalled, objection})
 	}
 
 	stuckFollowers := map[int32][]int32{}
@@ -39,7 +40,7 @@ func (c *cluster) suspects() (all []suspect) {
 		isListed := slices.ContainsFunc(all, func(s suspect) bool { return s.broker == b.ID })
 		if len(followers) >= 2 && !isListed {
 			objection := cmp.Or(c.whyTooLate(b.ID), c.objection(b.ID), c.whyFollowersAreSuspect(b.ID, followers))
-			all = append(all, suspect{b.ID, goals.Unreachable, objection})
+			all = append(all, suspect{b.ID, stored.Unreachable, objection})
 		}
 	}
 	return slices.DeleteFunc(all, func(s suspect) bool { return c.isDemoting && s.broker == c.demotion.Broker })
@@ -59,7 +60,7 @@ func (c *cluster) whyTooLate(leader int32) (reason string) {
 
 // SickBrokers returns what the latest round has found. A demotion may have begun or ended since, so the image says who is demoted.
 func (p *Policy) SickBrokers(img *image.Image) []report.SickBroker {
-	d, isDemoting := goals.DemotionIn(img)
+	d, isDemoting := stored.SickBroker.Get(img)
 	isOutdated := func(s report.SickBroker) bool { return s.Demoted != (isDemoting && s.Broker == d.Broker) }
 	all := slices.DeleteFunc(slices.Clone(*p.sick.Load()), isOutdated)
 
@@ -97,7 +98,7 @@ func (p *Policy) describeSuspect(c *cluster, s suspect) string {
 	switch {
 	case s.objection != "":
 		return s.objection
-	case s.cause == goals.Unreachable:
+	case s.cause == stored.Unreachable:
 		return "its followers copy nothing from it; it is demoted if it tries to drop them from an ISR and so blocks writes"
 	case !p.stalls[s.broker].isAbnormal:
 		return "it applies no metadata, and is demoted if that lasts longer than a large change can explain"

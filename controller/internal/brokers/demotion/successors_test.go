@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -18,7 +19,7 @@ func (w *world) beginShutdown(broker int32) {
 }
 
 func TestSuccessorIsInSyncAndAbleToLead(t *testing.T) {
-	stalled := goals.Demotion{Broker: 1, Cause: goals.Stalled}
+	stalled := stored.Demotion{Broker: 1, Cause: stored.Stalled}
 
 	w := newWorld(t, []int32{1, 2, 3})
 	w.proposeISR(0, 1, 3)
@@ -46,11 +47,11 @@ func TestHandoverLetsOtherISRsShrink(t *testing.T) {
 			w.write(&records.Partition{TopicID: topicID, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, Leader: 1})
 		},
 		"the policy is off":                func(w *world) { w.write(goals.DemoteAfter.Record(0)) },
-		"the handover is another broker's": func(w *world) { w.write(goals.Demotion{Broker: 4, Cause: goals.Stalled}.Record()) },
+		"the handover is another broker's": func(w *world) { w.write(stored.Demotion{Broker: 4, Cause: stored.Stalled}.Record()) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := threeBrokers(t)
-			w.write(goals.Demotion{Broker: 1, Cause: goals.Unreachable}.Record())
+			w.write(stored.Demotion{Broker: 1, Cause: stored.Unreachable}.Record())
 			change(w)
 			w.proposeISR(0, 1)
 			w.expectPartition(0, 1, 1)
@@ -81,7 +82,7 @@ func TestStoppingFollowerIsNoWitness(t *testing.T) {
 
 func TestOperatorsDemotionOutlastsThatOfThePolicy(t *testing.T) {
 	w := threeBrokers(t)
-	w.write(goals.Demotion{Broker: 1, Cause: goals.Stalled, HandedOver: true}.Record())
+	w.write(stored.Demotion{Broker: 1, Cause: stored.Stalled, HandedOver: true}.Record())
 	w.changeGoals(func(s *goals.State) { collections.Put(&s.Demote, 1, true) })
 	w.step(endDemotion(1))
 	if s := goals.Read(w.img); !s.IsDemoted(1) || s.Return[1] {

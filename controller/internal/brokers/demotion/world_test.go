@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/plan"
 	"yakt/controller/report"
@@ -228,7 +229,7 @@ func (w *world) expectDemoted(broker int32) {
 }
 
 func (w *world) demoted() int32 {
-	if d, stored := goals.DemotionIn(w.img); stored {
+	if d, isDemoting := stored.SickBroker.Get(w.img); isDemoting {
 		return d.Broker
 	}
 	return goals.None

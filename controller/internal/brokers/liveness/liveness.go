@@ -37,7 +37,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokergate"
 	"yakt/controller/internal/observers"
-	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 )
@@ -227,7 +227,7 @@ func (t *Tracker) View(head *image.Image, now time.Time) plan.View {
 		Awaited:            t.isAwaited,
 		Impaired:           t.cachedImpaired(head, now),
 		ShutdownsWait:      func() bool { return t.anyFencingOwed(head, now) },
-		DelayShutdown: func(img *image.Image, b *image.Broker) (goals.ShutdownDelay, bool) {
+		DelayShutdown: func(img *image.Image, b *image.Broker) (stored.ShutdownDelay, bool) {
 			return t.delayShutdown(img, b, now)
 		},
 	}

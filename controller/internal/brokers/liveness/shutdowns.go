@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 )
@@ -38,9 +39,9 @@ func (t *Tracker) Elected(logTimestampMs int64) {
 }
 
 // delayShutdown decides whether the shutdown of an active broker has to wait. Plans call it as plan.View.DelayShutdown.
-func (t *Tracker) delayShutdown(head *image.Image, b *image.Broker, now time.Time) (_ goals.ShutdownDelay, delayed bool) {
-	stored, isStored := goals.ShutdownDelayOf(head, b)
-	request := t.shutdownRequestOf(b, stored, isStored, now)
+func (t *Tracker) delayShutdown(head *image.Image, b *image.Broker, now time.Time) (_ stored.ShutdownDelay, delayed bool) {
+	earlier, isStored := stored.ShutdownDelayOf(head, b)
+	request := t.shutdownRequestOf(b, earlier, isStored, now)
 	waited := now.Sub(request.askedAt)
 
 	var whyNot string
@@ -68,7 +69,7 @@ func (t *Tracker) delayShutdown(head *image.Image, b *image.Broker, now time.Tim
 
 	request.delayed = delayed
 	t.setShutdownRequest(b, request)
-	return goals.ShutdownDelay{Epoch: b.Epoch, Waited: waited, At: now, Awaited: request.wait.awaited}, delayed
+	return stored.ShutdownDelay{Epoch: b.Epoch, Waited: waited, At: now, Awaited: request.wait.awaited}, delayed
 }
 
 // maxShutdownDelay returns the value of the policy, or 0 if it is off.
@@ -78,7 +79,7 @@ func maxShutdownDelay(img *image.Image) time.Duration {
 
 // shutdownRequestOf returns the request of a broker, with the time at which it began to ask. stored is the delay that the
 // metadata has for it, if isStored says so.
-func (t *Tracker) shutdownRequestOf(b *image.Broker, stored goals.ShutdownDelay, isStored bool, now time.Time) shutdownRequest {
+func (t *Tracker) shutdownRequestOf(b *image.Broker, earlier stored.ShutdownDelay, isStored bool, now time.Time) shutdownRequest {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -94,7 +95,7 @@ func (t *Tracker) shutdownRequestOf(b *image.Broker, stored goals.ShutdownDelay,
 
 	switch {
 	case isStored:
-		request.askedAt = now.Add(-stored.WaitedUntil(now))
+		request.askedAt = now.Add(-earlier.WaitedUntil(now))
 	case now.Sub(notAskedAt) > t.silenceLimit():
 		request.askedAt = notAskedAt // The broker may have asked all that time, while no controller heard it.
 	default:

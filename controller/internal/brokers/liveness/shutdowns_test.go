@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 	"yakt/records"
@@ -192,7 +193,7 @@ func TestDelayEndsWithItsTime(t *testing.T) {
 func TestStoredDelayAwaitsAnUnheardBrokerForAWhileAfterAFailover(t *testing.T) {
 	c, leader, lagging := withLaggingReplica(t)
 	lagging.setFenced(true)
-	c.write(goals.ShutdownDelay{Epoch: leader.registered().Epoch, At: c.now, Awaited: 3}.Record(1))
+	c.write(stored.ShutdownDelay{Epoch: leader.registered().Epoch, At: c.now, Awaited: 3}.Record(1))
 	c.Activate(c.now)
 	for _, step := range []time.Duration{report.LongPause - tick, tick} {
 		c.pass(step, leader, c.processes[2])
@@ -217,7 +218,7 @@ func TestDelayCountsFromTheFirstRequestOfItsBroker(t *testing.T) {
 			b.Activate(b.now)
 		}, earlier},
 		"the previous controller has stored the delay": {func(b *broker) {
-			b.write(goals.ShutdownDelay{Epoch: b.registered().Epoch, Waited: earlier, At: b.now, Awaited: 3}.Record(b.id))
+			b.write(stored.ShutdownDelay{Epoch: b.registered().Epoch, Waited: earlier, At: b.now, Awaited: 3}.Record(b.id))
 			b.Elected(b.now.UnixMilli())
 			b.Activate(b.now)
 		}, earlier},
@@ -372,7 +373,7 @@ func TestWhichFencedBrokerIsAwaitedAfterAFailover(t *testing.T) {
 	} {
 		c, leader, _, fenced := serving(t)
 		c.write(goals.MaxShutdownDelay.Record(time.Minute.Milliseconds()))
-		c.write(goals.ShutdownDelay{Epoch: leader.registered().Epoch, At: c.now, Awaited: 3}.Record(1))
+		c.write(stored.ShutdownDelay{Epoch: leader.registered().Epoch, At: c.now, Awaited: 3}.Record(1))
 		c.createTopic("refusing", 1, 1)
 		fenced.setFenced(true)
 		c.Activate(c.now)

@@ -66,18 +66,18 @@ func Of(ofTopic int, brokers []int32, ofBroker func(id int32) (needed int, known
 }
 
 // OfTopic returns the value that is set for a topic, or 0.
-func OfTopic(img *image.Image, topic string) int { return stored(img, image.ConfigTopic, topic) }
+func OfTopic(img *image.Image, topic string) int { return configured(img, image.ConfigTopic, topic) }
 
 // OfBroker returns the value that is set for a broker, or else for all brokers. With 0, the broker's file applies.
 func OfBroker(img *image.Image, id int32) int {
-	return cmp.Or(stored(img, image.ConfigBroker, strconv.Itoa(int(id))), OfCluster(img))
+	return cmp.Or(configured(img, image.ConfigBroker, strconv.Itoa(int(id))), OfCluster(img))
 }
 
 // OfCluster returns the value that is set for all brokers, or 0.
-func OfCluster(img *image.Image) int { return stored(img, image.ConfigBroker, "") }
+func OfCluster(img *image.Image) int { return configured(img, image.ConfigBroker, "") }
 
-// stored returns the value of a config resource. It returns 0 if that is missing or no positive number.
-func stored(img *image.Image, kind int8, name string) int {
+// configured returns the value of a config resource. It returns 0 if that is missing or no positive number.
+func configured(img *image.Image, kind int8, name string) int {
 	text, isSet := img.Config(kind, name, configs.MinISR)
 	if !isSet {
 		return 0

@@ -1,225 +1,123 @@
 package goals
 
-// This file converts between a State and the configs of the broker ownstate.BrokerID. Keys and values are a stored format,
-// which other releases read too; format.go describes them. A release skips what it does not understand.
+// This file converts between a State and its keys in package stored.
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/ownstate"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 	"yakt/records/collections"
 )
 
-const (
-	// prefix begins each key of the balancer.
-	prefix = ownstate.Prefix
-	// repairValue is the value of a drain that a policy has set.
-	repairValue = "repair"
-)
-
 // Read returns the state in an image. The caller may change it.
 func Read(img *image.Image) State {
-	var s State
-	for key, value := range ownstate.OfBalancer(img) {
-		s.Decode(key, value)
+	if img.NumConfigs(image.ConfigBroker, stored.Resource) == 0 {
+		return State{}
 	}
+
+	s := OfBrokers(img)
+	s.Return = stored.Returns.Read(img)
+	s.Scope, s.Rebalance = stored.ScopedRebalance.Get(img)
+	s.Rebalance = s.Rebalance || stored.Rebalance.Exists(img)
+	s.Factors = stored.Factors.Read(img)
+	s.DiskDrains = stored.DiskDrains.Read(img)
+	s.Placements = stored.Placements.Read(img)
+	s.Relieve = stored.Reliefs.Read(img)
+	s.Relieved = stored.EndedReliefs.Read(img)
+
+	s.Policies = ReadPolicies(img)
+	s.Exemptions = slices.Collect(stored.Exemptions.Subjects(img))
+	s.PolicyConfirmed = max(stored.PoliciesConfirmed.OrZero(img), stored.PoliciesConfirmedExempting.OrZero(img))
+	if demotion, ok := stored.SickBroker.Get(img); ok {
+		s.Sick = map[int32]bool{demotion.Broker: true}
+	}
+
+	s.Rate = stored.Rate.OrZero(img)
+	s.MaxFillPercent = stored.DiskLimit.OrZero(img)
+	s.AcceptStalls = stored.AcceptStalls.Exists(img)
+	s.Confirmed = stored.Confirmed.OrZero(img)
+	s.Planned = stored.Planned.OrZero(img)
+
+	s.Moves = stored.Moves.Read(img)
 	s.readOrigins(img)
+	s.Throttle = stored.MoveThrottle.OrZero(img)
+	s.LocalMoves = stored.LocalMoves.Read(img)
+	s.LocalThrottle = stored.LocalThrottle.OrZero(img)
+	s.Cordons = stored.Cordons.Read(img)
 	return s
 }
 
-// OfBrokers returns a state with only the drains, repairs and demotions of an image. It reads no move, so it is quicker
-// than Read.
-func OfBrokers(img *image.Image) State {
-	if !Stored(img) {
-		return State{} // Each CreateTopics asks, and this spares it the allocation of a whole state.
-	}
-
-	var s State
-	for key, value := range ownstate.OfBalancer(img) {
-		// The keys come in alphabetical order, so "demote" and "drain" are over when "even" begins.
-		if key >= prefix+"even" {
-			break
+// readOrigins completes the moves of a state that has all its goals.
+func (s *State) readOrigins(img *image.Image) {
+	for at, m := range s.Moves {
+		if found := m.ReadOrigin(img, at); !found {
+			// This is how the older release that has stored the move has treated it.
+			m.Automatic = s.PolicyMovesOff(m.Remove)
 		}
-		s.Decode(key, value)
+
+		// An operator's drain ends the repair or the relief of its broker, and takes their moves over.
+		if s.OperatorDrains(m.Remove) {
+			m.Automatic = false
+		}
+		s.Moves[at] = m
 	}
-	return State{Drain: s.Drain, Repair: s.Repair, Demote: s.Demote}
 }
 
-// Stored reports whether an image has any state of the balancer.
-func Stored(img *image.Image) bool {
-	for range ownstate.OfBalancer(img) {
-		return true
+// OfBrokers returns a state with only the drains, repairs and demotions of an image.
+func OfBrokers(img *image.Image) State {
+	s := State{Demote: stored.Demotes.Read(img)}
+	for broker, drain := range stored.Drains.Read(img) {
+		collections.Put(&s.Drain, broker, true)
+		if drain.Repair {
+			collections.Put(&s.Repair, broker, true)
+		}
 	}
-	return false
+	return s
+}
+
+// Demoted returns the brokers that an operator or the policy has demoted in an image.
+func Demoted(img *image.Image) map[int32]bool {
+	brokers := stored.Demotes.Read(img)
+	if d, ok := stored.SickBroker.Get(img); ok {
+		collections.Put(&brokers, d.Broker, true)
+	}
+	return brokers
+}
+
+// Stored reports whether an image has any state of the balancer or of the policies.
+func Stored(img *image.Image) bool {
+	return HasWork(img) || stored.EndedReliefs.Any(img) ||
+		HasPolicies(img) || HoldUntil.In(img) != 0 ||
+		stored.PoliciesConfirmed.Exists(img) || stored.PoliciesConfirmedExempting.Exists(img) ||
+		stored.SickBroker.Exists(img) || stored.DemotionCounts.Any(img) || stored.ShutdownDelays.Any(img)
 }
 
 // HasWork reports whether an image has a goal, a move or a throttle. Policies and reliefs that have ended are no work.
 func HasWork(img *image.Image) bool {
-	for key := range ownstate.OfBalancer(img) {
-		// An origin that an older release has left is work too, since only a round of the balancer deletes it.
-		isPolicy := strings.HasPrefix(key, prefix+policyPrefix) && !strings.HasPrefix(key, prefix+originPrefix)
-		isEndedRelief := strings.HasPrefix(key, prefix+"relieved.")
-		if !isPolicy && !isEndedRelief {
-			return true
-		}
-	}
-	return false
+	// An origin that an older release has left is work too, since only a round of the balancer deletes it.
+	return stored.AnyExcept(img, stored.PolicyPrefix, stored.EndedReliefs.Prefix) || stored.Origins.Any(img)
 }
 
 // Draining reports whether a broker has the goal to be drained, from an operator or as a repair.
-func Draining(img *image.Image, broker int32) bool {
-	_, ok := storedDrain(img, broker)
-	return ok
-}
+func Draining(img *image.Image, broker int32) bool { return stored.Drains.Of(broker).Exists(img) }
 
 // OperatorDrains is State.OperatorDrains for an image.
 func OperatorDrains(img *image.Image, broker int32) bool {
-	value, ok := storedDrain(img, broker)
-	return ok && value != repairValue
-}
-
-func storedDrain(img *image.Image, broker int32) (value string, ok bool) {
-	return img.Config(image.ConfigBroker, ownstate.Resource, prefix+"drain."+strconv.Itoa(int(broker)))
-}
-
-// HasMoves reports whether an image has a move of the balancer. That is quicker than MoveOf for each of many partitions.
-func HasMoves(img *image.Image) bool {
-	for range ownstate.WithPrefix(img, prefix+"move.") {
-		return true
-	}
-	return false
+	drain, ok := stored.Drains.Of(broker).Get(img)
+	return ok && !drain.Repair
 }
 
 // MoveOf returns the balancer's move of a partition, if it has one. It reads no goals, so Automatic is only what is stored.
-func MoveOf(img *image.Image, at image.PartitionKey) (Move, bool) {
-	var s State
-	if value, ok := img.Config(image.ConfigBroker, ownstate.Resource, prefix+moveKey(at)); ok {
-		s.Decode(prefix+moveKey(at), value)
-	}
-	m, ok := s.Moves[at]
+func MoveOf(img *image.Image, at image.PartitionKey) (stored.Move, bool) {
+	m, ok := stored.Moves.Of(at).Get(img)
 	if ok {
-		m.readOrigin(img, at)
+		m.ReadOrigin(img, at)
 	}
 	return m, ok
-}
-
-// moveKey returns the key of the partition's move, without the prefix.
-func moveKey(p image.PartitionKey) string { return fmt.Sprintf("move.%s.%d", p.Topic, p.ID) }
-
-// Decode adds one config to the state. It skips what it does not understand.
-func (s *State) Decode(key, value string) {
-	if policy, ok := PolicyOf(key); ok {
-		s.Policies[policy] = policy.Decode(value)
-		return
-	}
-
-	if pattern, ok := ExemptionOf(key); ok {
-		s.Exemptions = append(s.Exemptions, pattern)
-		return
-	}
-
-	if demotion, ok := DecodeDemotion(key, value); ok {
-		collections.Put(&s.Sick, demotion.Broker, true)
-		return
-	}
-
-	_, isProtection := ProtectionOf(key)
-	name, ours := strings.CutPrefix(key, prefix)
-	if !ours || isProtection {
-		return
-	}
-
-	switch name {
-	case PolicyConfirmed, PolicyConfirmedExempting:
-		var epoch int32
-		scan(value, "%d", &epoch)
-		s.PolicyConfirmed = max(s.PolicyConfirmed, epoch)
-	case "even":
-		s.Rebalance = true
-	case "even.in":
-		s.Rebalance = true
-		s.Scope.Topics, s.Scope.Except, _ = strings.Cut(value, " ")
-	case "stalls":
-		s.AcceptStalls = true
-	case "rate":
-		scan(value, "%d", &s.Rate)
-	case "fill":
-		scan(value, "%d", &s.MaxFillPercent)
-	case "confirmed":
-		scan(value, "%d", &s.Confirmed)
-	case "planned":
-		scan(value, "%d %d %t %d", &s.Planned.Moves, &s.Planned.Bytes, &s.Planned.Sized, &s.Planned.Offset)
-	case "throttle":
-		s.Throttle.Ours, s.Throttle.Previous, _ = strings.Cut(value, " ")
-	case localThrottleKey:
-		s.LocalThrottle.Ours, s.LocalThrottle.Previous, _ = strings.Cut(value, " ")
-	default:
-		s.decodeWithSubject(name, value)
-	}
-}
-
-// decodeWithSubject adds a config whose name is KIND.BROKER, KIND.TOPIC or KIND.TOPIC.PARTITION.
-func (s *State) decodeWithSubject(name, value string) {
-	kind, rest, _ := strings.Cut(name, ".")
-	subject, partition, _ := strings.Cut(rest, ".")
-
-	switch kind {
-	case diskDrainKind, cordonKind, placementKind, localMoveKind:
-		s.decodeOfDisks(kind, rest, value)
-	case "factor":
-		topic, _ := records.ParseUUID(subject)
-		var factor int
-		if scan(value, "%d", &factor) && factor > 0 {
-			collections.Put(&s.Factors, topic, factor)
-		}
-	case "move":
-		topic, _ := records.ParseUUID(subject)
-		var id int32
-		var m Move
-		if scan(partition, "%d", &id) && m.decode(value) {
-			collections.Put(&s.Moves, image.PartitionKey{Topic: topic, ID: id}, m)
-		}
-	default:
-		var broker int32
-		if scan(subject, "%d", &broker) {
-			s.decodeOfBroker(kind, broker, value)
-		}
-	}
-}
-
-// decodeOfBroker adds a goal that concerns one broker.
-func (s *State) decodeOfBroker(kind string, broker int32, value string) {
-	switch kind {
-	case "drain":
-		collections.Put(&s.Drain, broker, true)
-		if value == repairValue {
-			collections.Put(&s.Repair, broker, true)
-		}
-	case "demote":
-		collections.Put(&s.Demote, broker, true)
-	case "return":
-		collections.Put(&s.Return, broker, true)
-	case "relieve":
-		if relief, ok := decodeRelief(value); ok {
-			collections.Put(&s.Relieve, broker, relief)
-		}
-	case "relieved":
-		if relief, ok := decodeRelief(value); ok {
-			collections.Put(&s.Relieved, broker, relief)
-		}
-	}
-}
-
-// scan is fmt.Sscanf, and reports whether it has read all values.
-func scan(text, format string, into ...any) bool {
-	_, err := fmt.Sscanf(text, format, into...)
-	return err == nil
 }
 
 // Records returns the records that replace the state of an image with this one. They leave the policies as they are.
@@ -229,118 +127,84 @@ func (s State) Records(img *image.Image) (recs []records.Record) {
 
 	// For some keys, what was read does not show what is stored. An earlier release may have left the confirmation under
 	// the other key or under both, a move without an origin, or an origin without a move.
-	mayDiffer := func(name, _ string) bool {
-		return name == PolicyConfirmed || name == PolicyConfirmedExempting || strings.HasPrefix(name, originPrefix)
-	}
-	maps.DeleteFunc(before, mayDiffer)
-	for key, value := range ownstate.OfBalancer(img) {
-		if name, ours := strings.CutPrefix(key, prefix); ours && mayDiffer(name, value) {
-			before[name] = value
-		}
+	for _, prefix := range []string{stored.PoliciesConfirmed.Name, stored.Origins.Prefix} {
+		maps.DeleteFunc(before, func(name, _ string) bool { return strings.HasPrefix(name, prefix) })
+		maps.Insert(before, stored.WithPrefix(img, prefix))
 	}
 
-	for _, key := range slices.Sorted(maps.Keys(before)) {
-		if _, stays := after[key]; !stays {
-			recs = append(recs, record(prefix+key, "", false))
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if _, stays := after[name]; !stays {
+			recs = append(recs, stored.Record(name, nil))
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(after)) {
-		if after[key] != before[key] {
-			recs = append(recs, record(prefix+key, after[key], true))
+	for _, name := range slices.Sorted(maps.Keys(after)) {
+		if after[name] != before[name] {
+			recs = append(recs, stored.Record(name, new(after[name])))
 		}
 	}
 	return recs
 }
 
-// record returns the record that sets a key to a value. If set is false, the record deletes the key.
-func record(key, value string, set bool) records.Record {
-	r := ownstate.Record(key, nil)
-	if set {
-		r.Value = &value
+// encoding has the text of each key of a state, by name.
+type encoding map[string]string
+
+// put adds a value, unless it is the zero value.
+func put[V comparable](e encoding, key stored.Key[V], value V) {
+	var zero V
+	if value != zero {
+		e[key.Name] = key.Encode(value)
 	}
-	return r
 }
 
-// encode returns the configs of the state, without their prefix.
-func (s State) encode() map[string]string {
-	configs := map[string]string{}
-	s.encodeBrokerGoals(configs)
-	s.encodeTopicGoals(configs)
-	s.encodeDisks(configs)
+// putAll adds all values of a map.
+func putAll[S comparable, V any](e encoding, family stored.Family[S, V], values map[S]V) {
+	for subject, value := range values {
+		key := family.Of(subject)
+		e[key.Name] = key.Encode(value)
+	}
+}
+
+func (s State) encode() encoding {
+	e := encoding{}
+	drains := map[int32]stored.Drain{}
+	for broker := range s.Drain {
+		drains[broker] = stored.Drain{Repair: s.Repair[broker]}
+	}
+	putAll(e, stored.Drains, drains)
+	putAll(e, stored.Demotes, s.Demote)
+	putAll(e, stored.Returns, s.Return)
+	putAll(e, stored.Factors, s.Factors)
+	putAll(e, stored.DiskDrains, s.DiskDrains)
+	putAll(e, stored.Placements, s.Placements)
+	put(e, stored.AnyPlacement, len(s.Placements) > 0)
+	putAll(e, stored.Reliefs, s.Relieve)
+	putAll(e, stored.EndedReliefs, s.Relieved)
+	if s.Rebalance {
+		put(e, stored.Rebalance, s.Scope == stored.Scope{})
+		put(e, stored.ScopedRebalance, s.Scope)
+	}
 
 	// The settings of the goals end with the last goal.
 	if s.HasGoal() {
-		s.encodeSettings(configs)
+		put(e, stored.Rate, s.Rate)
+		put(e, stored.DiskLimit, s.MaxFillPercent)
+		put(e, stored.AcceptStalls, s.AcceptStalls)
+		put(e, stored.Confirmed, s.Confirmed)
+		put(e, stored.Planned, s.Planned)
 	}
-	if s.Policies.Automatic() && s.PolicyConfirmed != 0 {
-		configs[PolicyConfirmed] = fmt.Sprint(s.PolicyConfirmed)
+	if s.Policies.Automatic() {
+		put(e, stored.PoliciesConfirmed, s.PolicyConfirmed)
 	}
 
-	for at, m := range s.Moves {
-		configs[moveKey(at)] = m.encode()
-		configs[originKey(at)] = m.encodeOrigin()
-	}
+	putAll(e, stored.Moves, s.Moves)
+	putAll(e, stored.Origins, s.Moves)
+	putAll(e, stored.LocalMoves, s.LocalMoves)
+	putAll(e, stored.Cordons, s.Cordons)
 	if s.Throttle.Ours != "" {
-		configs["throttle"] = s.Throttle.Ours + " " + s.Throttle.Previous
+		put(e, stored.MoveThrottle, s.Throttle)
 	}
-	return configs
-}
-
-// encodeBrokerGoals adds the drains, demotions and reliefs to configs.
-func (s State) encodeBrokerGoals(configs map[string]string) {
-	for id := range s.Drain {
-		value := "true"
-		if s.Repair[id] {
-			value = repairValue
-		}
-		configs[fmt.Sprint("drain.", id)] = value
+	if s.LocalThrottle.Ours != "" {
+		put(e, stored.LocalThrottle, s.LocalThrottle)
 	}
-	for id := range s.Demote {
-		configs[fmt.Sprint("demote.", id)] = "true"
-	}
-	for id := range s.Return {
-		configs[fmt.Sprint("return.", id)] = "true"
-	}
-	for id, relief := range s.Relieve {
-		configs[fmt.Sprint("relieve.", id)] = relief.encode()
-	}
-	for id, relief := range s.Relieved {
-		configs[fmt.Sprint("relieved.", id)] = relief.encode()
-	}
-}
-
-// encodeTopicGoals adds the replication factors and the rebalance to configs.
-func (s State) encodeTopicGoals(configs map[string]string) {
-	for topic, factor := range s.Factors {
-		configs["factor."+topic.String()] = strconv.Itoa(factor)
-	}
-
-	if !s.Rebalance {
-		return
-	}
-	if s.Scope == (Scope{}) {
-		configs["even"] = "true"
-		return
-	}
-	// A scope has a key of its own. Under the key "even", a release with level 1 would rebalance all topics.
-	configs["even.in"] = s.Scope.Topics + " " + s.Scope.Except
-}
-
-// encodeSettings adds what applies to all goals to configs.
-func (s State) encodeSettings(configs map[string]string) {
-	if s.AcceptStalls {
-		configs["stalls"] = "true"
-	}
-	if s.Rate != 0 {
-		configs["rate"] = fmt.Sprint(s.Rate)
-	}
-	if s.MaxFillPercent != 0 {
-		configs["fill"] = fmt.Sprint(s.MaxFillPercent)
-	}
-	if s.Confirmed != 0 {
-		configs["confirmed"] = fmt.Sprint(s.Confirmed)
-	}
-	if s.Planned != (Work{}) {
-		configs["planned"] = fmt.Sprint(s.Planned.Moves, s.Planned.Bytes, s.Planned.Sized, s.Planned.Offset)
-	}
+	return e
 }

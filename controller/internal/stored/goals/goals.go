@@ -1,17 +1,12 @@
-// Package goals stores the state of the balancer in the metadata: what operators have asked for, their policies, and
-// which moves and throttles are the balancer's own.
-//
-// The state is a set of configs, in the place that package ownstate defines. format.go lists the keys.
+// Package goals combines the balancer's keys of package stored into one state: what operators have asked for, their policies,
+// and which moves and throttles are the balancer's own.
 //
 //	goals.go     the state, and what follows from it
-//	encoding.go  reads the state from the configs, and writes it as records
-//	move.go      one move of a replica, and its stages; origin.go stores who has asked for it
+//	encoding.go  reads the state from its keys, and writes it as records
 //	step.go      what the balancer asks the writer to do; throttle.go has Kafka's configs for throttles
-//	scope.go     the topics that a rebalance covers; exemptions.go has those that no policy may move
-//	policy.go    the policies and protections; relief.go has the goal that a policy sets for a full disk
-//	shutdowns.go the controlled shutdowns that a policy delays
-//	demotion.go  the broker that a policy has demoted because it is sick
-//	disks.go     the goals for single log directories, and the moves between those of one broker
+//	scope.go     the patterns that select topics
+//	policy.go    the policies, protections and exemptions
+//	disks.go     the goals for single log directories
 //	growth.go    the replication factors that nobody has chosen
 //	cordons.go   the advice for brokers that are cordoned
 //	units.go     times, rates and percentages as people write them
@@ -25,14 +20,17 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 	"yakt/records"
+	"yakt/records/collections"
 	"yakt/records/text/printed"
 )
 
 const (
 	// Feature is in the registration of each controller that knows goals.
 	Feature = "yakt.balance"
-	// Level is the version of Feature in this release.
+	// Level is the version of Feature in this release. Level 2 knows scoped rebalances, returns and moves in two steps, level 3
+	// policies, level 4 exemptions, and level 5 demote.after and max.shutdown.delay.
 	Level = 6
 	// PoliciesLevel is the first level that knows all policies. Raise it with a new one.
 	PoliciesLevel = 5
@@ -47,6 +45,8 @@ const (
 	defaultRate = 50 << 20
 	// defaultDiskLimit is the percentage of a log directory that moves may fill, unless a goal or a policy sets another.
 	defaultDiskLimit = 80
+	// ReliefMargin is the number of percentage points below its threshold to which a relief brings a disk.
+	ReliefMargin = 5
 )
 
 // State is all that the balancer stores. The zero value means that nothing is stored.
@@ -58,22 +58,22 @@ type State struct {
 	// Rebalance says that replicas, leaders and bytes are to be evened out.
 	Rebalance bool
 	// Scope limits the rebalance to some topics.
-	Scope Scope
+	Scope stored.Scope
 	// Factors has the replication factor that each of some topics is to get.
 	Factors map[records.UUID]int
 	// Return has the brokers whose demotion was undone. They stay in it until they have their leaders back.
 	Return map[int32]bool
 	// DiskDrains has the log directories that are to end up without replicas.
-	DiskDrains map[Disk]DiskDrain
+	DiskDrains map[stored.Disk]stored.DiskDrain
 	// Placements has the path of the directory that each of some replicas is to be in, from the log_dirs of reassignments.
-	Placements map[Replica]string
+	Placements map[stored.Replica]string
 
 	// Repair has those brokers of Drain whose goal a policy has set, because they are dead.
 	Repair map[int32]bool
 	// Relieve has the running relief of a broker's full disk. Only a policy sets such a goal.
-	Relieve map[int32]Relief
+	Relieve map[int32]stored.Relief
 	// Relieved has the reliefs that have ended. Each stays until its disk is clearly below the threshold.
-	Relieved map[int32]Relief
+	Relieved map[int32]stored.Relief
 
 	// Sick has the broker that the policy demote.after has demoted. Records does not write it; Demotion.Record does.
 	Sick map[int32]bool
@@ -95,29 +95,17 @@ type State struct {
 	// Confirmed is the leader epoch in which an operator last asked for the goals. With 0 they are paused.
 	Confirmed int32
 	// Planned is the work that the preview showed when the goals were last asked for.
-	Planned Work
+	Planned stored.Work
 
 	// Moves has the moves that the balancer has announced or started, and not yet cleaned up after.
-	Moves map[image.PartitionKey]Move
+	Moves map[image.PartitionKey]stored.Move
 	// Throttle is the rate that the balancer has set for those moves.
-	Throttle Throttle
+	Throttle stored.Throttle
 	// LocalMoves and LocalThrottle are the same for the moves within a broker.
-	LocalMoves    map[image.PartitionKey]LocalMove
-	LocalThrottle Throttle
+	LocalMoves    map[image.PartitionKey]stored.LocalMove
+	LocalThrottle stored.Throttle
 	// Cordons has the drained directories that the balancer has cordoned.
-	Cordons map[Disk]Cordon
-}
-
-// Work is the copying that an operator has agreed to.
-type Work struct {
-	// Moves is the number of replicas to copy.
-	Moves int
-	// Bytes is their size, or 0 if the preview had no sizes.
-	Bytes int64
-	// Sized says that the preview had the brokers' sizes. Nothing then moves without them.
-	Sized bool
-	// Offset is the end of the metadata log at the preview. It tells a goal that is set again from the earlier one.
-	Offset int64
+	Cordons map[stored.Disk]stored.Cordon
 }
 
 // HasGoal reports whether an operator or a policy has asked for anything.
@@ -148,7 +136,7 @@ func (s State) WithMovesOf(other State) State {
 func (s State) NumMoves() int { return len(s.Moves) + len(s.LocalMoves) }
 
 // Rebalances reports whether a rebalance is stored, and covers a topic.
-func (s State) Rebalances(topic string) bool { return s.Rebalance && s.Scope.Covers(topic) }
+func (s State) Rebalances(topic string) bool { return s.Rebalance && InScope(s.Scope, topic) }
 
 // BytesPerSecond returns what each broker may receive: the rate of the goals, or else that of the policy move.rate,
 // or else the default.
@@ -174,7 +162,7 @@ func (s State) PolicyLimit() int {
 }
 
 // DiskLimitOf returns the percentage of a log directory that a move may fill.
-func (s State) DiskLimitOf(m Move) int {
+func (s State) DiskLimitOf(m stored.Move) int {
 	if m.Automatic {
 		return s.PolicyLimit()
 	}
@@ -185,7 +173,7 @@ func (s State) DiskLimitOf(m Move) int {
 func (s State) HasLimits() bool { return s.Rate != 0 || s.MaxFillPercent != 0 || s.AcceptStalls }
 
 // HasMove reports whether any move matches, including those that are interrupted.
-func (s State) HasMove(matches func(Move) bool) bool {
+func (s State) HasMove(matches func(stored.Move) bool) bool {
 	for _, latest := range s.Moves {
 		for m := &latest; m != nil; m = m.Interrupted {
 			if matches(*m) {
@@ -198,7 +186,7 @@ func (s State) HasMove(matches func(Move) bool) bool {
 
 // Throttling reports whether moves or throttles remain.
 func (s State) Throttling() bool {
-	return s.NumMoves() > 0 || s.Throttle != Throttle{} || s.LocalThrottle != Throttle{}
+	return s.NumMoves() > 0 || s.Throttle != stored.Throttle{} || s.LocalThrottle != stored.Throttle{}
 }
 
 // Continued reports whether a restore, a recovery or a migration has happened since the goals were
@@ -255,4 +243,19 @@ func (s State) OperatorHasWork(hasReplicas func(broker int32) bool) bool {
 		}
 	}
 	return s.Rebalance || len(s.Factors) > 0
+}
+
+// IsDemoted reports whether an operator or the policy has demoted a broker.
+func (s State) IsDemoted(broker int32) bool { return s.Demote[broker] || s.Sick[broker] }
+
+// IsExempt reports whether no policy may move the partitions of a topic.
+func (s State) IsExempt(topic string) bool {
+	return slices.ContainsFunc(s.Exemptions, func(pattern string) bool { return Matches(pattern, topic) })
+}
+
+// EndRelief removes the relief of a broker from the goals, and keeps it in Relieved. A later relief can then check
+// whether this one has freed its space.
+func (s *State) EndRelief(broker int32) {
+	collections.Put(&s.Relieved, broker, s.Relieve[broker])
+	delete(s.Relieve, broker)
 }

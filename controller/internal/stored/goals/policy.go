@@ -8,12 +8,11 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/ownstate"
+	"yakt/controller/internal/stored"
 	"yakt/records"
 	"yakt/records/text/printed"
 )
@@ -52,13 +51,6 @@ const (
 type Policies [numPolicies]int64
 
 const (
-	// policyPrefix begins the key of each policy, after the prefix of all keys.
-	policyPrefix = "policy."
-	// protectPrefix begins the whole key of a protection. The name or pattern follows it.
-	protectPrefix = prefix + policyPrefix + "protect."
-	// PolicyConfirmed is the key of State.PolicyConfirmed, after the prefix of all keys.
-	PolicyConfirmed = policyPrefix + "confirmed"
-
 	// defaultWarnAbove is the percentage from which on a disk counts as filling up, unless a policy sets another.
 	defaultWarnAbove = 85
 	// MaxRelieveAbove is the highest value of relieve.above.
@@ -90,10 +82,10 @@ var definitions = [numPolicies]struct {
 	HoldUntil: {"hold.until", moment, 1, math.MaxInt64},
 }
 
-// policyKeys has the whole key of each policy.
-var policyKeys = func() (keys [numPolicies]string) {
+// policyKeys has the key of each policy.
+var policyKeys = func() (keys [numPolicies]stored.Key[int64]) {
 	for p, definition := range definitions {
-		keys[p] = prefix + policyPrefix + definition.name
+		keys[p] = stored.Policy(definition.name)
 	}
 	return keys
 }()
@@ -145,28 +137,22 @@ func settableByName(name string) (Policy, error) {
 }
 
 // In returns the value of the policy in an image.
-func (p Policy) In(img *image.Image) int64 {
-	text, _ := img.Config(image.ConfigBroker, ownstate.Resource, policyKeys[p])
-	return p.Decode(text)
-}
+func (p Policy) In(img *image.Image) int64 { return max(policyKeys[p].OrZero(img), 0) }
 
 // Decode returns the value of a stored text. A text that is no positive number means that the policy is off.
-func (Policy) Decode(text string) int64 {
-	if text == "" {
-		return 0
-	}
-	value, _ := parseNumber(text)
+func (p Policy) Decode(text string) int64 {
+	value, _ := policyKeys[p].Decode(text)
 	return max(value, 0)
 }
 
 // Record returns the record that stores a value of the policy. For 0, it deletes the key.
 func (p Policy) Record(value int64) records.Record {
-	return record(policyKeys[p], strconv.FormatInt(value, 10), value != 0)
+	return policyKeys[p].SetOrDelete(value, value != 0)
 }
 
 // PolicyOf returns the policy that is stored under a key, if there is one.
 func PolicyOf(key string) (Policy, bool) {
-	i := slices.Index(policyKeys[:], key)
+	i := slices.IndexFunc(policyKeys[:], func(k stored.Key[int64]) bool { return k.Name == key })
 	return Policy(i), i >= 0
 }
 
@@ -182,7 +168,7 @@ func ReadPolicies(img *image.Image) (all Policies) {
 func HasPolicies(img *image.Image) bool {
 	all := ReadPolicies(img)
 	all[HoldUntil] = 0
-	return all != Policies{} || Protections(img) != nil || Read(img).Exemptions != nil
+	return all != Policies{} || stored.Protections.Any(img) || stored.Exemptions.Any(img)
 }
 
 // Automatic reports whether a policy is on that moves replicas or leaders.
@@ -207,17 +193,19 @@ func (p Policies) HoldLeft(now time.Time) time.Duration {
 }
 
 // Protections returns the names and patterns of the topics that cannot be deleted, in order.
-func Protections(img *image.Image) (patterns []string) {
-	for key := range ownstate.WithPrefix(img, protectPrefix) {
-		patterns = append(patterns, key[len(protectPrefix):])
-	}
-	return patterns
-}
-
-// ProtectionOf returns the name or pattern that a key protects, if it is the key of a protection.
-func ProtectionOf(key string) (pattern string, ok bool) { return strings.CutPrefix(key, protectPrefix) }
+func Protections(img *image.Image) []string { return slices.Collect(stored.Protections.Subjects(img)) }
 
 // Protect returns the record that adds or removes a protection.
 func Protect(pattern string, on bool) records.Record {
-	return record(protectPrefix+pattern, "true", on)
+	return stored.Protections.Of(pattern).SetOrDelete(true, on)
+}
+
+// Exempt returns the record that adds or removes an exemption.
+func Exempt(pattern string, on bool) records.Record {
+	return stored.Exemptions.Of(pattern).SetOrDelete(true, on)
+}
+
+// IsPolicyConfirmation reports whether a key is one of those that store State.PolicyConfirmed.
+func IsPolicyConfirmation(key string) bool {
+	return key == stored.PoliciesConfirmed.Name || key == stored.PoliciesConfirmedExempting.Name
 }

@@ -10,19 +10,11 @@ import (
 	"strings"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/stored"
 )
 
-// Scope limits a rebalance to some topics. Each field has names or patterns, separated by commas. The zero value
-// covers all topics.
-type Scope struct {
-	// Topics names the topics to rebalance. If it is empty, all are.
-	Topics string
-	// Except names the topics to leave alone, even if Topics names them too.
-	Except string
-}
-
-// Covers reports whether a topic belongs to the scope.
-func (s Scope) Covers(topic string) bool {
+// InScope reports whether a topic belongs to the scope of a rebalance.
+func InScope(s stored.Scope, topic string) bool {
 	if s.Topics != "" && !Matches(s.Topics, topic) {
 		return false
 	}

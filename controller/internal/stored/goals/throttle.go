@@ -22,14 +22,6 @@ const (
 	ListConfig = "follower.replication.throttled.replicas"
 )
 
-// Throttle is what the balancer has done to RateConfig. In both fields, "" means no rate.
-type Throttle struct {
-	// Ours is the rate that the balancer has set for all brokers.
-	Ours string
-	// Previous is the rate that the balancer restores after the last move.
-	Previous string
-}
-
 // Throttled returns the entries of a topic's ListConfig.
 func Throttled(img *image.Image, topic string) []string { return Listed(img, topic, ListConfig) }
 

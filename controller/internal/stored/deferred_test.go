@@ -1,4 +1,4 @@
-package deferred
+package stored
 
 import (
 	"math"
@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
 )
 
@@ -40,7 +38,7 @@ func TestStoredFormat(t *testing.T) {
 		key   = "yakt.balance.policy.deferred.2.17.AQAAAAAAAAAAAAAAAAAAAA.AgAAAAAAAAAAAAAAAAAAAA.0"
 		value = "BwAAAAAAAAAAAAAAAAAAAA:3,10 CAAAAAAAAAAAAAAAAAAAAA:0"
 	)
-	s := Of(new(image.Image), broker)
+	s := AssignmentsOf(new(image.Image), broker)
 	s.Put(image.PartitionKey{Topic: records.UUID{8}}, assignment)
 	s.Put(image.PartitionKey{Topic: records.UUID{7}, ID: 10}, assignment)
 	s.Put(image.PartitionKey{Topic: records.UUID{7}, ID: 3}, assignment)
@@ -49,25 +47,17 @@ func TestStoredFormat(t *testing.T) {
 	if recs := s.Records(); !reflect.DeepEqual(recs, []records.Record{want}) {
 		t.Fatalf("the records are %+v, expected %s=%s", recs, key, value)
 	}
-
-	img := replayed(t, new(image.Image), want)
-	if goals.HasWork(img) || goals.Stored(img) || goals.HasPolicies(img) || !reflect.DeepEqual(goals.Read(img), goals.State{}) {
-		t.Errorf("the balancer takes the assignments for its own: %+v", goals.Read(img))
-	}
-	if recs := (goals.State{}).Records(img); recs != nil {
-		t.Errorf("the balancer changes the assignments: %+v", recs)
-	}
 }
 
 func TestUnknownKeysStay(t *testing.T) {
 	id := pageID{broker: 2, epoch: 17, Assignment: assignment}
-	for _, key := range []string{ownstate.DeferredPrefix, ownstate.DeferredPrefix + "2.17.a.b.0", id.key() + ".more"} {
+	for _, key := range []string{DeferredPages.Prefix, DeferredPages.Prefix + "2.17.a.b.0", id.key() + ".more"} {
 		r := &records.Config{
-			ResourceType: image.ConfigBroker, ResourceName: ownstate.Resource, Name: key, Value: new("AAAAAAAAAAAAAAAAAAAAAA:0"),
+			ResourceType: image.ConfigBroker, ResourceName: Resource, Name: key, Value: new("AAAAAAAAAAAAAAAAAAAAAA:0"),
 		}
 		img := replayed(t, new(image.Image), r)
-		_, found := Of(img, broker).Get(image.PartitionKey{})
-		if recs, _ := Prune(img, "", 10); found || recs != nil {
+		_, found := AssignmentsOf(img, broker).Get(image.PartitionKey{})
+		if recs, _ := PruneAssignments(img, "", 10); found || recs != nil {
 			t.Errorf("%s counts as an assignment: %v, and is changed by %+v", key, found, recs)
 		}
 	}
@@ -79,7 +69,7 @@ func TestRandomChangesAreReadBack(t *testing.T) {
 	want := map[image.PartitionKey]Assignment{}
 	const topics, partitions = 20, 200
 	for range 20 {
-		s := Of(img, broker)
+		s := AssignmentsOf(img, broker)
 		for range 1000 {
 			at := image.PartitionKey{Topic: records.UUID{byte(random.IntN(topics))}, ID: random.Int32N(partitions)}
 			if random.IntN(4) == 0 {
@@ -92,7 +82,7 @@ func TestRandomChangesAreReadBack(t *testing.T) {
 		}
 		img = replayed(t, img, s.Records()...)
 
-		s = Of(img, broker)
+		s = AssignmentsOf(img, broker)
 		for i := range topics * partitions {
 			at := image.PartitionKey{Topic: records.UUID{byte(i % topics)}, ID: int32(i / topics)}
 			if got, _ := s.Get(at); got != want[at] {
@@ -107,7 +97,7 @@ func TestManyAssignmentsTakeFewConfigs(t *testing.T) {
 	const requests, perRequest = 20, 2250
 	img := new(image.Image)
 	request := func(number int) []records.Record {
-		s := Of(img, broker)
+		s := AssignmentsOf(img, broker)
 		for i := range perRequest {
 			s.Put(image.PartitionKey{Topic: records.UUID{byte(i), byte(i >> 8), byte(number)}, ID: math.MaxInt32}, assignment)
 		}
@@ -121,7 +111,7 @@ func TestManyAssignmentsTakeFewConfigs(t *testing.T) {
 		}
 		img = replayed(t, img, recs...)
 	}
-	if configs := img.NumConfigs(image.ConfigBroker, ownstate.Resource); configs > 100 {
+	if configs := img.NumConfigs(image.ConfigBroker, Resource); configs > 100 {
 		t.Errorf("%d assignments take %d configs", requests*perRequest, configs)
 	}
 	if recs := request(0); recs != nil {

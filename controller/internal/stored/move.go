@@ -1,4 +1,4 @@
-package goals
+package stored
 
 // This file describes one move of the balancer. How far a move is, is never stored: it is read from the partition.
 // So a failover, a lost batch and a cancellation by another tool need no case of their own
@@ -6,6 +6,7 @@ package goals
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,7 +21,7 @@ import (
 type Move struct {
 	// Add is the broker that gets the new replica.
 	Add int32
-	// Remove is the broker that loses its replica, or None if the replication factor rises.
+	// Remove is the broker that loses its replica, or -1 if the replication factor rises.
 	Remove int32
 	// Automatic says that a policy has asked for the move, and no operator. That decides which limits apply to it.
 	Automatic bool
@@ -85,7 +86,7 @@ func (m Move) isReassigning(p *image.Partition) bool {
 		return false
 	case m.FinalReplicas != nil:
 		return len(p.Removing) == 0 && m.onlyRemovalLeft(p)
-	case m.Remove == None:
+	case m.Remove < 0:
 		return len(p.Removing) == 0
 	default:
 		return slices.Equal(p.Removing, []int32{m.Remove}) // A release with level 1 moves in one step.
@@ -188,8 +189,8 @@ func (m Move) Equal(o Move) bool {
 	return m.encode() == o.encode() && m.encodeOrigin() == o.encodeOrigin()
 }
 
-// fixedFields is the number of fields in a stored move before FinalReplicas: Add, Remove and Listed.
-const fixedFields = 3
+// moveFormat is Add, Remove and Listed, and then the FinalReplicas.
+var moveFormat = &format[Move]{encode: Move.encode, decode: decodeMove}
 
 func (m Move) encode() string {
 	text := fmt.Sprint(m.Add, m.Remove, m.Listed)
@@ -199,22 +200,65 @@ func (m Move) encode() string {
 	return text
 }
 
-// decode reads what encode has written, and reports whether the text was valid.
-func (m *Move) decode(text string) bool {
-	if !scan(text, "%d %d %t", &m.Add, &m.Remove, &m.Listed) {
+func decodeMove(text string) (m Move, valid bool) {
+	const fixedParts = 3
+	parts := strings.Fields(text)
+	if len(parts) < fixedParts || !scan(text, "%d %d %t", &m.Add, &m.Remove, &m.Listed) {
+		return Move{}, false
+	}
+
+	for _, part := range parts[fixedParts:] {
+		id, valid := brokerID.decode(part)
+		if !valid {
+			return Move{}, false
+		}
+		m.FinalReplicas = append(m.FinalReplicas, id)
+	}
+	return m, true
+}
+
+// originFormat is Add, Remove and Automatic, and then the same for each interrupted move, the latest first. An origin has a key of
+// its own, because older releases would take any further part of a move for one of its replicas.
+var originFormat = &format[Move]{
+	encode: Move.encodeOrigin,
+	decode: func(text string) (Move, bool) {
+		origin := decodeOrigin(strings.NewReader(text))
+		if origin == nil {
+			return Move{}, false
+		}
+		return *origin, true
+	},
+}
+
+func (m Move) encodeOrigin() string {
+	text := fmt.Sprint(m.Add, m.Remove, m.Automatic)
+	if m.Interrupted != nil {
+		text += " " + m.Interrupted.encodeOrigin()
+	}
+	return text
+}
+
+// decodeOrigin reads what encodeOrigin has written. It returns nil if the text is invalid, or at its end.
+func decodeOrigin(text io.Reader) *Move {
+	var m Move
+	if _, err := fmt.Fscan(text, &m.Add, &m.Remove, &m.Automatic); err != nil {
+		return nil
+	}
+	m.Interrupted = decodeOrigin(text)
+	return &m
+}
+
+// ReadOrigin completes a move with its origin, and reports whether the image has one for it.
+//
+// An older release may be the active controller in between. It stores moves without an origin, and leaves the origins of
+// the moves that it ends. So an origin names the two brokers of its move, and counts for no other.
+func (m *Move) ReadOrigin(img *image.Image, at image.PartitionKey) (found bool) {
+	origin, found := Origins.Of(at).Get(img)
+	if !found || origin.Add != m.Add || origin.Remove != m.Remove {
 		return false
 	}
 
-	fields := strings.Fields(text)
-	if len(fields) <= fixedFields {
-		return true
-	}
-	for _, field := range fields[fixedFields:] {
-		id, err := strconv.ParseInt(field, 10, 32)
-		if err != nil {
-			return false
-		}
-		m.FinalReplicas = append(m.FinalReplicas, int32(id))
-	}
+	m.Automatic = origin.Automatic
+	m.Interrupted = origin.Interrupted
 	return true
 }

@@ -1,22 +1,22 @@
-// Package deferred stores the assignments of replicas to log directories (KIP-858) that a controller has deferred.
+package stored
+
+// This file stores the assignments of replicas to log directories (KIP-858) that a controller has deferred.
 //
 // A broker that returns with a new disk starts its replicas again there, empty, and reports the new directory. While a
 // partition has no leader, its metadata must not name that directory, or the empty replica could be elected
 // (docs/design/elections.md#a-replica-in-a-new-directory-cannot-lead).
 // But the broker does not repeat a report that was acknowledged, so every later controller has to know it.
 //
-// The assignments are therefore stored apart from their partitions, beside the balancer's goals: as configs of a broker
-// that does not exist. Brokers, Apache's controller and older releases keep such configs, and ignore them. Every broker
-// copies all of them at each change, so one config, a page, holds hundreds of assignments. format.go has its form.
-package deferred
+// The assignments are therefore stored apart from their partitions. Every broker copies all stored keys at each change,
+// so one key, a page, holds hundreds of assignments. deferred_pages.go has its format.
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -30,16 +30,16 @@ type Assignment struct {
 }
 
 // Applies reports whether the broker's replica of a partition still waits for the assignment: the partition names the
-// same lost directory, and the new one works. A stored assignment counts only then, so it does no harm until [Prune]
+// same lost directory, and the new one works. A stored assignment counts only then, so it does no harm until [PruneAssignments]
 // deletes it. That may be long after another release has changed the partition.
 func (a Assignment) Applies(b *image.Broker, p *image.Partition) bool {
 	named, isReplica := p.Directory(b.ID)
 	return isReplica && named == a.From && !b.HasOnlineDir(a.From) && b.HasOnlineDir(a.To)
 }
 
-// Set has the stored assignments of one process of a broker. Those of its earlier processes do not count: its disks
+// Assignments has the stored assignments of one process of a broker. Those of its earlier processes do not count: its disks
 // may have changed since, and each process reports its replicas again.
-type Set struct {
+type Assignments struct {
 	broker int32
 	epoch  int64
 	// pages has all pages of the process, including those that Delete has emptied.
@@ -50,12 +50,11 @@ type Set struct {
 	changed map[pageID]*page
 }
 
-// Of returns the assignments that an image has of the registered process of a broker. The caller may change them.
-func Of(img *image.Image, b *image.Broker) *Set {
-	s := &Set{broker: b.ID, epoch: b.Epoch}
-	for id, value := range storedPages(img, processPrefix(b.ID, b.Epoch), "") {
-		p := decodePage(id, value)
-		collections.Put(&s.pages, id, p)
+// AssignmentsOf returns the assignments that an image has of the registered process of a broker. The caller may change them.
+func AssignmentsOf(img *image.Image, b *image.Broker) *Assignments {
+	s := &Assignments{broker: b.ID, epoch: b.Epoch}
+	for p := range storedPages(img, fmt.Sprintf("%s%d.%d.", DeferredPages.Prefix, b.ID, b.Epoch), "") {
+		collections.Put(&s.pages, p.id, p)
 		for _, partition := range p.partitions {
 			collections.Put(&s.pageOf, partition, p)
 		}
@@ -64,7 +63,7 @@ func Of(img *image.Image, b *image.Broker) *Set {
 }
 
 // Get returns the assignment of a partition, if there is one. It need not apply any more.
-func (s *Set) Get(partition image.PartitionKey) (Assignment, bool) {
+func (s *Assignments) Get(partition image.PartitionKey) (Assignment, bool) {
 	p := s.pageOf[partition]
 	if p == nil {
 		return Assignment{}, false
@@ -73,7 +72,7 @@ func (s *Set) Get(partition image.PartitionKey) (Assignment, bool) {
 }
 
 // Put sets the assignment of a partition. A repetition changes nothing, so a broker's retries take no records.
-func (s *Set) Put(partition image.PartitionKey, a Assignment) {
+func (s *Assignments) Put(partition image.PartitionKey, a Assignment) {
 	if stored, found := s.Get(partition); found && stored == a {
 		return
 	}
@@ -94,7 +93,7 @@ func (s *Set) Put(partition image.PartitionKey, a Assignment) {
 }
 
 // Delete removes the assignment of a partition, if there is one.
-func (s *Set) Delete(partition image.PartitionKey) {
+func (s *Assignments) Delete(partition image.PartitionKey) {
 	p := s.pageOf[partition]
 	if p == nil {
 		return
@@ -106,7 +105,7 @@ func (s *Set) Delete(partition image.PartitionKey) {
 }
 
 // Records returns the records that store what Put and Delete have changed.
-func (s *Set) Records() []records.Record {
+func (s *Assignments) Records() []records.Record {
 	var recs []records.Record
 	byKey := func(a, b *page) int { return strings.Compare(a.id.key(), b.id.key()) }
 	for _, p := range slices.SortedFunc(maps.Values(s.changed), byKey) {
@@ -115,18 +114,10 @@ func (s *Set) Records() []records.Record {
 	return recs
 }
 
-// Stored reports whether an image has any assignment, even one that no longer applies.
-func Stored(img *image.Image) bool {
-	for range storedPages(img, ownstate.DeferredPrefix, "") {
-		return true
-	}
-	return false
-}
-
-// Brokers returns the brokers whose registered process has stored assignments.
-func Brokers(img *image.Image) map[int32]bool {
+// BrokersWithAssignments returns the brokers whose registered process has stored assignments.
+func BrokersWithAssignments(img *image.Image) map[int32]bool {
 	brokers := map[int32]bool{}
-	for id := range storedPages(img, ownstate.DeferredPrefix, "") {
+	for id := range DeferredPages.Subjects(img) {
 		if b, isCurrent := id.process(img); isCurrent {
 			brokers[b.ID] = true
 		}
@@ -134,23 +125,22 @@ func Brokers(img *image.Image) map[int32]bool {
 	return brokers
 }
 
-// Prune returns the records that delete assignments which no longer apply. It begins with the page at the key from, and
+// PruneAssignments returns the records that delete assignments which no longer apply. It begins with the page at the key from, and
 // stops once it has read limit assignments. next is then the key at which to continue, and otherwise empty.
-func Prune(img *image.Image, from string, limit int) (recs []records.Record, next string) {
+func PruneAssignments(img *image.Image, from string, limit int) (recs []records.Record, next string) {
 	read := 0
-	for id, value := range storedPages(img, ownstate.DeferredPrefix, from) {
+	for p := range storedPages(img, DeferredPages.Prefix, from) {
 		if read >= limit {
-			return recs, id.key()
+			return recs, p.id.key()
 		}
 
-		p := decodePage(id, value)
 		listed := len(p.partitions)
 		read += listed
 
-		b, isCurrent := id.process(img)
+		b, isCurrent := p.id.process(img)
 		p.partitions = slices.DeleteFunc(p.partitions, func(at image.PartitionKey) bool {
 			_, partition := at.Lookup(img)
-			return !isCurrent || partition == nil || !id.Applies(b, partition)
+			return !isCurrent || partition == nil || !p.id.Applies(b, partition)
 		})
 		if len(p.partitions) < listed {
 			recs = append(recs, p.record())

@@ -1,21 +1,15 @@
-package goals
+package stored
 
 // This file stores the controlled shutdowns that the policy max.shutdown.delay holds back, so that a failover does not
 // restart their time. Package liveness decides on the delays, and package plan writes them.
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored/ownstate"
 	"yakt/records"
 )
-
-// shutdownPrefix begins the whole key of a delay. It stands among the policies, where older releases ignore unknown keys.
-const shutdownPrefix = prefix + policyPrefix + "shutdown."
 
 // ShutdownDelay is the state of a delayed shutdown at one time.
 type ShutdownDelay struct {
@@ -36,50 +30,46 @@ func (d ShutdownDelay) WaitedUntil(now time.Time) time.Duration {
 }
 
 // Record returns the record that stores the delay for a broker.
-func (d ShutdownDelay) Record(broker int32) records.Record {
-	value := fmt.Sprint(d.Epoch, d.Waited.Milliseconds(), d.At.UnixMilli(), d.Awaited)
-	return record(shutdownKey(broker), value, true)
-}
+func (d ShutdownDelay) Record(broker int32) records.Record { return ShutdownDelays.Of(broker).Set(d) }
 
 // ShutdownDelayOf returns the stored delay of a broker's present process, if it has one.
 func ShutdownDelayOf(img *image.Image, b *image.Broker) (ShutdownDelay, bool) {
-	value, stored := img.Config(image.ConfigBroker, ownstate.Resource, shutdownKey(b.ID))
-	if !stored {
-		return ShutdownDelay{}, false
-	}
-	delay, ok := decodeShutdownDelay(value)
+	delay, ok := ShutdownDelays.Of(b.ID).Get(img)
 	return delay, ok && delay.Epoch == b.Epoch
 }
 
 // ForgetShutdownDelay returns the record that deletes the delay of any process of a broker, or nothing if none is stored.
 func ForgetShutdownDelay(img *image.Image, broker int32) []records.Record {
-	if _, stored := img.Config(image.ConfigBroker, ownstate.Resource, shutdownKey(broker)); !stored {
+	key := ShutdownDelays.Of(broker)
+	if !key.Exists(img) {
 		return nil
 	}
-	return []records.Record{record(shutdownKey(broker), "", false)}
+	return []records.Record{key.Delete()}
 }
 
 // BeginsShutdownDelay returns the broker and the delay of a record, if it is the first to store that delay. before is the
 // image without the record.
 func BeginsShutdownDelay(before *image.Image, r *records.Config) (broker int32, _ ShutdownDelay, ok bool) {
-	id, isDelay := strings.CutPrefix(r.Name, shutdownPrefix)
-	if !isDelay || r.Value == nil || !scan(id, "%d", &broker) {
+	if r.Value == nil {
 		return 0, ShutdownDelay{}, false
 	}
 
-	delay, ok := decodeShutdownDelay(*r.Value)
-	earlierValue, _ := before.Config(image.ConfigBroker, ownstate.Resource, r.Name)
-	earlier, hasEarlier := decodeShutdownDelay(earlierValue)
+	broker, delay, ok := ShutdownDelays.Decode(r.Name, *r.Value)
+	earlier, hasEarlier := ShutdownDelays.Of(broker).Get(before)
 	continues := hasEarlier && earlier.Epoch == delay.Epoch
 	return broker, delay, ok && !continues
 }
 
-func shutdownKey(broker int32) string { return shutdownPrefix + strconv.Itoa(int(broker)) }
-
-func decodeShutdownDelay(value string) (d ShutdownDelay, ok bool) {
-	var waitedMs, atMs int64
-	ok = scan(value, "%d %d %d %d", &d.Epoch, &waitedMs, &atMs, &d.Awaited)
-	d.Waited = time.Duration(waitedMs) * time.Millisecond
-	d.At = time.UnixMilli(atMs)
-	return d, ok
+// shutdownDelayFormat is Epoch, Waited in milliseconds, At in milliseconds since 1970, and Awaited.
+var shutdownDelayFormat = &format[ShutdownDelay]{
+	encode: func(d ShutdownDelay) string {
+		return fmt.Sprint(d.Epoch, d.Waited.Milliseconds(), d.At.UnixMilli(), d.Awaited)
+	},
+	decode: func(text string) (d ShutdownDelay, valid bool) {
+		var waitedMs, atMs int64
+		valid = scan(text, "%d %d %d %d", &d.Epoch, &waitedMs, &atMs, &d.Awaited)
+		d.Waited = time.Duration(waitedMs) * time.Millisecond
+		d.At = time.UnixMilli(atMs)
+		return d, valid
+	},
 }
