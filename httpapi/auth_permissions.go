@@ -115,8 +115,8 @@ func (s *Server) mayForward(sender access.Caller) bool {
 	return s.config.Authorizer.Allowed(s.config.Controller.Image(), sender, access.ClusterAction, access.Cluster)
 }
 
-// forwardedPrincipal returns the principal that a forwarding controller has named as its client. A controller of an
-// older release names none, and its client counts as anonymous.
+// forwardedPrincipal returns the principal that a forwarding controller has named as its client. Without a valid one, the client
+// counts as anonymous.
 func forwardedPrincipal(r *http.Request) string {
 	principal, err := url.PathUnescape(r.Header.Get(forwardedForHeader))
 	if err != nil || principal == "" {

@@ -103,7 +103,7 @@ func LogIn(ctx context.Context, conn net.Conn, clientID string, login sasl.Login
 }
 
 // LogInAtController sends LoginMagic and then authenticates as LogIn does, so that any protocol of the Mux may
-// follow. It returns the MuxConfig.User of the other end. That is empty for older nodes, which do not tell it.
+// follow. It returns the MuxConfig.User of the other end. That is empty for a node without a login of its own.
 func LogInAtController(ctx context.Context, conn net.Conn, clientID string, login sasl.Login) (string, error) {
 	if _, err := conn.Write([]byte(LoginMagic)); err != nil {
 		return "", err

@@ -18,7 +18,7 @@ type Page struct {
 type Validation struct {
 	ValidateOnly bool `json:"validateOnly,omitempty" doc:"True if the change was only checked, and nothing was stored."`
 	// Risks is empty, not missing, if a validation has found none.
-	Risks []risks.Risk `json:"risks,omitzero" doc:"With validateOnly, what the change would put at risk. Earlier releases leave it out."`
+	Risks []risks.Risk `json:"risks,omitzero" doc:"With validateOnly, what the change would put at risk."`
 }
 
 // ConfigValues has configs as people write them in JSON: strings, numbers, booleans, lists of strings, or null.

@@ -76,7 +76,7 @@ type Report struct {
 
 	Guarantee GuaranteeCounts `json:"guarantee" doc:"The topics that are not known to be covered."`
 
-	Overview Overview `json:"overview,omitzero" doc:"The report arranged for display. Missing in older releases."`
+	Overview Overview `json:"overview,omitzero" doc:"The report arranged for display."`
 }
 
 // Check is what one check has found, with its remedy.

@@ -180,12 +180,11 @@ func (c *cluster) checkControllersJoining(checks *checkList) {
 var controllerUncheckedCheck = definition{
 	code: "CONTROLLER_UNCHECKED", severity: Warning,
 	meaning: `A working voter does not report its disk and certificate status, so other checks may miss problems.`,
-	action: `If it runs an older YAKt, [finish the upgrade](operate/upgrade.md). If it denies the request, grant the controllers'
-		principal Describe on the cluster.`,
+	action:  `If it denies the request, grant the controllers' principal Describe on the cluster.`,
 }
 
 // checkControllersUnchecked warns of voters that work, but give no report, so that other checks may miss something.
-// Such a voter runs an earlier release, or refuses the request.
+// Such a voter usually refuses the request.
 func (c *cluster) checkControllersUnchecked(checks *checkList) {
 	var found finding
 	for _, m := range c.facts.Members {

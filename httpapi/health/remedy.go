@@ -171,7 +171,7 @@ var sentences = []struct {
 		"Never delete the old directory: it may have the only copy of some changes. " +
 		"To keep this node's metadata instead of the quorum's, see docs/recover/disasters.md."},
 	{Readmit, "If the data directory of NODES is the original and not a clone, " +
-		"end the quarantine with `yakt quorum readmit ID/HOST:PORT`; upgrade the node first if it runs an older release. " +
+		"end the quarantine with `yakt quorum readmit ID/HOST:PORT`. " +
 		"If the node runs on a cloned disk, stop it."},
 	{CompareLogs, "Do not stop any controller. Run `yakt backup FILE`, and bring back the controllers that are down " +
 		"so that a majority can determine which metadata log is valid. " +

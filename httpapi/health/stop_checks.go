@@ -212,16 +212,10 @@ func (c *cluster) checkStopNeedsFailover(checks *checkList, stopping []int32) {
 		return
 	}
 
-	// An active controller that is too old to report the brokers' states must be able to stop for its upgrade.
-	tooOld := c.active.Brokers == nil && !c.facts.Shadow
-
 	var found finding
 	var fix remedy
 	for b := range c.img.Brokers() {
 		account := c.statusOf(b.ID)
-		if tooOld && !account.Condition.Known() {
-			continue
-		}
 		if replicas, _ := c.img.NumReplicas(b.ID); replicas > 0 && b.Active() && account.MayMissFailover() {
 			found.addNode(kindBroker, b.ID, "it "+c.brokerWords(account.Condition))
 			c.addBrokerStep(&fix, brokerMeanings[account.Condition].action, b.ID)

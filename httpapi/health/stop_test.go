@@ -194,7 +194,7 @@ func TestActiveControllerMayStopOnlyIfTheBrokersCanFollow(t *testing.T) {
 		"another broker stops too":    {lags, []int32{1, 105}, "ISR_UNCERTAIN"},
 		"the broker has no replicas":  {func(w *world) { w.seen(report.Lagging, 105) }, []int32{1}, ""},
 		"the broker recovers its log": {func(w *world) { w.fence(true, 101); lags(w) }, []int32{1}, ""},
-		"an old active controller":    {func(w *world) { w.Members[0].Node.Brokers = nil }, []int32{1}, ""},
+		"no broker is reported":       {func(w *world) { w.Members[0].Node.Brokers = nil }, []int32{1}, "STOP_NEEDS_FAILOVER"},
 		"a shadow sees no fetches": {func(w *world) { *w = *newShadowWorld(); delete(w.Fetches, 101) }, []int32{1},
 			"STOP_NEEDS_FAILOVER SHADOW_UNCHECKED"},
 	} {

@@ -10,7 +10,8 @@ import (
 	"yakt/cmd/internal/config"
 )
 
-func TestRemovedKeyIsRefusedWithItsNewName(t *testing.T) {
+// Ignoring one of these keys would drop the credentials with which elections read the brokers' logs.
+func TestRemovedKeyStopsEvenANodeWithData(t *testing.T) {
 	withData := t.TempDir()
 	if err := os.Mkdir(filepath.Join(withData, "raft"), 0o700); err != nil {
 		t.Fatal(err)
@@ -25,7 +26,7 @@ func TestRemovedKeyIsRefusedWithItsNewName(t *testing.T) {
 		for _, file := range []string{line, line + "\n" + newKey + "=" + value} {
 			for _, dir := range []string{t.TempDir(), withData} {
 				_, err := cmdtest.ParseSettings(t, file, "-d", dir)
-				cmdtest.CheckRefused(t, err, oldKey+": the key is now called "+newKey)
+				cmdtest.CheckRefused(t, err, oldKey+": no such key")
 			}
 		}
 	}

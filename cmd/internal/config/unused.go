@@ -30,14 +30,6 @@ var pluginAlternatives = map[string]string{
 	"client.quota.callback.class":    "set quotas with `yakt quotas set --user NAME KEY=VALUE`",
 }
 
-// renamedKeys has the keys that were removed, each with its new name. Ignoring one would drop the credentials with which
-// elections read the brokers' logs, so it stops any node.
-var renamedKeys = map[string]string{
-	"yakt.sizes.listener.name":    BrokerClientListenerKey,
-	"yakt.sizes.client.config":    BrokerClientConfigKey,
-	"yakt.sizes.allow.unverified": BrokerClientUnverifiedKey,
-}
-
 // defaultPrincipalBuilder is the class with Kafka's own way to make a principal, which YAKt follows.
 const defaultPrincipalBuilder = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
 
@@ -157,9 +149,6 @@ func (s *Settings) checkSpelling(key string, status keyStatus, guarded []string)
 
 // statusOfKey says what a key means to this node. It returns an error too if the node must not run with the key.
 func (s *Settings) statusOfKey(key string) (keyStatus, error) {
-	if newName, isRenamed := renamedKeys[key]; isRenamed {
-		return keyUnknown, fmt.Errorf("the key is now called %s; rename it", newName)
-	}
 	value := s.Properties[key]
 
 	// The full form of a key is listener.name.LISTENER.MECHANISM.KEY, in which both prefixes are optional.

@@ -114,7 +114,7 @@ func identifyThroughServer(ctx context.Context, cluster *client.Client, addr str
 	})
 
 	switch {
-	case err != nil: // Apache's controllers and older releases lack the RPC.
+	case err != nil: // Apache's controllers lack the RPC.
 		return raftlog.Identity{}, dialErr
 	case response.Failure != "":
 		return raftlog.Identity{}, fmt.Errorf("%w; through a controller: %s", dialErr, response.Failure)

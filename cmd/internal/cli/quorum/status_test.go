@@ -130,8 +130,8 @@ func TestStatusNeverSaysYesWithoutKnowing(t *testing.T) {
 		brokers   string
 		observers [][3]int64
 	}{
-		"Apache's controller": {"", [][3]int64{fetching, {math.MaxInt32, 90, 10}}},
-		"an older YAKt":       {`[{"id":101},{"id":102}]`, [][3]int64{fetching, waiting}},
+		"Apache's controller":                       {"", [][3]int64{fetching, {math.MaxInt32, 90, 10}}},
+		"does not report which brokers are healthy": {`[{"id":101},{"id":102}]`, [][3]int64{fetching, waiting}},
 	} {
 		q, out := statusOf(t, test.brokers, test.observers...)
 		if err := matchesAll(out, `^101 .* unknown `, "node 101: .*"+reason); err != nil {

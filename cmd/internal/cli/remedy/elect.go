@@ -88,15 +88,13 @@ func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 // The result has the successes of all attempts, and the failures of the last one.
 func (c *Elect) electWithRetries(ctx context.Context, screen io.Writer) (*elections, error) {
 	request := api.ElectionsRequest{
-		Topic:      c.Topic,
-		Partition:  c.Partition,
-		Unclean:    &c.Unclean,
-		AcceptLoss: &c.Yes,
-		Broker:     c.Broker,
-	}
-	// The previous release refuses these fields.
-	if c.Restored || c.IncludeEmpty {
-		request.Restored, request.IncludeEmpty = &c.Restored, &c.IncludeEmpty
+		Topic:        c.Topic,
+		Partition:    c.Partition,
+		Unclean:      &c.Unclean,
+		AcceptLoss:   &c.Yes,
+		Broker:       c.Broker,
+		Restored:     &c.Restored,
+		IncludeEmpty: &c.IncludeEmpty,
 	}
 
 	earlier := new(elections)

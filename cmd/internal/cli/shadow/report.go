@@ -152,8 +152,7 @@ func (r report) Text(w io.Writer) {
 	}
 }
 
-// printIncidents prints the most harmful incidents first, and among those the latest. The shadow of an older release may
-// report none, and then has no summary of them.
+// printIncidents prints the most harmful incidents first, and among those the latest.
 func (r report) printIncidents(w io.Writer) {
 	if r.IncidentSummary == "" {
 		return

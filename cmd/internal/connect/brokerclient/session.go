@@ -47,7 +47,7 @@ func (bc *Client) Open(ctx context.Context, b *image.Broker, route Route) (*Sess
 func (s *Session) Close() { s.c.Close() }
 
 // Client returns the identity by which the broker authorizes this session. The broker tells that to the active controller
-// with each request that it forwards. The result is empty if that controller runs a release which does not send it back.
+// with each request that it forwards. The result is empty if that controller is Apache's, which does not send it back.
 func (s *Session) Client(ctx context.Context) (identity report.BrokerClient, _ error) {
 	if !s.c.offers(kmsg.DescribeQuorum, anyVersion) {
 		return identity, nil

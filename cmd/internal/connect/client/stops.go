@@ -1,7 +1,7 @@
 package client
 
-// This file says for each member of the quorum whether it is safe to stop, for `yakt quorum status`. A current YAKt
-// controller sends those answers itself. Apache's controllers and older releases do not, and then the command judges
+// This file says for each member of the quorum whether it is safe to stop, for `yakt quorum status`. A YAKt
+// controller sends those answers itself. Apache's controllers do not, and then the command judges
 // what it can: the voters, but never that a broker is safe.
 
 import (
@@ -24,9 +24,8 @@ const StopsTag = 0x59414d
 // nodeStops is the value of StopsTag, by node id.
 type nodeStops = map[int32]health.NodeStop
 
-// stopsTimeout limits the request for StopsTag to a follower. It is long enough for that follower to wait for
-// another controller that is down.
-const stopsTimeout = 10 * time.Second
+// followerTimeout limits the request that shows whether a follower is reachable.
+const followerTimeout = 10 * time.Second
 
 // A StopAnswer says whether a node is safe to stop.
 type StopAnswer string
@@ -47,37 +46,29 @@ func (c *Client) DescribeStops(ctx context.Context) (*Quorum, error) {
 		return nil, err
 	}
 
-	// A leader that sends no answers is Apache's or an older YAKt. During an upgrade, a follower may send them.
+	// A leader that sends no answers is Apache's, and this command must then see for itself which voters run.
 	reachable := map[int32]bool{q.Leader: true}
 	if q.stops == nil {
-		c.fillStopsFromFollowers(ctx, q, reachable)
+		c.probeFollowers(ctx, q, reachable)
 	}
 
 	q.JudgeStops(reachable)
 	return q, nil
 }
 
-// fillStopsFromFollowers asks the followers for StopsTag, and stores the value of the first one that has it in q. It
-// notes in reachable which of them have responded at all.
-func (c *Client) fillStopsFromFollowers(ctx context.Context, q *Quorum, reachable map[int32]bool) {
+// probeFollowers records in reachable which followers respond to a request.
+func (c *Client) probeFollowers(ctx context.Context, q *Quorum, reachable map[int32]bool) {
 	// A follower that hangs may use up at most half of the command's --timeout.
-	ctx, cancel := context.WithTimeout(ctx, min(stopsTimeout, c.Timeout/2))
+	ctx, cancel := context.WithTimeout(ctx, min(followerTimeout, c.Timeout/2))
 	defer cancel()
 
 	followers := slices.DeleteFunc(q.Voters(), func(m Member) bool { return m.Leads || (m.silent() && !m.AgesUnknown) })
-	views := peers.All(followers, func(m Member) *View {
-		view, err := ViewOf(c.Request(ctx, m.Address(), NewDescribeQuorum(StopsTag)))
-		if err != nil {
-			return nil
-		}
-		return &view
+	errs := peers.All(followers, func(m Member) error {
+		_, err := ViewOf(c.Request(ctx, m.Address(), NewDescribeQuorum()))
+		return err
 	})
-
-	for i, view := range views {
-		reachable[followers[i].ID] = view != nil
-		if view != nil && q.stops == nil {
-			q.stops = Field[nodeStops](*view, StopsTag)
-		}
+	for i, err := range errs {
+		reachable[followers[i].ID] = err == nil
 	}
 }
 
@@ -133,8 +124,8 @@ func (q *Quorum) judgeVotersLocally(reachable map[int32]bool) nodeStops {
 }
 
 // judgeBrokerLocally returns the answer and its reason for a broker that no controller has judged. risk is nil if the
-// leader has reported none. The answer is never Safe: an older YAKt computes the risk as if brokers that have crashed
-// or lack metadata could take over, so a risk of zero proves nothing.
+// leader has reported none. The answer is never Safe: a risk of zero proves nothing while it is unknown whether the other
+// brokers are healthy.
 func judgeBrokerLocally(risk *report.StopRisk) (StopAnswer, string) {
 	endangered := 0
 	if risk != nil {
@@ -144,8 +135,8 @@ func judgeBrokerLocally(risk *report.StopRisk) (StopAnswer, string) {
 	if endangered > 0 {
 		return Harmful, fmt.Sprintf("without it, %d of its partitions would have too few in-sync replicas", endangered)
 	}
-	return Uncertain, "the leader does not report which brokers are healthy, because it is Apache's controller or an older " +
-		"YAKt; check the ISRs with kafka-topics.sh --describe"
+	return Uncertain, "the leader does not report which brokers are healthy, as Apache's controller never does; " +
+		"check the ISRs with kafka-topics.sh --describe"
 }
 
 // addCondition adds to State the reason why a member does not serve, unless State says so already.

@@ -2,7 +2,7 @@ package client
 
 // This file builds the request DescribeQuorum (KIP-595), and reads its response. YAKt extends both with tagged fields:
 // an empty field in the request asks for the field with the same tag in the response, whose value is JSON. Apache's
-// controllers and older releases ignore such a field, so the answer may always be missing.
+// controllers ignore such a field, as does a release that lacks it, so the answer may always be missing.
 
 import (
 	"encoding/json"

@@ -4,7 +4,7 @@ package peers
 // before it can respond, and the caller's timeout must not cut that off.
 //
 // The handler sends one space for each second that its progress is worth at the minimum rate. JSON allows spaces before
-// a value, so the callers of older releases skip them.
+// a value, so any decoder skips them.
 
 import (
 	"bufio"

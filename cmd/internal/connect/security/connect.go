@@ -137,7 +137,7 @@ func (l *Listener) logInAtController(ctx context.Context, conn net.Conn, addr st
 		return err
 	}
 
-	// A node names no user if it has no login, or runs an old release. Only the certificate is right for both.
+	// A node names no user if it has no login. Only its certificate can then show that it is a controller.
 	switch {
 	case serverUser != "":
 		l.voters.record(addr, credential{principal: "User:" + serverUser})

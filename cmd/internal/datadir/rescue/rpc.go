@@ -83,7 +83,7 @@ func Answerer(own func() (Metadata, error)) raftlog.Answerer {
 var ErrHasLeader = errors.New("the quorum has an active controller, so the backup must come from there; " +
 	"make sure that this command can reach it")
 
-// ErrNoAnswer means that no node has begun a response. They may be down, Apache's, or of an older release.
+// ErrNoAnswer means that no node has begun a response. They may be down, or Apache's.
 var ErrNoAnswer = errors.New("no controller has answered")
 
 // errTwoClusters means that the positions of two nodes cannot be compared.

@@ -6,7 +6,7 @@ package agreement
 
 import "slices"
 
-// Quorum is what one node shows of its quorum of YAKt. Older releases show neither Voters nor Places.
+// Quorum is what one node shows of its quorum of YAKt.
 type Quorum struct {
 	// Address is that of the node which has answered.
 	Address string

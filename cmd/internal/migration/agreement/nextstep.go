@@ -52,7 +52,7 @@ type Controller struct {
 
 	// Blocks means that a waiting node tells the operator not to go on.
 	Blocks bool
-	// Reason is why a waiting node does not go on. Older releases name none.
+	// Reason is why a waiting node does not go on.
 	Reason Reason
 }
 

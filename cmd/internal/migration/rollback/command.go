@@ -114,7 +114,7 @@ func leaderKnownAt(ctx context.Context, cluster *client.Client, addr string) str
 // AskNode is Ask for a command. Its error says what else runs at the address.
 func AskNode(ctx context.Context, cluster *client.Client, addr string, q Operation) (Answer, error) {
 	answer, err := ask(ctx, cluster.Caller(), addr, q)
-	if err == nil || errors.Is(err, errOlder) {
+	if err == nil || errors.Is(err, errNotServing) {
 		return answer, err
 	}
 
@@ -185,7 +185,7 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Operatio
 	}
 
 	switch {
-	case errors.Is(err, errOlder) && q == Rehearse:
+	case errors.Is(err, errNotServing) && q == Rehearse:
 		return a, false, explainUnknownRPC(ctx, cluster, addr, err)
 	case err != nil && !redirected && q != Commit && client.DialFailed(err): // The error names the address.
 		return a, false, err
@@ -201,12 +201,11 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Operatio
 	return a, false, nil
 }
 
-// explainUnknownRPC tells a node that still waits to take over from one of an older release. Both cause errOlder.
+// explainUnknownRPC tells a node that still waits to take over from one that is shutting down. Both cause errNotServing.
 func explainUnknownRPC(ctx context.Context, cluster *client.Client, addr string, err error) error {
 	status, _ := takeover.Ask(ctx, cluster.Caller(), addr, false) // After a failure, the role is not Waiting.
 	if status.Role == takeover.Waiting {
 		return fmt.Errorf("%s has not taken over, so there is nothing to roll back; `yakt migrate status` has the next step", addr)
 	}
-	return fmt.Errorf("%s: %w. If the node's release is older than this command's, upgrade all nodes; "+
-		"otherwise see `yakt migrate status`", addr, err)
+	return fmt.Errorf("%s: %w, or see `yakt migrate status`", addr, err)
 }

@@ -96,8 +96,8 @@ func (m *Member) checkVoter(ctx context.Context, voter records.Voter, img *image
 
 	answer, err := m.ask(ctx, peers.AddrOf(voter), q)
 	switch {
-	case errors.Is(err, errOlder):
-		return notReadyNode(fmt.Sprintf("%v; upgrade it", err))
+	case errors.Is(err, errNotServing):
+		return notReadyNode(err.Error())
 	case errors.Is(err, os.ErrInvalid): // It has refused the handshake.
 		return notReadyNode(fmt.Sprintf("it refuses the leader: %v", err))
 	case err != nil:

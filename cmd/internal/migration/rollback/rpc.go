@@ -120,16 +120,16 @@ const (
 	Apache = "Apache"
 )
 
-// errOlder means that a node does not know the request.
-var errOlder = errors.New("the node does not accept rollback requests, because it runs an older release of YAKt, " +
-	"is shutting down, or has not finished its take-over; check its release and its log")
+// errNotServing means that a node has no handler for the request, because it does not serve.
+var errNotServing = errors.New("the node does not accept rollback requests, because it is shutting down or has not finished its " +
+	"take-over; check its log")
 
 // ask asks the node at an address. If there is no error, an Entry in the answer can be parsed.
 func ask(ctx context.Context, from peers.Caller, addr string, q Operation) (Answer, error) {
 	answer, err := Kind.Call(ctx, from, addr, q)
 	switch {
 	case errors.Is(err, peers.ErrUnknownRPC):
-		return answer, errOlder
+		return answer, errNotServing
 	case err != nil:
 		return answer, err
 	case answer.Entry != nil && records.ParseRollback(answer.Entry) == nil:

@@ -36,7 +36,7 @@ type Status struct {
 	Epoch int32 `json:"epoch"`
 	// Voters are those of Apache's quorum, if this node has replaced one of them.
 	Voters []agreement.Voter `json:"voters"`
-	// Places are the points at which other controllers have continued the log of YAKt's quorum. Older releases show none.
+	// Places are the points at which other controllers have continued the log of YAKt's quorum.
 	Places []agreement.Place `json:"continued,omitempty"`
 	// Replaying means that the node does not know the Places yet, so nobody can judge its quorum by this answer.
 	Replaying bool `json:"replaying,omitempty"`
@@ -59,7 +59,7 @@ type Combined struct {
 	// Nodes are the combined nodes.
 	Nodes []agreement.Voter `json:"nodes"`
 	// Servers are the controllers' addresses in the node's file. Nodes is empty until the node has read its log, and
-	// these then stand for it. Older releases show none.
+	// these then stand for it.
 	Servers []string `json:"servers,omitempty"`
 	// Peers are YAKt's nodes, beginning with the one that answers.
 	Peers []agreement.Voter `json:"peers"`
@@ -112,7 +112,7 @@ func Ask(ctx context.Context, from peers.Caller, addr string, hasNews bool) (Sta
 
 	status, err := StatusRPC.Call(ctx, from, addr, hasNews)
 	if errors.Is(err, peers.ErrUnknownRPC) {
-		err = errors.New("it runs a YAKt release that is too old for --take-over, has rolled back, or is stopping")
+		err = errors.New("it has rolled back, or is stopping")
 	}
 	return status, err
 }

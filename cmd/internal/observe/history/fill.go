@@ -7,8 +7,6 @@ package history
 //
 //	request   from int64 │ to int64 │ the oldest timestamp of interest int64
 //	answer     length int32; -1: ask again soon │ frames as stored
-//
-// The previous release sends a copy of the frames in full before them. It also accepts an answer without that copy.
 
 import (
 	"context"
@@ -46,8 +44,8 @@ const (
 	maxBackoffAfterFailure = time.Minute
 	// maxBackoff limits that pause when all peers have answered.
 	maxBackoff = time.Hour
-	// oldReleaseInterval is the time between two requests to a release without a history, which logs each of them.
-	oldReleaseInterval = 10 * time.Minute
+	// noHistoryInterval is the time between two requests to a peer that keeps no history, because that peer logs each of them.
+	noHistoryInterval = 10 * time.Minute
 
 	// maxAnswer limits the bytes of an answer, so that a wrong length cannot exhaust the memory.
 	maxAnswer = 16 << 20
@@ -182,7 +180,7 @@ func (h *History) awaitNewGap(ctx context.Context, timeout time.Duration) bool {
 type filler struct {
 	history *History
 	others  Peers
-	// refusedAt has, by address, when a peer last showed that it does not know RPCKind.
+	// refusedAt has, by address, when a peer last showed that it keeps no history, and so has no handler for RPCKind.
 	refusedAt map[string]time.Time
 }
 
@@ -190,7 +188,7 @@ type filler struct {
 // and whether a peer has failed that may do better soon.
 func (f *filler) askAllPeers(ctx context.Context) (filled, failed bool) {
 	for _, addr := range f.others.Addresses() {
-		if time.Since(f.refusedAt[addr]) < oldReleaseInterval {
+		if time.Since(f.refusedAt[addr]) < noHistoryInterval {
 			continue
 		}
 
@@ -258,7 +256,8 @@ func (f *filler) fetch(ctx context.Context, addr string, gap span) (*segment, er
 		return nil, err
 	}
 
-	seg := segmentOfAnswer(f.history.store.sum, data)
+	sum := f.history.store.sum
+	seg := segmentOf(sum, sum.rowFrames(data))
 	if seg == nil || seg.from < gap.from || seg.to > gap.to {
 		return nil, errDamaged
 	}
@@ -280,19 +279,8 @@ func readAnswer(answer io.Reader) ([]byte, error) {
 
 	data := make([]byte, length)
 	if _, err := io.ReadFull(answer, data); err != nil {
-		// The error is not wrapped, because a closed connection would pass for a release that lacks the request.
+		// The error is not wrapped, because a closed connection would pass for a peer that keeps no history.
 		return nil, fmt.Errorf("its answer is cut short: %v", err)
 	}
 	return data, nil
-}
-
-// segmentOfAnswer returns the segment in an answer, or nil if that is damaged. It prefers the frames as the peer
-// stores them, which are smaller and have all fields, to the frames in full that may precede them.
-func segmentOfAnswer(sum checksum, data []byte) *segment {
-	firstCopy := sum.rowFrames(data)
-	secondCopy := sum.rowFrames(data[sizeOf(firstCopy):])
-	if secondCopy == nil {
-		return segmentOf(sum, firstCopy)
-	}
-	return segmentOf(sum, secondCopy)
 }

@@ -130,8 +130,7 @@ func TestGapIsFilledFromTheRelease(t *testing.T) {
 	})
 }
 
-// The previous release sends each frame twice, and only the second copy has all fields.
-func TestAnswerWithOneCopyOrTwoGivesTheStoredFrames(t *testing.T) {
+func TestAnswerHasTheFramesAsTheyAreStored(t *testing.T) {
 	sum := checksumOf("cluster")
 	inFull := releasedFrames(t)[0]
 	var frames []frame
@@ -145,12 +144,8 @@ func TestAnswerWithOneCopyOrTwoGivesTheStoredFrames(t *testing.T) {
 	}
 	stored := sum.appendFrames(nil, frames)
 
-	for name, answer := range map[string][]byte{
-		"one copy":   encodeAnswer(sum, frames),
-		"two copies": sum.appendFrames(nil, slices.Concat(inFull, frames)),
-	} {
-		if seg := segmentOfAnswer(sum, answer); seg == nil || !bytes.Equal(seg.data, stored) {
-			t.Errorf("%s: got %+v, want the data %v", name, seg, stored)
-		}
+	answer := encodeAnswer(sum, frames)
+	if seg := segmentOf(sum, sum.rowFrames(answer)); seg == nil || !bytes.Equal(seg.data, stored) {
+		t.Errorf("got %+v, want the data %v", seg, stored)
 	}
 }

@@ -31,8 +31,6 @@ const health = new Poller({
     if (health.value && !health.problem && Date.now() - answered > 30000) health.fail(noAnswer); // the computer slept
     const report = await get('v1/health', {}, signal);
     answered = Date.now();
-    // During an upgrade, a load balancer may pass the request to an earlier release.
-    report.overview ??= { headline: [report.summary], sections: report.checks.map(({ remedy }, check) => ({ check, remedy })) };
     return report;
   },
   show({ value: report, problem }) {
