@@ -70,9 +70,9 @@ func describeCluster(
 func metadata(c *Controller, ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) (answer, error) {
 	referral := c.referrals.Creation(ctx, c.Image(), from, req)
 
-	isLibrdkafka := c.visitors.IsLibrdkafka(ctx, from)
+	isLibrdkafka := c.clients.IsLibrdkafka(ctx)
 	if isLibrdkafka && isOutage(c.Image()) {
-		c.visitors.RecordOutage(ctx, from) // for findCoordinator
+		c.clients.RecordOutage(ctx) // for findCoordinator
 	}
 
 	// A client that must repeat its request at a broker sees only brokers.
@@ -105,8 +105,8 @@ func findCoordinator(
 	// connection. Otherwise it begins to join its group with a Metadata request to this node, and drops this node with that
 	// request as soon as a broker lists the others. It then waits five minutes for the response.
 	if isOutage(c.Image()) {
-		c.visitors.RecordOutage(ctx, from)
-	} else if c.visitors.IsLibrdkafkaFromOutage(ctx, from) {
+		c.clients.RecordOutage(ctx)
+	} else if c.clients.IsLibrdkafkaFromOutage(ctx) {
 		return answer{response: query.NoCoordinator(req)}, errAskAnotherNode
 	}
 

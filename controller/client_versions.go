@@ -125,7 +125,7 @@ func (c *Controller) listsControllerInMetadata(ctx context.Context, from access.
 	case !c.expectsRealBrokers(from):
 		return true
 
-	case c.visitors.IsJavaAskingForTopics(ctx, from, req), c.visitors.IsLibrdkafkaConsumer(ctx, from):
+	case c.clients.IsJavaAskingForTopics(ctx, req), c.clients.IsLibrdkafkaConsumer(ctx):
 		return false
 
 	case c.operatorListsController(from):
@@ -133,7 +133,7 @@ func (c *Controller) listsControllerInMetadata(ctx context.Context, from access.
 	}
 
 	// No broker has registered yet. An admin client that is taken for a producer gets no node, and asks again.
-	return !c.visitors.MayBeNewProducer(ctx, from)
+	return !c.clients.MayBeNewProducer(ctx, from)
 }
 
 // expectsRealBrokers reports whether a caller may be a producer or a consumer of real brokers. A cluster without any broker is
@@ -156,7 +156,7 @@ func isOutage(img *image.Image) bool {
 
 // mayWaitForListing reports whether listsControllerInMetadata may have to wait.
 func mayWaitForListing(c *Controller, ctx context.Context, from access.Caller) bool {
-	return c.visitors.IsLibrdkafka(ctx, from) && c.expectsRealBrokers(from) && c.listsController(from)
+	return c.clients.IsLibrdkafka(ctx) && c.expectsRealBrokers(from) && c.listsController(from)
 }
 
 // describeConfigs serves DescribeConfigs v1–4. Topics and groups inherit from the files of the real brokers, if there are any.
@@ -165,7 +165,7 @@ func describeConfigs(
 ) (answer, error) {
 	// A tool with --bootstrap-controller gets this node's own defaults, as it does from Apache's controller.
 	_, hasReal := dummies.FirstReal(c.Image())
-	ofBrokers := hasReal && !c.visitors.UsesControllersOnly(ctx, from, c.operatorListsController(from))
+	ofBrokers := hasReal && !c.clients.UsesControllersOnly(ctx, from, c.operatorListsController(from))
 
 	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {
 		if ofBrokers {

@@ -80,8 +80,8 @@ type Controller struct {
 	quorum *membership.Quorum
 	// referrals gets a request to a broker if only a broker can create its topic.
 	referrals *referrals.Referrals
-	// visitors knows what each client has asked lately.
-	visitors clients.Visitors
+	// clients tells producers and consumers from admin clients.
+	clients clients.Classifier
 	// querying has the gate through which all queries to brokers pass.
 	querying querying
 	// brokerConfigs has what the brokers have reported about their configs.

@@ -41,7 +41,7 @@ const (
 func (c *Controller) Begin(
 	ctx context.Context, from access.Caller, req kmsg.Request,
 ) (finish func() (kmsg.Response, error), ready bool) {
-	c.visitors.Observe(ctx, from, req)
+	c.clients.Observe(ctx, from, req)
 	finishAnswer, ready := c.beginOrHold(ctx, from, req)
 
 	// Even an answer that is ready may wait for the brokers. A standby's refusal does not.
