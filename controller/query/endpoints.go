@@ -1,9 +1,13 @@
 package query
 
-// This file chooses the listener of a broker that a client is sent to. A broker answers with the listener at which the
-// client has asked. A controller has other listeners, and a registration does not tell which one is meant for clients.
-// So the operator can name it, and otherwise this node takes the one that a client of the controllers most likely reaches.
-// The choice is cached, so all that it takes from the caller must be in Viewpoint.
+// This file decides which address of a broker a client gets, and whether the client can use that address.
+//
+// A broker may have several listeners, such as INTERNAL://broker-1:9092 for the other brokers and EXTERNAL://kafka.example.com:9094
+// for clients. A broker that is asked for the cluster's addresses answers with the listener on which the request arrived. A
+// controller cannot do the same: its listeners are its own, and a broker's registration does not say which listener is for clients.
+// So it takes the one that the operator has named, or else guesses the one that this client most likely reaches.
+//
+// brokerlists.go caches the result by Viewpoint. A rule here may read nothing about the caller that Viewpoint lacks.
 
 import (
 	"slices"
@@ -14,80 +18,91 @@ import (
 	"yakt/records"
 )
 
-// brokerEndpoint returns the endpoint of a broker for the client that asks, or false if the broker has none.
-//
-// The endpoint with the highest rank wins, and among equals the broker's first listener. That is the one for other
-// brokers, which works inside the cluster's network, where the controllers are too.
-func (q *Context) brokerEndpoint(b *image.Broker) (best records.Endpoint, found bool) {
-	if len(b.EndPoints) == 1 {
-		return b.EndPoints[0], true
+// brokerEndpoint returns the endpoint of a broker for the caller, or false if the broker has none.
+func (q *Context) brokerEndpoint(b *image.Broker) (records.Endpoint, bool) {
+	// Among equally suitable endpoints, the one that the broker has registered first wins. That is its listener for the other
+	// brokers, which works inside the cluster's network, where the controllers are too.
+	endpoints := b.EndPointsByPreference()
+	if len(endpoints) == 0 {
+		return records.Endpoint{}, false
 	}
 
-	bestRank := -1
-	for _, e := range b.EndPointsByPreference() {
-		if rank := q.rankOf(e); rank > bestRank {
-			best, bestRank = e, rank
+	best := endpoints[0]
+	for _, e := range endpoints[1:] {
+		if q.suitsBetter(e, best) {
+			best = e
 		}
 	}
-	return best, bestRank >= 0
+	return best, true
 }
 
-// rankOf says how well an endpoint suits the client. Each criterion counts more than all later ones together.
-func (q *Context) rankOf(e records.Endpoint) (rank int) {
-	for _, met := range [...]bool{q.isForClients(e), q.hasClientsProtocol(e), e.Name == q.Listener, q.leadsToBroker(e)} {
-		rank *= 2
-		if met {
-			rank++
-		}
+// suitsBetter reports whether endpoint a suits the caller better than b. The first criterion in which they differ decides.
+func (q *Context) suitsBetter(a, b records.Endpoint) bool {
+	switch {
+	case q.isForClients(a) != q.isForClients(b):
+		return q.isForClients(a)
+	case q.hasCallersProtocol(a) != q.hasCallersProtocol(b):
+		return q.hasCallersProtocol(a)
+	case q.hasCallersListenerName(a) != q.hasCallersListenerName(b):
+		return q.hasCallersListenerName(a)
 	}
-	return rank
+	return q.leadsToBroker(a) && !q.leadsToBroker(b)
 }
 
-// isForClients reports whether the operator has named a listener as one for the clients of this node.
+// isForClients reports whether the operator has named a listener in yakt.client.listener.names.
 func (q *Context) isForClients(e records.Endpoint) bool {
 	return slices.ContainsFunc(q.ClientListeners, func(name string) bool { return strings.EqualFold(name, e.Name) })
 }
 
-// hasClientsProtocol reports whether a listener has the caller's security protocol. A client uses one for all nodes.
-func (q *Context) hasClientsProtocol(e records.Endpoint) bool {
+// hasCallersProtocol reports whether a listener has the caller's security protocol. A client uses one protocol for all nodes.
+func (q *Context) hasCallersProtocol(e records.Endpoint) bool {
 	return e.SecurityProtocol == q.SecurityProtocol
 }
 
-// leadsToBroker is false for a loopback address if the caller is on another machine. It would lead that client to itself.
+// hasCallersListenerName reports whether a listener has the name of the controller's listener on which the request arrived.
+func (q *Context) hasCallersListenerName(e records.Endpoint) bool { return e.Name == q.Listener }
+
+// leadsToBroker is false for a loopback address if the caller is on another machine. That client would connect to itself.
 func (q *Context) leadsToBroker(e records.Endpoint) bool {
 	return !dummies.IsLoopback(e.Host) || dummies.IsLoopback(q.Caller.Host)
 }
 
-// canServe reports whether the caller can use a broker at an endpoint. An unfenced real broker always counts. A dummy counts only if
-// a controller answers the caller at that endpoint. The operator's choice of a listener counts more than its address, because a
-// client outside of Docker seems to be on another machine.
+// The rest is about dummy brokers. A dummy is a registration without a process, for tests. With --dummy-brokers it has a
+// controller's address, and that controller answers in its place.
+
+// canServe reports whether anything would answer the caller at a broker's endpoint.
 func (q *Context) canServe(b *image.Broker, e records.Endpoint) bool {
-	if b.Fenced {
+	isDummy := b.Manual()
+	switch {
+	case b.Fenced:
+		return false
+	case !isDummy:
+		return true
+	case !dummies.IsHosted(b) || !q.hasCallersProtocol(e):
 		return false
 	}
-	if !b.Manual() {
-		return true
-	}
-	return dummies.IsHosted(b) && q.hasClientsProtocol(e) && (q.leadsToBroker(e) || q.isForClients(e) || q.advertisesLoopback())
+
+	// If Docker publishes a controller's port, a client on the host seems to be on another machine, and yet reaches the loopback
+	// address. The signs of that are that the operator has chosen the listener, or that this node advertises such an address itself.
+	return q.leadsToBroker(e) || q.isForClients(e) || q.advertisesLoopback()
 }
 
-// advertisesLoopback reports whether this node gives the caller a loopback address as its own, as behind a port that Docker
-// publishes. The dummies that the controllers host are then no harder to reach than the controllers themselves.
+// advertisesLoopback reports whether this node gives the caller a loopback address as its own.
 func (q *Context) advertisesLoopback() bool {
 	self := records.Voter{Endpoints: q.OwnEndpoints}
 	own, found := self.Endpoint(q.Listener, q.OnlyListener)
 	return found && dummies.IsLoopback(own.Host)
 }
 
-// isOwnAddress reports whether an endpoint has a host and port that this node advertises.
+// isOwnAddress reports whether an endpoint has a host and port that this node advertises, as that of a dummy may.
 func (q *Context) isOwnAddress(e records.Endpoint) bool {
 	return slices.ContainsFunc(q.OwnEndpoints, func(own records.VoterEndpoint) bool { return own.Port == e.Port && own.Host == e.Host })
 }
 
-// place returns this node as the caller sees it.
+// place returns the addresses of this node and of the caller, from which package dummies tells which dummies this node stands in for.
 func (q *Context) place() dummies.Place {
 	return dummies.Place{Endpoints: q.OwnEndpoints, Client: q.Caller.Host}
 }
 
-// answersFor reports whether an id is that of this node, or of a dummy broker at its address.
+// answersFor reports whether this node answers a request that is addressed to a node id: its own, or that of such a dummy.
 func (q *Context) answersFor(id int32) bool { return id == q.NodeID || q.place().HasID(q.Image, id) }
