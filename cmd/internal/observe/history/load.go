@@ -1,7 +1,24 @@
 package history
 
-// This file reads the files of the store: their list at a start, and their frames and indexes for queries.
-// Each file holds one segment, which is a range of offsets with its events. What cannot be read becomes a gap.
+// This file reads the history's files. A file has the events of one range of offsets, and is called a segment. It is a sequence
+// of frames, each with its own checksum (frames.go has their bytes):
+//
+//	│ events │ events │ … │ Bloom filter │ summary │ summary │ … │ end │
+//	                      └──────────────── index ───────────────┘
+//
+// The index and the end frame are appended when the segment is finished, so the newest file usually lacks them. The end frame has a
+// fixed size, and holds the segment's range and the size of the index. The filter says which topics, brokers and principals the
+// events may mention. The summary is an optional copy of the few events that a query without a topic returns.
+//
+// A reader takes no more of a file than it needs:
+//
+//	a start                   the end frame of each file; all of a file that has none  load
+//	a query                   the index, once                                          indexOf
+//	a query without a topic   the summary in that index, if there is one               listedFramesOf
+//	a query for a topic       all frames of events                                     framesOf
+//
+// Damage is never fatal. The frames before the first bad checksum are kept, and the other offsets become a gap, which fill.go
+// fetches from the other controllers.
 
 import (
 	"encoding/binary"
@@ -15,18 +32,18 @@ import (
 
 var errDamaged = errors.New("the data is damaged")
 
-// isDamage tells an error of one file from one of the process, such as too many open files. Only the former
-// makes the store give up a segment, so a passing shortage loses no events.
+// isDamage reports whether an error means that a file's content is lost. The store then gives up the segment. Any other error,
+// such as too many open files, may pass, and must not cost events.
 func isDamage(err error) bool {
 	return errors.Is(err, errDamaged) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO)
 }
 
-// load finds the segments on the disk. With discard, it has their files deleted instead.
+// load fills the store with the segments on the disk, at a start. With discard, it schedules their deletion instead.
 func (s *store) load(discard bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	// The names begin with the first offset, so the entries come in the order of the segments.
+	// A file's name is its first offset with leading zeros, so the entries come in the order of the offsets.
 	entries, err := os.ReadDir(s.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.logger.Warn("cannot read the history", "err", err,
@@ -40,7 +57,8 @@ func (s *store) load(discard bool) {
 		case discard:
 			s.filesToDelete = append(s.filesToDelete, from)
 		default:
-			s.loadFile(from, i == len(entries)-1)
+			isNewest := i == len(entries)-1
+			s.loadFile(from, isNewest)
 		}
 	}
 
@@ -48,7 +66,7 @@ func (s *store) load(discard bool) {
 	s.publish()
 }
 
-// loadFile adds the segment that begins at an offset to the end of the store.
+// loadFile appends the segment that begins at an offset to the store, or schedules the deletion of a file that is of no use.
 func (s *store) loadFile(from int64, isNewest bool) {
 	seg, err := s.readSegment(from, isNewest)
 	if err != nil {
@@ -57,16 +75,17 @@ func (s *store) loadFile(from int64, isNewest bool) {
 		return
 	}
 
-	// A file overlaps the one before it if the node has crashed while it thinned the two into one.
-	if seg == nil || seg.from < endOf(s.segments).to {
+	// thin.go merges files into the first of them, and then deletes the others. A crash in between leaves files that overlap it.
+	isLeftover := seg != nil && seg.from < endOf(s.segments).to
+	if seg == nil || isLeftover {
 		s.filesToDelete = append(s.filesToDelete, from)
 		return
 	}
-	s.finish()
+	s.finish() // Only the last segment may be open, and the one before may have lost its end frame.
 	s.segments = append(s.segments, seg)
 }
 
-// readSegment returns the segment in a file, or nil if nothing of it is intact. Of a finished file it reads only the end.
+// readSegment returns the segment in a file, or nil if nothing of it is intact. If the file has an end frame, it reads only that.
 func (s *store) readSegment(from int64, isNewest bool) (*segment, error) {
 	covers, size, err := readSpan(s.sum, s.path(from))
 	if err == nil && covers.from == from {
@@ -78,15 +97,16 @@ func (s *store) readSegment(from int64, isNewest bool) (*segment, error) {
 		return nil, err
 	}
 
-	// The newest file was still open when the node stopped, so it is normal that it has no end.
-	if !isNewest || seg == nil {
+	// The newest file was still open when the node stopped, so it is normal that it has no end frame.
+	wasOpen := isNewest && seg != nil
+	if !wasOpen {
 		s.logger.Warn("an event history file is damaged; keeping its intact part", "file", s.path(from),
 			"advice", "`yakt events` may have a gap; the cluster's metadata is not affected")
 	}
 	return seg, nil
 }
 
-// salvage returns the intact beginning of a file as an open segment, or nil.
+// salvage reads a whole file, and returns its frames up to the first damaged one as an open segment. It returns nil without any.
 func (s *store) salvage(from int64) (*segment, error) {
 	data, err := os.ReadFile(s.path(from))
 	if err != nil && !isDamage(err) {
@@ -100,7 +120,7 @@ func (s *store) salvage(from int64) (*segment, error) {
 	return seg, nil
 }
 
-// framesOf returns the frames of a segment, up to its end.
+// framesOf returns all frames of events in a segment: from memory, from the cache, or else from its file.
 func (s *store) framesOf(seg *segment) ([]frame, error) {
 	if seg.inMemory() {
 		return seg.allFrames(), nil
@@ -118,25 +138,26 @@ func (s *store) framesOf(seg *segment) ([]frame, error) {
 
 	// Frames that cover only a part of the segment would hide events without showing a gap.
 	frames := s.sum.rowFrames(data)
-	if len(frames) == 0 || frames[0].from != seg.from || frames[len(frames)-1].to != seg.to {
+	isComplete := len(frames) > 0 && frames[0].from == seg.from && frames[len(frames)-1].to == seg.to
+	if !isComplete {
 		return nil, errDamaged
 	}
 	s.cache.add(seg.file, frames)
 	return frames, nil
 }
 
-// listedFramesOf returns frames that have at least those rows of a segment that a query without a topic sees.
-// If the segment has a summary, they are far smaller than all its frames.
+// listedFramesOf returns the frames that a query without a topic has to scan. Such a query skips the changes of single partitions,
+// which can be nearly all of a segment. So this is the summary if there is one, and otherwise all frames.
 func (s *store) listedFramesOf(seg *segment) ([]frame, error) {
 	if seg.open {
 		return seg.listed, nil
 	}
-	x, err := s.indexOf(seg)
+	idx, err := s.indexOf(seg)
 	if err != nil {
 		return nil, err
 	}
-	if x.summary != nil {
-		return x.summary, nil
+	if idx.summary != nil {
+		return idx.summary, nil
 	}
 
 	frames, err := s.framesOf(seg)
@@ -144,68 +165,36 @@ func (s *store) listedFramesOf(seg *segment) ([]frame, error) {
 		return nil, err
 	}
 
-	// Earlier releases wrote no summaries. The first query that reads such a file makes one in memory.
-	ofEarlierRelease := len(frames) > 0 && frames[0].kind == fullFrame
-	if ofEarlierRelease && !x.examined {
+	// The files of the first releases have no summary, however small it would be. The first query makes one in memory for the next.
+	predatesSummaries := len(frames) > 0 && frames[0].kind == fullFrame
+	if predatesSummaries && !idx.examined {
 		if whole := segmentOf(s.sum, frames); whole != nil {
-			seg.file.index.Store(&index{keys: x.keys, summary: whole.summary(), examined: true})
+			seg.file.index.Store(&index{keys: idx.keys, summary: whole.summary(), examined: true})
 		}
 	}
 	return frames, nil
 }
 
-// indexOf returns the index of a finished segment. It reads it from the file when it is first needed.
+// indexOf returns the index of a finished segment. The first call reads it from the file, and it then stays in memory.
 func (s *store) indexOf(seg *segment) (*index, error) {
-	if x := seg.file.index.Load(); x != nil {
-		return x, nil
+	if idx := seg.file.index.Load(); idx != nil {
+		return idx, nil
 	}
 
 	s.filesMu.RLock()
 	defer s.filesMu.RUnlock()
-	covers, x, err := readIndex(s.sum, s.path(seg.from))
+	covers, idx, err := readIndex(s.sum, s.path(seg.from))
 	if err != nil {
 		return nil, err
 	}
 	if covers.to != seg.to {
-		return nil, errDamaged // Thinning may just have replaced the file. The query then starts again with a new view.
+		return nil, errDamaged // thin.go may just have replaced the file with a merged one. The query then starts again.
 	}
-	seg.file.index.Store(x)
-	return x, nil
+	seg.file.index.Store(idx)
+	return idx, nil
 }
 
-// frameCache keeps the frames of the two files that were read last, since the pages of a query return to them.
-type frameCache struct {
-	mu sync.Mutex
-	// entries has the newer one first.
-	entries [2]cachedFrames
-}
-
-type cachedFrames struct {
-	file   *file
-	frames []frame
-}
-
-func (c *frameCache) get(f *file) (frames []frame, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	for _, entry := range c.entries {
-		if entry.file == f {
-			return entry.frames, true
-		}
-	}
-	return nil, false
-}
-
-func (c *frameCache) add(f *file, frames []frame) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	c.entries[1] = c.entries[0]
-	c.entries[0] = cachedFrames{file: f, frames: frames}
-}
-
-// readSpan returns the span and the size of the finished segment in a file.
+// readSpan returns the range of offsets in the end frame of a file, and the size of the file.
 func readSpan(sum checksum, path string) (covers span, size int64, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -217,7 +206,7 @@ func readSpan(sum checksum, path string) (covers span, size int64, err error) {
 	return end.span, size, err
 }
 
-// readIndex returns the span and the index of the finished segment in a file.
+// readIndex returns the range of offsets in the end frame of a file, and the index before it.
 func readIndex(sum checksum, path string) (span, *index, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -236,11 +225,11 @@ func readIndex(sum checksum, path string) (span, *index, error) {
 	if err != nil {
 		return span{}, nil, err
 	}
-	x, err := decodeIndex(sum, data)
-	return end.span, x, err
+	idx, err := decodeIndex(sum, data)
+	return end.span, idx, err
 }
 
-// readEndFrame returns the frame that ends the file of a finished segment, and the size of the file.
+// readEndFrame returns the end frame of a file, and the size of the file. The error is errDamaged if there is no such frame.
 func readEndFrame(sum checksum, f *os.File) (end frame, size int64, err error) {
 	size, err = f.Seek(0, io.SeekEnd)
 	if err != nil {
@@ -270,19 +259,51 @@ func readBefore(f *os.File, position, length int64) ([]byte, error) {
 
 // decodeIndex decodes a filter frame and the summary frames that follow it.
 func decodeIndex(sum checksum, data []byte) (*index, error) {
-	keys, rest, ok := sum.cutFrame(data)
-	if !ok || keys.kind != filterFrame || len(keys.payload) < minFilterBytes {
+	bloom, rest, ok := sum.cutFrame(data)
+	if !ok || bloom.kind != filterFrame || len(bloom.payload) < minFilterBytes {
 		return nil, errDamaged
 	}
 
-	x := &index{keys: keys.payload}
+	idx := &index{keys: bloom.payload}
 	for len(rest) > 0 {
 		var f frame
 		f, rest, ok = sum.cutFrame(rest)
 		if !ok || f.kind != summaryFrame {
 			return nil, errDamaged
 		}
-		x.summary = append(x.summary, f)
+		idx.summary = append(idx.summary, f)
 	}
-	return x, nil
+	return idx, nil
+}
+
+// frameCache keeps the frames of the two files that were read last, because the next page of a query reads them again.
+type frameCache struct {
+	mu sync.Mutex
+	// entries has the newer one first.
+	entries [2]cachedFrames
+}
+
+type cachedFrames struct {
+	file   *file
+	frames []frame
+}
+
+func (c *frameCache) get(f *file) (frames []frame, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for _, entry := range c.entries {
+		if entry.file == f {
+			return entry.frames, true
+		}
+	}
+	return nil, false
+}
+
+func (c *frameCache) add(f *file, frames []frame) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.entries[1] = c.entries[0]
+	c.entries[0] = cachedFrames{file: f, frames: frames}
 }
