@@ -69,13 +69,13 @@ func (c *Controller) proposeGoals(
 		return balance.Proposal{}, refusal
 	}
 
-	if refusal := c.balancing.beginPreview(ctx); refusal != nil {
+	if refusal := c.beginPreview(ctx); refusal != nil {
 		return balance.Proposal{}, refusal
 	}
-	defer c.balancing.endPreview()
+	defer c.endPreview()
 
 	// The wait for the slot may have been long, so the preview takes a new look at the cluster.
-	balancer := c.balancing.balancer.Load()
+	balancer := c.balancer.Load()
 	cluster := c.cluster()
 	if balancer == nil || cluster.Statuses == nil {
 		return balance.Proposal{}, errNotController
@@ -104,16 +104,16 @@ func (c *Controller) proposeGoals(
 }
 
 // beginPreview waits until no other preview is under way. Unless it returns a refusal, endPreview must follow.
-func (b *balancing) beginPreview(ctx context.Context) *plan.Refusal {
+func (c *Controller) beginPreview(ctx context.Context) *plan.Refusal {
 	select {
-	case b.previewSlot <- struct{}{}:
+	case c.previewSlot <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return &plan.Refusal{Err: kerr.ConcurrentTransactions, Message: "The balancer is planning another request; try again."}
 	}
 }
 
-func (b *balancing) endPreview() { <-b.previewSlot }
+func (c *Controller) endPreview() { <-c.previewSlot }
 
 // checkMayChangeGoals makes the checks of a change that need no plan.
 func (c *Controller) checkMayChangeGoals(from access.Caller, change report.GoalChange) *plan.Refusal {
@@ -208,12 +208,12 @@ func (c *Controller) TryPolicies(
 	if refusal := c.checkMayChangeGoals(from, report.GoalChange{}); refusal != nil {
 		return report.PolicyTrial{}, refusal
 	}
-	if refusal := c.balancing.beginPreview(ctx); refusal != nil {
+	if refusal := c.beginPreview(ctx); refusal != nil {
 		return report.PolicyTrial{}, refusal
 	}
-	defer c.balancing.endPreview()
+	defer c.endPreview()
 
-	balancer := c.balancing.balancer.Load()
+	balancer := c.balancer.Load()
 	cluster := c.cluster()
 	if balancer == nil || cluster.Statuses == nil {
 		return report.PolicyTrial{}, errNotController
@@ -222,7 +222,7 @@ func (c *Controller) TryPolicies(
 	if refusal != nil {
 		return report.PolicyTrial{}, refusal
 	}
-	if policy := c.demoting.term.Load(); policy != nil {
+	if policy := c.demotions.Load(); policy != nil {
 		policy.Try(cluster.Image, c.clock(), assumed, &trial)
 	}
 	trial.Notes = append(trial.Notes, c.brokers.TryShutdownDelay(cluster.Image, c.clock(), assumed)...)
@@ -256,14 +256,14 @@ func (c *Controller) storeOperatorChange(
 // Watched returns what this node sees of the brokers' disks, and what the policies are about to do. It is
 // quick, and returns nil unless this node is the active controller.
 func (c *Controller) Watched() *report.Watch {
-	balancer := c.balancing.balancer.Load()
+	balancer := c.balancer.Load()
 	if balancer == nil {
 		return nil
 	}
 	img := c.Image()
 	watch := balancer.Watched(img)
-	watch.AbandonedCopies = c.querying.gate.AbandonedCopies(img)
-	if policy := c.demoting.term.Load(); policy != nil {
+	watch.AbandonedCopies = c.gate.AbandonedCopies(img)
+	if policy := c.demotions.Load(); policy != nil {
 		watch.Sick = policy.SickBrokers(img)
 	}
 	if goals.HasPolicies(img) && img.MetadataVersion().HasControllerRegistration() {
@@ -275,7 +275,7 @@ func (c *Controller) Watched() *report.Watch {
 // GoalProgress says how far the goals are. It is quick, and returns nil unless this node is the
 // active controller.
 func (c *Controller) GoalProgress() *report.Progress {
-	balancer := c.balancing.balancer.Load()
+	balancer := c.balancer.Load()
 	if balancer == nil {
 		return nil
 	}
@@ -286,7 +286,7 @@ func (c *Controller) GoalProgress() *report.Progress {
 // node is the active controller. It reads all partitions. It does not wait for the brokers' sizes,
 // so bytes may appear only in a later call.
 func (c *Controller) BrokerLoads() []report.BrokerLoad {
-	balancer := c.balancing.balancer.Load()
+	balancer := c.balancer.Load()
 	cluster := c.cluster()
 	if balancer == nil || cluster.Statuses == nil {
 		return nil

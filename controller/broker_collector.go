@@ -16,7 +16,7 @@ import (
 
 // configureCollector prepares the collector of a new controller. One of the next three methods must follow.
 func (c *Controller) configureCollector(cfg *Config) {
-	gate := c.querying.gate
+	gate := c.gate
 	c.collector.Client = gate.Routine()
 	c.collector.RecoveryClient = gate.Recovery()
 	c.collector.Dirs = gate
@@ -29,14 +29,14 @@ func (c *Controller) configureCollector(cfg *Config) {
 
 // runInline lets the rounds and queries run on the goroutine that causes them.
 func (c *Controller) runInline() {
-	c.rounds = inlineRunner{}
+	c.tasks.rounds = inlineRunner{}
 	c.collector.Runner = inlineRunner{}
 }
 
 // runInSimulation leaves the rounds and queries to Config.Scheduler.
 func (c *Controller) runInSimulation() {
 	c.collector.Clock = c.clock
-	c.rounds = c.collector.Scheduler
+	c.tasks.rounds = c.collector.Scheduler
 	c.collector.Runner = simulatedRunner(c.collector.Scheduler.Go)
 }
 
@@ -44,7 +44,7 @@ func (c *Controller) runInSimulation() {
 // join running, for which Close waits. Questions do not, since a request may start one while Close is already waiting.
 func (c *Controller) runInBackground(ctx context.Context) {
 	c.collector.Clock = c.clock
-	c.rounds = &c.running
+	c.tasks.rounds = &c.running
 	c.collector.Runner = backgroundRunner{ctx: ctx}
 }
 
@@ -83,15 +83,15 @@ func (c *Controller) viewForWriter(head *image.Image, now time.Time) plan.View {
 // whose disks are filling up.
 func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {
 	v := c.brokers.View(head, now)
-	v.Inquiry = c.recovering.inquiry(now)
+	v.Inquiry = c.inquiry(now)
 	v.Continuity = c.continuity(head, now)
 	v.StaticMinISR = c.brokerConfigs.staticMinISRs(head)
 	v.RevisesCordons = true
-	if balancer := c.balancing.balancer.Load(); balancer != nil {
+	if balancer := c.balancer.Load(); balancer != nil {
 		v.Filling = balancer.Filling()
 		v.FreePercent = balancer.FreePercent()
 	}
-	if policy := c.demoting.term.Load(); policy != nil {
+	if policy := c.demotions.Load(); policy != nil {
 		v.LeaderUnreachable = func(head *image.Image, leader int32, followers []int32) bool {
 			return policy.LeaderUnreachable(head, now, leader, followers)
 		}
@@ -110,7 +110,7 @@ func (c *Controller) recordChanges(req kmsg.Request, recs []records.Record, befo
 	if fromLeader {
 		c.brokers.RecordISRChanges(recs, before)
 	}
-	if returner := c.returning.term.Load(); returner != nil {
+	if returner := c.returner.Load(); returner != nil {
 		returner.Observe(recs, before.EndOffset())
 	}
 	cluster := brokerinfo.Cluster{Image: before, Now: c.clock(), MinISR: int(c.settings.MinISR), Configs: c.collector.Configs}

@@ -11,9 +11,9 @@ import (
 	"yakt/controller/internal/brokers/brokergate"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/brokers/scheduler"
-	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/records"
 )
 
 // SendingToBroker is for the methods of Config.Brokers. They call it once they have a connection at which the
@@ -23,13 +23,6 @@ func SendingToBroker(ctx context.Context) context.Context { return brokergate.Se
 
 // Scheduler has the goroutines, timers and waits of all code that queries brokers. See Config.Scheduler.
 type Scheduler = scheduler.Scheduler
-
-// querying has the controller's state for its queries to brokers.
-type querying struct {
-	gate *brokergate.Gate
-	// busy says that a change of the marks is under way. Only the run loop uses it.
-	busy bool
-}
 
 func newGate(cfg *Config) *brokergate.Gate {
 	return brokergate.New(brokergate.Config{
@@ -41,25 +34,21 @@ func newGate(cfg *Config) *brokergate.Gate {
 	})
 }
 
-// storeSuspensions writes the marks that the gate wants set or cleared. The run loop of the active controller calls it at each tick.
-func (c *Controller) storeSuspensions(now time.Time) {
-	q := &c.querying
-	if q.busy {
-		return
+// suspensionsTask returns the task that stores the suspensions which the gate wants set or cleared.
+func (c *Controller) suspensionsTask() *periodicTask {
+	var changes []records.Record
+	needed := func(now time.Time) bool {
+		changes = c.gate.SuspensionChanges(c.Image(), func(b *image.Broker) (offset int64, stalled bool) {
+			return c.brokers.MetadataOffset(b.ID, b.Epoch), c.brokers.Describe(b, now).StalledSeconds > 0
+		})
+		return len(changes) > 0
 	}
-	recs := q.gate.SuspensionChanges(c.Image(), func(b *image.Broker) (offset int64, stalled bool) {
-		return c.brokers.MetadataOffset(b.ID, b.Epoch), c.brokers.Describe(b, now).StalledSeconds > 0
-	})
-	if len(recs) == 0 {
-		return
+	return &periodicTask{
+		name:     "SuspendQueries",
+		interval: everyTick,
+		needed:   needed,
+		plan:     func(*plan.View) plan.Result { return plan.Result{Records: changes} },
 	}
-
-	q.busy = true
-	c.writer.Schedule(&writer.Operation{
-		Name: "SuspendQueries",
-		Plan: func(*plan.View) plan.Result { return plan.Result{Records: recs} },
-		Done: func(writer.Outcome) { q.busy = false },
-	})
 }
 
 // The next part asks the brokers for what people want to see, and the metadata lacks: sizes and effective configs. The HTTP routes check

@@ -55,9 +55,9 @@ type Config struct {
 	// transaction (KIP-868). 0 means 8 MiB.
 	MaxBatch int
 
-	// OnPanic is told when the plan of a caller's request panics, or a request inside an Envelope. That
-	// request then gets UNKNOWN_SERVER_ERROR. It runs before the stack is unwound, so it can call
-	// debug.Stack. With nil, no panic is caught. Other queries panic on the goroutine of their caller.
+	// OnPanic is told when the plan of a caller's request panics, a request inside an Envelope, or a background task.
+	// The request then gets UNKNOWN_SERVER_ERROR, and the task starts again. It runs before the stack is unwound, so it
+	// can call debug.Stack. With nil, no panic is caught. Other queries panic on the goroutine of their caller.
 	OnPanic func(request, principal, host string, value any)
 	// OnTask is told the outcome of each attempt at the controller's own work, such as "run BalanceLeaders". err is nil
 	// after a success. It must not block. It is optional.

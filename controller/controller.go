@@ -35,7 +35,10 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/balance"
+	"yakt/controller/internal/brokers/brokergate"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/brokers/demotion"
 	"yakt/controller/internal/brokers/liveness"
 	"yakt/controller/internal/clients"
 	"yakt/controller/internal/clients/referrals"
@@ -47,7 +50,6 @@ import (
 	"yakt/controller/internal/writer"
 	"yakt/controller/internal/writer/fair"
 	"yakt/controller/plan"
-	"yakt/controller/report"
 	"yakt/records"
 )
 
@@ -66,7 +68,11 @@ type Controller struct {
 	onTask            func(task string, err error)
 	clock             func() time.Time
 	onPanic           func(request, principal, host string, value any)
+	noPeriodicQueries bool
+	principalAt       func(broker int32) string
 	log               Log
+	// recoveryConfig is nil if elections go by the metadata alone.
+	recoveryConfig *elections.RecoveryConfig
 	// ownEndpoints are the endpoints that this process registers. It is nil if it does not register.
 	ownEndpoints []records.VoterEndpoint
 
@@ -82,24 +88,15 @@ type Controller struct {
 	referrals *referrals.Referrals
 	// clients tells producers and consumers from admin clients.
 	clients clients.Classifier
-	// querying has the gate through which all queries to brokers pass.
-	querying querying
+	// gate is where all queries to brokers pass.
+	gate *brokergate.Gate
 	// brokerConfigs has what the brokers have reported about their configs.
 	brokerConfigs brokerConfigs
 	// collector asks the brokers for their sizes and offsets. It outlasts terms.
 	collector brokerinfo.Collector
-	// elector gathers the evidence for `yakt elect`. It is nil on a standby.
-	elector atomic.Pointer[elections.Elector]
-	// rounds runs the rounds of the work beside the writer.
-	rounds interface{ Go(func()) }
-	// balancing connects the balancer, which moves replicas and leaders, to the writer.
-	balancing balancing
-	// recovering connects the elections that go by the replicas' logs to the writer.
-	recovering recovering
-	// demoting connects the policy that demotes a sick broker to the writer.
-	demoting demoting
-	// returning connects the automatic preferred leader elections to the writer.
-	returning returning
+	// previewSlot is full while the balancer plans an operator's preview. The plan of a large cluster takes much memory, so
+	// only one runs at a time.
+	previewSlot chan struct{}
 	// dummyHost registers the brokers of Config.DummyBrokers.
 	dummyHost dummyHost
 	// dummyClients lets a standby serve their clients.
@@ -108,6 +105,19 @@ type Controller struct {
 	producerIDs producerIDs
 	// timeline finds the changes since a time in the log.
 	timeline changes.Timeline
+
+	// These have the state of a term, and are nil on a standby. All but the first belong to the background tasks.
+
+	// elector gathers the evidence for `yakt elect`.
+	elector atomic.Pointer[elections.Elector]
+	// recovery has the elections that wait for the replicas' logs. It is also nil without recoveryConfig.
+	recovery atomic.Pointer[elections.Recovery]
+	// returner returns leaders to their preferred brokers. It is also nil with auto.leader.rebalance.enable=false.
+	returner atomic.Pointer[elections.LeaderReturner]
+	// demotions takes the leadership from sick brokers.
+	demotions atomic.Pointer[demotion.Policy]
+	// balancer moves replicas and leaders towards the stored goals.
+	balancer atomic.Pointer[balance.Balancer]
 
 	// logReader lets responses share the bytes that they read from the log.
 	logReader shared.Reader
@@ -136,8 +146,8 @@ type Controller struct {
 
 	// isrHistory knows which ISRs have changed lately. It is nil on a standby.
 	isrHistory *elections.ISRHistory
-	// tasks has the periodic tasks of the present term.
-	tasks []*periodicTask
+	// tasks runs the background tasks.
+	tasks taskRunner
 	// failedActivation delays the next attempt to become the active controller.
 	failedActivation failedActivation
 
@@ -161,8 +171,10 @@ func New(cfg Config) *Controller {
 		settings:          &cfg.Settings,
 		propertyDefaults:  cfg.PropertyDefaults,
 		brokerConfigs:     newBrokerConfigs(&cfg, gate),
-		querying:          querying{gate: gate},
-		demoting:          demoting{watchesLinks: !cfg.NoPeriodicQueries},
+		gate:              gate,
+		noPeriodicQueries: cfg.NoPeriodicQueries,
+		principalAt:       cfg.PrincipalAt,
+		previewSlot:       make(chan struct{}, 1),
 	}
 	if c.settings.Self != nil {
 		c.ownEndpoints = plan.ControllerRecord(c.settings.Self).VoterEndpoints()
@@ -172,10 +184,6 @@ func New(cfg Config) *Controller {
 	c.lease.expire() // This creates the channel on which requests learn of the next expiry.
 
 	c.configureCollector(&cfg)
-	c.balancing = balancing{principalAt: cfg.PrincipalAt, previewSlot: make(chan struct{}, 1)}
-	c.recovering.configure(&cfg, &c.collector, func(b *image.Broker, now time.Time) report.BrokerStatus {
-		return c.brokers.Describe(b, now)
-	})
 
 	// The order matters: each part may use those before it.
 	c.quorum = membership.New(membership.Config{
@@ -185,6 +193,11 @@ func New(cfg Config) *Controller {
 	c.brokers = c.newBrokerTracker(&cfg)
 	c.writer = c.newWriter(&cfg)
 	c.brokers.Attach(c.writer)
+	c.recoveryConfig = c.newRecoveryConfig(&cfg)
+	c.tasks = taskRunner{
+		writer: c.writer, clock: cfg.Clock, newTasks: c.periodicTasks, onTask: cfg.OnTask, onPanic: cfg.OnPanic,
+		running: map[string]bool{}, panickedAt: map[string]time.Time{},
+	}
 	c.referrals = c.newReferrals(&cfg)
 	c.dummyHost = dummyHost{count: cfg.DummyBrokers, catchUp: cfg.DummyCatchUp, self: cfg.Settings.Self, quorum: c.quorum}
 	c.dummyClients.call = cfg.CallController
@@ -229,7 +242,7 @@ func (c *Controller) newBrokerTracker(cfg *Config) *liveness.Tracker {
 		Probe:          cfg.ProbeBroker,
 		Ping:           cfg.PingRegistered,
 		CutOff:         cfg.CutOff,
-		Queries:        c.querying.gate.Evidence,
+		Queries:        c.gate.Evidence,
 	})
 }
 
@@ -245,7 +258,7 @@ func (c *Controller) newWriter(cfg *Config) *writer.Writer {
 		Refused:       c.recordRefusal,
 		Planned:       c.recordChanges,
 		Hurry:         c.observers.Hurry,
-		OwnEnded:      c.reportOperation,
+		OwnEnded:      c.tasks.reportOperation,
 		OnPanic:       cfg.OnPanic,
 	})
 }
@@ -275,7 +288,7 @@ func (c *Controller) Attach(log Log) {
 	if c.collector.Scheduler == nil {
 		c.runInline() // Start replaces this.
 	} else {
-		c.querying.gate.Start(context.Background())
+		c.gate.Start(context.Background())
 		c.runInSimulation()
 	}
 
@@ -289,7 +302,7 @@ func (c *Controller) Start(log Log) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stop = cancel
 	c.brokers.UseTimers(ctx)
-	c.querying.gate.Start(ctx)
+	c.gate.Start(ctx)
 	c.runInBackground(ctx)
 
 	c.running.Go(func() { c.run(ctx) })

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"yakt/controller/internal/balance"
 	"yakt/controller/internal/elections"
 	"yakt/controller/internal/membership"
 	"yakt/records"
@@ -130,17 +129,10 @@ func (c *Controller) activated() {
 	if lagTime == 0 {
 		lagTime = defaultLagTime
 	}
-	c.querying.gate.BeginTerm(c.Image())
-	history := elections.NewISRHistory(w.Head(), now, lagTime)
-	c.isrHistory = history
-	c.elector.Store(elections.NewElector(history))
-	c.balancing.balancer.Store(balance.New(history, now))
-	if c.settings.LeaderImbalanceInterval > 0 {
-		c.returning.term.Store(elections.NewLeaderReturner(history, w.Head(), now, c.settings))
-	}
-	c.recovering.beginTerm(now)
-	c.demoting.beginTerm(c.brokers, &c.collector)
-	c.tasks = append(c.periodicTasks(now), c.dummyHost.moveTask(w))
+	c.gate.BeginTerm(c.Image())
+	c.isrHistory = elections.NewISRHistory(w.Head(), now, lagTime)
+	c.elector.Store(elections.NewElector(c.isrHistory))
+	c.tasks.beginTerm(now)
 	c.dummyHost.register(w)
 
 	c.onTask(activationTask, nil)
@@ -156,21 +148,11 @@ func (c *Controller) standDown() {
 		c.logger.Info("no longer the active controller", "epoch", c.writer.Term())
 	}
 
-	// A standby does not run these tasks, so no success would end a report of their failures.
-	for _, task := range c.tasks {
-		c.reportOperation(task.name, nil)
-	}
-	if c.returning.term.Swap(nil) != nil {
-		c.reportOperation(returnOperation, nil)
-	}
-
 	c.activeTerm.Store(0)
-	c.querying.gate.EndTerm()
+	c.gate.EndTerm()
 	c.isrHistory = nil
 	c.elector.Store(nil)
-	c.balancing.balancer.Store(nil)
-	c.recovering.endTerm()
-	c.demoting.term.Store(nil)
+	c.tasks.endTerm()
 	c.writer.StandDown()
 }
 

@@ -1,15 +1,13 @@
 package controller
 
-// This file has what the active controller does by itself as time passes: it fences brokers whose session has ended,
-// runs unclean recovery, demotions, the balancer and preferred leader elections, and queues periodic tasks for the writer.
-// The run loop calls maintain at each tick.
+// This file lists what the active controller does by itself as time passes: it fences the brokers whose session has ended, and
+// runs the background tasks (task_runner.go). The run loop calls maintain at each tick.
 
 import (
 	"time"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/stored"
-	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -30,7 +28,7 @@ const (
 func (c *Controller) maintain() {
 	now := c.clock()
 	c.writer.Tick(now)
-	c.querying.gate.Tick(c.Image())
+	c.gate.Tick(c.Image())
 	c.brokerConfigs.watch(c.Image(), now, c.Active)
 	c.collector.Observe(c.Image(), now)
 
@@ -47,54 +45,10 @@ func (c *Controller) maintain() {
 	}
 
 	c.brokers.FenceDue(now)
-	c.storeSuspensions(now)
-	c.recoverPartitions(now)
-	c.demoteSickBrokers(now)
-	c.balance(now)
-	c.returnLeaders(now)
-	for _, task := range c.tasks {
-		task.scheduleIfDue(c.writer, now)
-	}
+	c.tasks.tick(now)
 }
 
-// periodicTask is an operation that the active controller runs at intervals.
-type periodicTask struct {
-	// name stands for the operation in logs, and as the author of its records.
-	name string
-	// interval is the time between two runs. If it is 0, the task never runs.
-	interval time.Duration
-	// last is when the present interval began. The zero time makes the task due at the next tick.
-	last time.Time
-	// plan decides on the records of one run.
-	plan func(*plan.View) plan.Result
-	// ready is optional. While it returns false, the task stays due, and each tick asks again.
-	ready func(now time.Time) bool
-	// needed is optional. If it returns false, the run is skipped, and the next interval begins.
-	needed func(now time.Time) bool
-	// running says that the latest run has not ended. Its steps may outlast the interval, and a second run would repeat them.
-	running bool
-}
-
-// scheduleIfDue queues the operation of a task if its interval has passed and it has something to do.
-func (task *periodicTask) scheduleIfDue(w *writer.Writer, now time.Time) {
-	if task.running || !due(task.last, task.interval, now) {
-		return
-	}
-	if task.ready != nil && !task.ready(now) {
-		return
-	}
-
-	task.last = now
-	if task.needed == nil || task.needed(now) {
-		task.running = true
-		w.Schedule(&writer.Operation{Name: task.name, Plan: task.plan, Done: func(writer.Outcome) { task.running = false }})
-	}
-}
-
-// reportOperation passes the outcome of one of the controller's own operations to Config.OnTask.
-func (c *Controller) reportOperation(name string, err error) { c.onTask("run "+name, err) }
-
-// periodicTasks returns the tasks of a term that begins now.
+// periodicTasks returns all background tasks with fresh state, in the order in which a tick begins them.
 func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
 	writeNoOp := &periodicTask{
 		name:     "NoOp",
@@ -146,26 +100,17 @@ func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
 		needed:   func(time.Time) bool { return c.writer.Head().NumLeaderless() > 0 },
 	}
 
-	tasks := []*periodicTask{writeNoOp, expireTokens, pruneDeferred, locateReplicas, locateAfterFailure, restoreLastLeaders}
-	tasks = append(tasks, c.cordonsTask())
+	tasks := []*periodicTask{
+		c.suspensionsTask(), c.recoveryTask(now), c.demotionsTask(), c.balancerTask(now), c.leaderReturnsTask(now),
+		writeNoOp, expireTokens, pruneDeferred, locateReplicas, locateAfterFailure, restoreLastLeaders, c.cordonsTask(),
+	}
 	tasks = append(tasks, c.minISRTasks()...)
 	tasks = append(tasks, c.restoreTasks()...)
 	tasks = append(tasks, c.rewriteCredentialsTask())
 	if c.dummyHost.catchUp != nil {
 		tasks = append(tasks, c.dummyHost.catchUpTask(c.Image))
 	}
-	return tasks
-}
-
-// due reports whether an interval has passed since last. An interval of 0 never passes.
-func due(last time.Time, interval time.Duration, now time.Time) bool {
-	if interval <= 0 {
-		return false
-	}
-
-	// The system's clock measures intervals monotonically, but Config.Clock may go back. That ends the interval.
-	clockWentBack := now.Before(last)
-	return clockWentBack || now.Sub(last) >= interval
+	return append(tasks, c.dummyHost.moveTask(c.writer))
 }
 
 // noOp plans a record without effect. The brokers' metrics show the age of the last record, so without

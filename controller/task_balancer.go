@@ -6,87 +6,57 @@ package controller
 // its head, and writes it. admin_goals.go has the operators' side, and admin_elections.go their elections.
 
 import (
-	"sync/atomic"
 	"time"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/balance"
 	"yakt/controller/internal/stored/goals"
-	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 )
 
-// balancing has the controller's state for the balancer.
-type balancing struct {
-	// balancer is that of the present term. It is nil on a standby.
-	balancer atomic.Pointer[balance.Balancer]
-	// principalAt is Config.PrincipalAt.
-	principalAt func(broker int32) string
-	// previewSlot is full while an operator's preview is under way. The plan of a large cluster takes much memory, so
-	// only one preview runs at a time.
-	previewSlot chan struct{}
+// balancerTask returns the task that runs the balancer's rounds. If it is due, a watch comes first, which polls the disks and
+// runs the policies.
+func (c *Controller) balancerTask(now time.Time) *periodicTask {
+	balancer := balance.New(c.isrHistory, now)
+	var lastWatch time.Time
+	var watches bool
 
-	// busy says that a round or its step is under way. Only the run loop uses it.
-	busy bool
-	// lastWatch is when the last watch of the disks and the policies began. Only the run loop uses it.
-	lastWatch time.Time
-}
-
-// balance begins the next round of the balancer. If it is due, a watch comes first, which polls the disks and runs the
-// policies. balance does nothing before the step of the last round is committed. The run loop of the active controller
-// calls it at each tick.
-func (c *Controller) balance(now time.Time) {
-	b := &c.balancing
-	if b.busy {
-		return
-	}
-	balancer := b.balancer.Load()
-	img := c.Image()
-
-	watches := c.watchIsDue(img, now)
-	if !watches && !goals.HasWork(img) {
-		return
-	}
-	b.busy = true
-	if watches {
-		b.lastWatch = now
+	needed := func(now time.Time) bool {
+		watches = due(lastWatch, balance.WatchInterval, now) && c.hasSomethingToWatch(c.Image())
+		if watches {
+			lastWatch = now
+		}
+		return watches || goals.HasWork(c.Image())
 	}
 
-	c.rounds.Go(func() {
+	round := func() planFunc {
 		// A step of a policy changes the goals, so the round is left to the next tick.
 		var step *goals.Step
 		if watches {
 			step = balancer.Watch(c.cluster(), &c.collector)
 		}
-		if step == nil && goals.HasWork(img) {
+		if step == nil && goals.HasWork(c.Image()) {
 			step = balancer.Round(c.cluster, &c.collector)
 		}
-		c.writer.Post(func() { b.writeStep(c.writer, balancer, step) })
-	})
+		if step == nil {
+			return nil
+		}
+		return func(v *plan.View) plan.Result { return plan.Balance(v, *step) }
+	}
+
+	return &periodicTask{
+		name:     "Balancer",
+		interval: everyTick,
+		needed:   needed,
+		round:    round,
+		start:    func() { c.balancer.Store(balancer) },
+		stop:     func() { c.balancer.Store(nil) },
+	}
 }
 
-// watchIsDue reports whether it is time to look at the disks and the policies. If this node can ask for no disks and
-// nothing is stored, there is nothing to look at.
-func (c *Controller) watchIsDue(img *image.Image, now time.Time) bool {
-	if !due(c.balancing.lastWatch, balance.WatchInterval, now) {
-		return false
-	}
+// hasSomethingToWatch reports whether this node polls the disks, or something is stored for the balancer.
+func (c *Controller) hasSomethingToWatch(img *image.Image) bool {
 	return c.collector.Client.CanDescribeDisks() || goals.Stored(img) || goals.GrowthStored(img)
-}
-
-// writeStep queues the step of a round, which may be nil. The next round may begin once the step has ended. It runs
-// on the run loop.
-func (b *balancing) writeStep(w *writer.Writer, decidedBy *balance.Balancer, step *goals.Step) {
-	// If the term has ended during the round, the step rests on what an earlier active controller has seen.
-	if step == nil || b.balancer.Load() != decidedBy {
-		b.busy = false
-		return
-	}
-	w.Schedule(&writer.Operation{
-		Name: "Balancer",
-		Plan: func(v *plan.View) plan.Result { return plan.Balance(v, *step) },
-		Done: func(writer.Outcome) { b.busy = false },
-	})
 }
 
 // cluster returns what the balancer may know. Its Statuses are nil unless this node is the active controller.
@@ -97,6 +67,6 @@ func (c *Controller) cluster() balance.Cluster {
 		WithoutDiskGoals: c.quorum.VotersBelow(view.Image, goals.Feature, goals.DisksLevel),
 		AbsentVoters:     c.quorum.AbsentVoters(),
 		DummiesCatchUp:   c.dummyHost.catchUp != nil,
-		PrincipalAt:      c.balancing.principalAt,
+		PrincipalAt:      c.principalAt,
 	}
 }

@@ -43,7 +43,7 @@ func (c *Controller) minISRTasks() []*periodicTask {
 // PendingDefaults returns the defaults that have yet to follow the cluster. It is quick, and returns the zero value unless this
 // node is the active controller.
 func (c *Controller) PendingDefaults() report.PendingDefaults {
-	balancer := c.balancing.balancer.Load()
+	balancer := c.balancer.Load()
 	if balancer == nil {
 		return report.PendingDefaults{}
 	}

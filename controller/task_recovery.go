@@ -5,13 +5,11 @@ package controller
 // the writer, which then holds the elections.
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/elections"
 	"yakt/controller/internal/rules/bestlog"
 	"yakt/controller/internal/writer"
@@ -27,91 +25,56 @@ const (
 	recoveryRestFactor = 4
 )
 
-// recovering has the controller's state for unclean recovery.
-type recovering struct {
-	// cfg is nil if elections go by the metadata alone.
-	cfg *elections.RecoveryConfig
-	// term has the waits of the present term. It is nil on a standby, and without cfg.
-	term atomic.Pointer[elections.Recovery]
-
-	// Only the run loop uses the fields below.
-
-	// busy says that a round or its operation is under way.
-	busy bool
-	// lastEnded is when the last round ended, and lastTook is its duration.
-	lastEnded time.Time
-	lastTook  time.Duration
-}
-
-// configure turns unclean recovery on, if the config allows it.
-func (r *recovering) configure(
-	cfg *Config, collector *brokerinfo.Collector, status func(*image.Broker, time.Time) report.BrokerStatus,
-) {
+// newRecoveryConfig returns the config of unclean recovery, or nil if elections go by the metadata alone.
+func (c *Controller) newRecoveryConfig(cfg *Config) *elections.RecoveryConfig {
 	if cfg.Brokers == nil || cfg.RecoveryTimeout <= 0 {
-		return
+		return nil
 	}
-
-	r.cfg = &elections.RecoveryConfig{
+	return &elections.RecoveryConfig{
 		Timeout:    cfg.RecoveryTimeout,
 		Limit:      cfg.RecoveryStartupTimeout,
 		ChecksOnce: cfg.NoPeriodicQueries,
-		Collector:  collector,
-		Describe:   status,
+		Collector:  &c.collector,
+		Describe:   c.brokers.Describe,
 		CanAsk:     cfg.Brokers.CanAsk,
 		MayRead:    cfg.MayReadLogs,
 	}
 }
 
-// beginTerm creates the state of a term.
-func (r *recovering) beginTerm(now time.Time) {
-	if r.cfg != nil {
-		r.term.Store(elections.NewRecovery(*r.cfg, now))
+// recoveryTask returns the task of unclean recovery.
+func (c *Controller) recoveryTask(now time.Time) *periodicTask {
+	const name = "UncleanRecovery"
+	if c.recoveryConfig == nil {
+		return &periodicTask{name: name}
 	}
-}
+	recovery := elections.NewRecovery(*c.recoveryConfig, now)
+	var lastEnded time.Time
+	var lastTook time.Duration
 
-// endTerm drops the state of a term.
-func (r *recovering) endTerm() {
-	if term := r.term.Swap(nil); term != nil {
-		term.Close()
-	}
-}
-
-// recoverPartitions begins the next round if it is due. The run loop of the active controller calls it at each tick.
-func (c *Controller) recoverPartitions(now time.Time) {
-	r := &c.recovering
-	term := r.term.Load()
-	if term == nil || r.busy {
-		return
+	hasRested := func(now time.Time) bool {
+		pause := idleRecoveryInterval
+		if c.Image().NumLeaderless() > 0 {
+			pause = min(recoveryRestFactor*lastTook, idleRecoveryInterval)
+		}
+		return now.Sub(lastEnded).Abs() >= pause
 	}
 
-	pause := idleRecoveryInterval
-	if c.Image().NumLeaderless() > 0 {
-		pause = min(recoveryRestFactor*r.lastTook, idleRecoveryInterval)
-	}
-	if now.Sub(r.lastEnded).Abs() < pause {
-		return
-	}
-
-	r.busy = true
-	c.rounds.Go(func() {
+	round := func() planFunc {
 		v := c.publishedView()
-		decide := term.Round(v)
-		ended := c.clock()
+		decide := recovery.Round(v)
+		lastEnded = c.clock()
+		lastTook = lastEnded.Sub(v.Now)
+		return decide
+	}
 
-		c.writer.Post(func() {
-			r.lastEnded = ended
-			r.lastTook = ended.Sub(v.Now)
-			if decide == nil || r.term.Load() != term {
-				r.busy = false
-				return
-			}
-			c.writer.Schedule(&writer.Operation{
-				Name: "UncleanRecovery",
-				Plan: decide,
-				Done: func(writer.Outcome) { r.busy = false },
-			})
-		})
-	})
+	return &periodicTask{
+		name:     name,
+		interval: everyTick,
+		ready:    hasRested,
+		round:    round,
+		start:    func() { c.recovery.Store(recovery) },
+		stop:     func() { c.recovery.Swap(nil).Close() },
+	}
 }
 
 // publishedView returns a view of the published image, which shows what an election would do. Any goroutine may call it.
@@ -127,8 +90,8 @@ func (c *Controller) publishedView() *plan.View {
 
 // inquiry tells the plans of one view which brokers are worth waiting for. It judges each broker only once, since a plan
 // may hold thousands of elections. It returns nil if elections go by the metadata alone.
-func (r *recovering) inquiry(now time.Time) *bestlog.Inquiry {
-	if r.cfg == nil {
+func (c *Controller) inquiry(now time.Time) *bestlog.Inquiry {
+	if c.recoveryConfig == nil {
 		return nil
 	}
 
@@ -136,32 +99,32 @@ func (r *recovering) inquiry(now time.Time) *bestlog.Inquiry {
 	return &bestlog.Inquiry{Status: func(b *image.Broker) bestlog.BrokerStatus {
 		status, cached := cache[b]
 		if !cached {
-			status = r.status(b, now)
+			status = c.electionStatus(b, now)
 			cache[b] = status
 		}
 		return status
 	}}
 }
 
-// status says what an election may expect of a broker.
-func (r *recovering) status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
-	if term := r.term.Load(); term != nil {
-		return term.Status(b, now)
+// electionStatus says what an election may expect of a broker.
+func (c *Controller) electionStatus(b *image.Broker, now time.Time) bestlog.BrokerStatus {
+	if recovery := c.recovery.Load(); recovery != nil {
+		return recovery.Status(b, now)
 	}
-	return r.cfg.Status(b, now)
+	return c.recoveryConfig.Status(b, now)
 }
 
 // admitElections is admitClient for ElectLeaders. An unclean election first waits for the logs of the running replicas.
 func admitElections(c *Controller, op writer.Operation) {
-	release := func(decide func(*plan.View) plan.Result) {
+	release := func(decide planFunc) {
 		op.Plan = decide
 		op.Arrived = c.clock()
 		admitClient(c, op)
 	}
 
-	term := c.recovering.term.Load()
+	recovery := c.recovery.Load()
 	req := op.Request.(*kmsg.ElectLeadersRequest)
-	if term == nil || !c.Active() || !term.Hold(c.publishedView(), req, release) {
+	if recovery == nil || !c.Active() || !recovery.Hold(c.publishedView(), req, release) {
 		admitClient(c, op)
 	}
 }
@@ -169,9 +132,9 @@ func admitElections(c *Controller, op writer.Operation) {
 // Recoveries returns what the elections that go by the replicas' logs wait for. It returns nil on a standby, and if
 // elections go by the metadata alone.
 func (c *Controller) Recoveries() *report.Recoveries {
-	term := c.recovering.term.Load()
-	if term == nil {
+	recovery := c.recovery.Load()
+	if recovery == nil {
 		return nil
 	}
-	return term.Report(c.Image())
+	return recovery.Report(c.Image())
 }

@@ -136,7 +136,7 @@ func (c *Controller) ElectRestored(
 ) (Elections, error) {
 	var findings map[image.Place]report.Finding
 	held, err := c.runElections(ctx, from, "ElectLeaders", req, dryRun, func(v *plan.View) (planned plan.Result) {
-		if term := c.recovering.term.Load(); term != nil {
+		if term := c.recovery.Load(); term != nil {
 			v = term.WithRestoredLogs(v)
 		}
 		planned, findings = plan.ElectRestored(v, req, includeEmpty)

@@ -307,7 +307,7 @@ var requestPanickedCheck = definition{
 	code: "REQUEST_PANICKED", severity: Warning,
 	meaning: `A request hit a controller bug within the last hour. [Only that request failed](architecture.md#what-a-panic-ends), for example
 		with UNKNOWN_SERVER_ERROR. Earlier steps of a multi-step change stay applied. If a broker sent the request,
-		it may be unable to change its ISRs.`,
+		it may be unable to change its ISRs. The check also names a background task that has panicked; see {TASK_FAILING}.`,
 	action: `Find {request panicked} in the controller's log, stop the sender from repeating the request, and
 		[report the bug](recover/troubleshooting.md#report-a-bug). A restart clears the warning, but is not required.`,
 }
@@ -388,9 +388,10 @@ var taskFailingCheck = definition{
 		| become the active controller, or commit a change | Metadata cannot change. |
 		| store the list of brokers that are ahead | After a restart, it may not recognize a broker that has lost metadata records. |
 		| store the shadow's results | {yakt shadow report} is incomplete after a restart. |
-		| run an operation, such as {BalanceLeaders} | That work is not done. This is a bug. |`,
+		| run an operation, such as {BalanceLeaders} | That work is not done. This is a bug. |
+		| complete a task, such as {Balancer} | The task has panicked, and was started again with fresh state. This is a bug. The check clears ten minutes after the last panic. |`,
 	action: `Fix the reported error, usually the permissions or the disk of the data directory. The node retries automatically.
-		If an operation fails, [report the bug](recover/troubleshooting.md#report-a-bug).`,
+		If an operation fails or a task panics, [report the bug](recover/troubleshooting.md#report-a-bug).`,
 }
 
 // checkFailingTasks warns of the controllers on which a task keeps failing, or of the shadow's own tasks.

@@ -1,7 +1,7 @@
 package node
 
-// A panic in a request fails only that request. The servers and the controller recover from it, and pass it to the
-// recorder in this file, so that the bug does not go unnoticed.
+// A panic in a request or a background task fails only that one. The servers and the controller recover from it, and pass it
+// to the recorder in this file, so that the bug does not go unnoticed.
 
 import (
 	"fmt"

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/rules/bestlog"
+	"yakt/controller/report"
 	"yakt/records/collections"
 )
 
@@ -40,13 +42,7 @@ func (r *Recovery) observeBrokers(img *image.Image, now time.Time) {
 	for b := range img.Brokers() {
 		status := r.cfg.Describe(b, now)
 		reach := r.cfg.Collector.ReachabilityIn(img, b.ID)
-
-		r.mu.Lock()
-		if r.access[b.ID] == nil {
-			r.access[b.ID] = new(reachability)
-		}
-		r.access[b.ID].observe(img, b, status, reach, now)
-		r.mu.Unlock()
+		r.observeBroker(img, b, status, reach, now)
 	}
 
 	r.mu.Lock()
@@ -55,6 +51,15 @@ func (r *Recovery) observeBrokers(img *image.Image, now time.Time) {
 		_, registered := img.Broker(id)
 		return !registered
 	})
+}
+
+func (r *Recovery) observeBroker(img *image.Image, b *image.Broker, status report.BrokerStatus, reach brokerinfo.Reachability, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.access[b.ID] == nil {
+		r.access[b.ID] = new(reachability)
+	}
+	r.access[b.ID].observe(img, b, status, reach, now)
 }
 
 // accessErrors says for each broker that cannot be asked in full why that is. Fenced brokers are included, since their logs matter

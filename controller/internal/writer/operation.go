@@ -43,6 +43,9 @@ type Operation struct {
 
 	// Done is called exactly once, when the last step has ended. It may be nil.
 	Done func(Outcome)
+	// OnPanic is told when the plan of one of the controller's own operations panics, which is then refused like a caller's
+	// request. With nil, that ends the process.
+	OnPanic func(value any)
 
 	// response is that of the latest plan.
 	response kmsg.Response

@@ -182,8 +182,8 @@ func (w *Writer) planOperation(r *round, op *Operation) (takesMore bool) {
 		}
 	}
 
-	if errors.Is(err, errUnreplayable) && !op.fromCaller() {
-		// The controller's own work, such as fencing, must not be left undone. Let another node take over.
+	if errors.Is(err, errUnreplayable) && !op.fromCaller() && op.OnPanic == nil {
+		// Work such as fencing must not be left undone. Let another node take over.
 		panic(err)
 	}
 	if err != nil {

@@ -117,11 +117,11 @@ func (c *Collector) startCollection(img *image.Image, now time.Time, brokers []i
 		sizes:            newSizes(img, now, brokers),
 	}
 	started.sizes.configs = c.Configs
-	c.collecting = started
 	earlier := c.latest
 	if earlier != nil {
 		started.sizes.lastKnown = earlier.sizes.knownDirsIn(img)
 	}
+	c.collecting = started // After a panic above, nobody may wait for a collection that never runs.
 
 	c.mu.Unlock()
 	defer c.mu.Lock()

@@ -129,11 +129,7 @@ func (m *DiskMonitor) Poll(collector *Collector, poll DiskPoll) {
 		return
 	}
 
-	m.mu.Lock()
-	due := m.beginRequests(poll)
-	m.markFilling(poll.Threshold)
-	m.mu.Unlock()
-
+	due := m.beginPoll(poll)
 	if len(due) == 0 {
 		return
 	}
@@ -141,6 +137,15 @@ func (m *DiskMonitor) Poll(collector *Collector, poll DiskPoll) {
 	collector.Runner.Go(func() {
 		scheduler.ForEach(collector.Tasks(), due, func(one dueBroker) { m.ask(collector, one, poll) })
 	})
+}
+
+// beginPoll is beginRequests, and also notes which disks are filling up.
+func (m *DiskMonitor) beginPoll(poll DiskPoll) []dueBroker {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	due := m.beginRequests(poll)
+	m.markFilling(poll.Threshold)
+	return due
 }
 
 // beginRequests returns the brokers that are due, and marks them as being asked. It also forgets the brokers that

@@ -101,17 +101,23 @@ func (p *DirPoller) Latest(c *Collector, b *image.Broker) Listing {
 	return listing
 }
 
-// Poll asks a broker for its moves, and then for a new listing. It does not wait. Without targets, it asks only if a listing is due.
-// While earlier requests are under way, it does nothing.
-func (p *DirPoller) Poll(c *Collector, img *image.Image, b *image.Broker, now time.Time, q DirQuestion) {
+// beginPoll marks a broker as being asked, if that is due.
+func (p *DirPoller) beginPoll(b *image.Broker, now time.Time, q DirQuestion) (_ *polledBroker, isDue bool) {
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	state := p.stateOf(b)
-	isDue := !state.asking && (len(q.Targets) > 0 || now.Sub(state.askedAt).Abs() >= listingInterval)
+	isDue = !state.asking && (len(q.Targets) > 0 || now.Sub(state.askedAt).Abs() >= listingInterval)
 	if isDue {
 		state.asking = true
 		state.askedAt = now
 	}
-	p.mu.Unlock()
+	return state, isDue
+}
+
+// Poll asks a broker for its moves, and then for a new listing. It does not wait. Without targets, it asks only if a listing is due.
+// While earlier requests are under way, it does nothing.
+func (p *DirPoller) Poll(c *Collector, img *image.Image, b *image.Broker, now time.Time, q DirQuestion) {
+	state, isDue := p.beginPoll(b, now, q)
 	if !isDue {
 		return
 	}

@@ -77,8 +77,23 @@ func (p *LogEndPoller) Queue(img *image.Image, now time.Time, log Replica) *LogE
 
 // Send begins the queued requests, and waits a moment for the brokers that are expected to answer within it.
 func (p *LogEndPoller) Send(c *Collector) {
-	var awaited []chan struct{}
+	awaited := p.beginTasks(c)
+
+	ctx := context.Background()
+	if c.Clock != nil && len(awaited) > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = c.Tasks().WithTimeout(ctx, maxPollWait)
+		defer cancel()
+	}
+	for _, done := range awaited {
+		c.Tasks().Wait(done, ctx.Done())
+	}
+}
+
+// beginTasks begins one for each broker with queued requests. It returns the ends of those that are expected to be quick.
+func (p *LogEndPoller) beginTasks(c *Collector) (awaited []chan struct{}) {
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	for _, broker := range slices.Sorted(maps.Keys(p.queued)) {
 		if p.busy[broker] {
 			continue // Its task sends these next.
@@ -96,17 +111,7 @@ func (p *LogEndPoller) Send(c *Collector) {
 			awaited = append(awaited, done)
 		}
 	}
-	p.mu.Unlock()
-
-	ctx := context.Background()
-	if c.Clock != nil && len(awaited) > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = c.Tasks().WithTimeout(ctx, maxPollWait)
-		defer cancel()
-	}
-	for _, done := range awaited {
-		c.Tasks().Wait(done, ctx.Done())
-	}
+	return awaited
 }
 
 // nextBatch takes the queued requests to a broker. If there are none, it returns nil, and the broker's task must end.
