@@ -10,12 +10,15 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"yakt/controller/access"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 )
+
+// Run runs an operation with all its steps. Preview tells what it would do.
+func (c *Controller) Run(ctx context.Context, from access.Caller, op plan.Operation) (plan.ManualResponse, error) {
+	return c.runManual(ctx, from, op.OperationName(), op.Plan)
+}
 
 // RegisterManually registers a broker that has no process.
 func (c *Controller) RegisterManually(
@@ -53,44 +56,6 @@ func (c *Controller) CreatePartition(
 	ctx context.Context, from access.Caller, r plan.NewPartition,
 ) (plan.ManualResponse, error) {
 	return c.runManual(ctx, from, "CreatePartition", planOf(plan.CreatePartition, r))
-}
-
-// PreviewTopicCreations returns the answer that each topic would get if a caller created them one after the other.
-func (c *Controller) PreviewTopicCreations(
-	ctx context.Context, from access.Caller, topics []kmsg.CreateTopicsRequestTopic,
-) ([]kmsg.CreateTopicsResponseTopic, plan.ManualResponse, error) {
-	preview := &plan.CreationPreview{Topics: topics}
-	for {
-		response, err := c.runManual(ctx, from, kmsg.CreateTopics.Name(), planOf(plan.PreviewCreations, preview))
-		if err != nil || response.Refusal != nil {
-			return nil, response, err
-		}
-		if preview.Done() {
-			return preview.Answers, response, nil
-		}
-	}
-}
-
-// ValidateTopicDeletion checks whether a caller could delete a topic now, and deletes nothing.
-func (c *Controller) ValidateTopicDeletion(ctx context.Context, from access.Caller, name string) (plan.ManualResponse, error) {
-	return c.runManual(ctx, from, "ValidateTopicDeletion", planOf(plan.ValidateTopicDeletion, name))
-}
-
-// ChangeTopic changes the configs of a topic and adds partitions, all or nothing.
-func (c *Controller) ChangeTopic(
-	ctx context.Context, from access.Caller, r plan.TopicChange,
-) (plan.ManualResponse, error) {
-	return c.runManual(ctx, from, "ChangeTopic", planOf(plan.ChangeTopic, r))
-}
-
-// ChangeUser sets or deletes the SCRAM credentials of one user, all or nothing.
-func (c *Controller) ChangeUser(ctx context.Context, from access.Caller, r plan.UserChange) (plan.ManualResponse, error) {
-	return c.runManual(ctx, from, kmsg.AlterUserSCRAMCredentials.Name(), planOf(plan.ChangeUser, r))
-}
-
-// Reassign starts reassignments, all or none.
-func (c *Controller) Reassign(ctx context.Context, from access.Caller, r plan.Reassignments) (plan.ManualResponse, error) {
-	return c.runManual(ctx, from, kmsg.AlterPartitionAssignments.Name(), planOf(plan.Reassign, r))
 }
 
 // AllocateProducerIDsFor assigns the next block of producer ids to a broker, without a check of its

@@ -9,66 +9,53 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/report"
-	"yakt/records"
 )
 
-// Elections is the result of HoldElections.
+// Elections is the operation that answers an ElectLeaders request which names its partitions. It checks no permission.
 type Elections struct {
-	Response *kmsg.ElectLeadersResponse
-	// Changes has one record for each election that has succeeded, or would succeed in a dry run.
-	Changes []*records.PartitionChange
-	// Findings has what the brokers have told about the logs of a partition, or how long its election has to wait.
+	// Findings has what the brokers have told about the logs of a partition, or how long its election has to wait. Read it only
+	// after Run or Preview has returned without an error, because the plan may set it.
 	Findings map[image.Place]report.Finding
+
+	decide func(*plan.View) plan.Result
 }
 
-// HoldElections answers a request that names its partitions, but first asks the brokers about their logs. A
-// preferred leader must have the records of the present one. An unclean election takes the log that keeps
-// most, or that of a broker if one is given. It checks no permission.
-func (c *Controller) HoldElections(
-	ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest, broker *int32, dryRun bool,
-) (Elections, error) {
+// OperationName implements plan.Operation.
+func (*Elections) OperationName() string { return kmsg.ElectLeaders.Name() }
+
+// Plan implements plan.Operation.
+func (e *Elections) Plan(v *plan.View) (plan.ManualResponse, plan.Result) {
+	planned := e.decide(v)
+	return plan.ManualResponse{Kafka: planned.Response}, plan.Result{Records: planned.Records, Compared: planned.Compared}
+}
+
+// ElectionsByLogs asks the brokers about their logs, and returns the elections that rest on the answers. A preferred leader must
+// have the records of the present one. An unclean election takes the log that keeps most, or that of a broker if one is given.
+func (c *Controller) ElectionsByLogs(ctx context.Context, req *kmsg.ElectLeadersRequest, broker *int32) *Elections {
 	elector := c.elector.Load()
 	if elector == nil {
-		return Elections{Response: plan.ElectLeadersRefusal(req, errNotController)}, nil
+		return &Elections{decide: func(*plan.View) plan.Result {
+			return plan.Result{Response: plan.ElectLeadersRefusal(req, errNotController)}
+		}}
 	}
 	choices := elector.Choose(ctx, c.clusterView, &c.collector, req, broker)
-	held, err := c.runElections(ctx, from, "ElectLeaders", req, dryRun, func(v *plan.View) plan.Result {
-		return plan.ElectChosen(v, req, choices.Leaders)
-	})
-	held.Findings = choices.Findings
-	return held, err
+	decide := func(v *plan.View) plan.Result { return plan.ElectChosen(v, req, choices.Leaders) }
+	return &Elections{Findings: choices.Findings, decide: decide}
 }
 
-// runElections runs a plan that answers a request, as the operation with a name. A dry run writes nothing.
-func (c *Controller) runElections(
-	ctx context.Context, from access.Caller, name string, req *kmsg.ElectLeadersRequest, dryRun bool,
-	elections func(*plan.View) plan.Result,
-) (Elections, error) {
-	var planned plan.Result
-	outcome, err := c.runManual(ctx, from, name, func(v *plan.View) (plan.ManualResponse, plan.Result) {
-		planned = elections(v)
-		if dryRun {
-			return plan.ManualResponse{}, plan.Result{}
+// ElectionsAfterRestore returns the elections that end the wait for the logs after a restore. includeEmpty adds the partitions
+// that may have moved.
+func (c *Controller) ElectionsAfterRestore(req *kmsg.ElectLeadersRequest, includeEmpty bool) *Elections {
+	e := new(Elections)
+	e.decide = func(v *plan.View) (planned plan.Result) {
+		if term := c.recovery.Load(); term != nil {
+			v = term.WithRestoredLogs(v)
 		}
-		return plan.ManualResponse{}, plan.Result{Records: planned.Records, Compared: planned.Compared}
-	})
-	if err != nil {
-		return Elections{}, err
+		planned, e.Findings = plan.ElectRestored(v, req, includeEmpty)
+		return planned
 	}
-	if outcome.Refusal != nil {
-		return Elections{Response: plan.ElectLeadersRefusal(req, outcome.Refusal)}, nil
-	}
-
-	resp, _ := planned.Response.(*kmsg.ElectLeadersResponse)
-	held := Elections{Response: resp}
-	for _, record := range planned.Records {
-		if change, elects := record.(*records.PartitionChange); elects { // After a restore, another record may raise the epochs first.
-			held.Changes = append(held.Changes, change)
-		}
-	}
-	return held, nil
+	return e
 }

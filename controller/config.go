@@ -101,7 +101,7 @@ type Config struct {
 	// PrincipalAt returns the controller's principal at a broker, or "" if that is unknown. It must not block, and may be nil.
 	PrincipalAt func(broker int32) string
 	// Scheduler lets a simulator run the queries to brokers, with their limits and timeouts, in simulated time. It is only for a
-	// controller that is driven through Attach. SubmitGoals and HoldElections must then be called in one of its tasks.
+	// controller that is driven through Attach. SubmitGoals and ElectionsByLogs must then be called in one of its tasks.
 	Scheduler Scheduler
 
 	// RecoveryTimeout is how long an election waits for the replicas' logs, if no replica is known to have all acknowledged

@@ -524,7 +524,7 @@ func TestYaktElectAndKafkasToolChooseTheSameLeader(t *testing.T) {
 // electUncleanly does what `yakt elect orders --unclean` does.
 func (o *blackout) electUncleanly() {
 	req := &kmsg.ElectLeadersRequest{ElectionType: 1, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
-	if _, err := o.c.HoldElections(o.t.Context(), access.Caller{Internal: true}, req, nil, false); err != nil {
+	if _, err := o.c.Run(o.t.Context(), access.Caller{Internal: true}, o.c.ElectionsByLogs(o.t.Context(), req, nil)); err != nil {
 		o.t.Fatal(err)
 	}
 	synctest.Wait()

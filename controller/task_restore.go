@@ -8,12 +8,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
-	"yakt/controller/report"
 )
 
 const (
@@ -127,23 +124,4 @@ func (c *Controller) AcceptLoss(ctx context.Context, from access.Caller) error {
 		return outcome.Refusal
 	}
 	return err
-}
-
-// ElectRestored ends the wait for the logs after a restore, for the partitions that a request names. includeEmpty adds those
-// that may have moved. A dry run plans the elections, but writes nothing. It checks no permission.
-func (c *Controller) ElectRestored(
-	ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest, includeEmpty, dryRun bool,
-) (Elections, error) {
-	var findings map[image.Place]report.Finding
-	held, err := c.runElections(ctx, from, "ElectLeaders", req, dryRun, func(v *plan.View) (planned plan.Result) {
-		if term := c.recovery.Load(); term != nil {
-			v = term.WithRestoredLogs(v)
-		}
-		planned, findings = plan.ElectRestored(v, req, includeEmpty)
-		return planned
-	})
-	if err == nil { // Otherwise the plan may still run.
-		held.Findings = findings
-	}
-	return held, err
 }

@@ -295,11 +295,15 @@ func TestPreviewHasOneChangeForEachElection(t *testing.T) {
 		}
 		s.wantFollowers("after the resets", 101, 102, 103)
 
-		const includeEmpty, dryRun = true, true
+		const includeEmpty = true
 		req := &kmsg.ElectLeadersRequest{Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
-		held, err := s.c.ElectRestored(s.t.Context(), access.Caller{}, req, includeEmpty, dryRun)
-		if err != nil || len(held.Changes) != 1 || held.Changes[0].Leader != 101 {
-			s.t.Errorf("the preview is %+v, want the election of broker 101: %v", held, err)
+		preview, err := s.c.Preview(s.t.Context(), access.Caller{}, s.c.ElectionsAfterRestore(req, includeEmpty))
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		orders, _ := preview.After().TopicByName("orders")
+		if p, _ := orders.Partition(0); p.Leader != 101 {
+			s.t.Errorf("the preview is %+v, want the election of broker 101", preview)
 		}
 	})
 }

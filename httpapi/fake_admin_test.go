@@ -13,7 +13,6 @@ import (
 	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/httpapi/internal/rest"
-	"yakt/records"
 )
 
 // idleAdmin has the methods of Admin that fakeController does not model. It fails each change, and knows no goal and no broker.
@@ -32,34 +31,16 @@ func (idleAdmin) ResumeQueries(context.Context, access.Caller, int32) (plan.Manu
 	return plan.ManualResponse{}, errIdle
 }
 
-func (idleAdmin) PreviewTopicCreations(
-	context.Context, access.Caller, []kmsg.CreateTopicsRequestTopic,
-) ([]kmsg.CreateTopicsResponseTopic, plan.ManualResponse, error) {
-	return nil, plan.ManualResponse{}, errIdle
+func (idleAdmin) PreviewRequest(context.Context, access.Caller, kmsg.Request) (controller.Preview, error) {
+	return controller.Preview{}, errIdle
 }
 
-func (idleAdmin) ValidateTopicDeletion(context.Context, access.Caller, string) (plan.ManualResponse, error) {
-	return plan.ManualResponse{}, errIdle
+func (idleAdmin) ElectionsByLogs(context.Context, *kmsg.ElectLeadersRequest, *int32) *controller.Elections {
+	return new(controller.Elections)
 }
 
-func (idleAdmin) Reassign(context.Context, access.Caller, plan.Reassignments) (plan.ManualResponse, error) {
-	return plan.ManualResponse{}, errIdle
-}
-
-func (idleAdmin) ChangeUser(context.Context, access.Caller, plan.UserChange) (plan.ManualResponse, error) {
-	return plan.ManualResponse{}, errIdle
-}
-
-func (idleAdmin) PlanReassignments(context.Context, access.Caller, *kmsg.AlterPartitionAssignmentsRequest) (kmsg.Response, error) {
-	return nil, errIdle
-}
-
-func (idleAdmin) HoldElections(context.Context, access.Caller, *kmsg.ElectLeadersRequest, *int32, bool) (controller.Elections, error) {
-	return controller.Elections{}, errIdle
-}
-
-func (idleAdmin) ElectRestored(context.Context, access.Caller, *kmsg.ElectLeadersRequest, bool, bool) (controller.Elections, error) {
-	return controller.Elections{}, errIdle
+func (idleAdmin) ElectionsAfterRestore(*kmsg.ElectLeadersRequest, bool) *controller.Elections {
+	return new(controller.Elections)
 }
 
 func (idleAdmin) AcceptLoss(context.Context, access.Caller) error { return errIdle }
@@ -76,21 +57,12 @@ func (idleAdmin) TryPolicies(context.Context, access.Caller, report.TrialAssumpt
 	return report.PolicyTrial{}, idleRefusal
 }
 
-func (idleAdmin) PlanUserChange(*image.Image, access.Caller, plan.UserChange) (plan.ManualResponse, []records.Record) {
-	return plan.ManualResponse{Refusal: idleRefusal}, nil
-}
-
-func (idleAdmin) PlanACLs(*image.Image, access.Caller, kmsg.Request) (kmsg.Response, []records.Record, error) {
-	return nil, nil, errIdle
-}
-
 func (idleAdmin) ForecastReassignments(context.Context, []report.PartitionOrder) report.Forecast {
 	return report.Forecast{}
 }
 
-func (idleAdmin) PlanFeatures(*image.Image, *kmsg.UpdateFeaturesRequest) []records.Record { return nil }
-func (idleAdmin) GoalProgress() *report.Progress                                          { return new(report.Progress) }
-func (idleAdmin) BrokerLoads() []report.BrokerLoad                                        { return nil }
-func (idleAdmin) ReplicaSizes(context.Context, *image.Topic) *report.Sizes                { return nil }
-func (idleAdmin) BrokerConfigs(context.Context, []int32) *report.ConfigAnswers            { return nil }
-func (idleAdmin) BrokersWithoutAuthorizer() []int32                                       { return nil }
+func (idleAdmin) GoalProgress() *report.Progress                               { return new(report.Progress) }
+func (idleAdmin) BrokerLoads() []report.BrokerLoad                             { return nil }
+func (idleAdmin) ReplicaSizes(context.Context, *image.Topic) *report.Sizes     { return nil }
+func (idleAdmin) BrokerConfigs(context.Context, []int32) *report.ConfigAnswers { return nil }
+func (idleAdmin) BrokersWithoutAuthorizer() []int32                            { return nil }

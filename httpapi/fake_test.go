@@ -108,9 +108,16 @@ func (f *fakeController) CreatePartition(
 	return f.take(ctx, from, r)
 }
 
-func (f *fakeController) ChangeTopic(
-	ctx context.Context, from access.Caller, r plan.TopicChange) (plan.ManualResponse, error) {
-	return f.take(ctx, from, r)
+func (f *fakeController) Run(ctx context.Context, from access.Caller, op plan.Operation) (plan.ManualResponse, error) {
+	if _, isModelled := op.(plan.TopicChange); !isModelled {
+		return plan.ManualResponse{}, errIdle
+	}
+	return f.take(ctx, from, op)
+}
+
+func (f *fakeController) Preview(ctx context.Context, from access.Caller, op plan.Operation) (controller.Preview, error) {
+	response, err := f.Run(ctx, from, op)
+	return controller.Preview{ManualResponse: response, Before: f.Image()}, err
 }
 
 func (f *fakeController) AllocateProducerIDsFor(

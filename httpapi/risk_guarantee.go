@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
@@ -73,15 +74,6 @@ func (s *Server) guaranteeFacts(ctx context.Context) guarantee.Facts {
 // hiddenGuarantee stands in for the verdicts that the caller may not learn, whatever they are.
 var hiddenGuarantee = risks.Unchecked("the durability guarantee for some topics", "that needs DESCRIBE and DESCRIBE_CONFIGS on them")
 
-// replayed returns the metadata as some records would leave it.
-func replayed(img *image.Image, recs []records.Record) *image.Image {
-	edit := img.Edit()
-	for i, record := range recs {
-		edit.Replay(record, img.EndOffset()+int64(i))
-	}
-	return edit.Image()
-}
-
 // guaranteeRecords returns the records for those edits of a config resource on which the guarantee depends.
 func guaranteeRecords(kind int8, resource string, edits map[string]*string) (recs []records.Record) {
 	for name, value := range edits {
@@ -112,7 +104,7 @@ func (s *Server) topicGuaranteeRisks(ctx context.Context, v viewer, topic *image
 			"the value that applies instead needs DESCRIBE_CONFIGS on the cluster")}
 	}
 
-	judge := guarantee.NewJudge(replayed(v.image, recs), facts)
+	judge := guarantee.NewJudge(v.image.With(recs), facts)
 	after := judge.Topic(topic)
 	if change.NumPartitions != nil && int(*change.NumPartitions) > topic.NumPartitions() && v.seesClusterConditions() {
 		after.Verdict = judge.AfterNewPartitions(after)
@@ -138,7 +130,7 @@ func (s *Server) brokerGuaranteeRisks(ctx context.Context, v viewer, resource st
 	if recs == nil {
 		return nil
 	}
-	return v.departuresOfAll(replayed(v.image, recs), s.guaranteeFacts(ctx))
+	return v.departuresOfAll(v.image.With(recs), s.guaranteeFacts(ctx))
 }
 
 // departuresOfAll compares the verdicts on all topics with those in a changed image.
@@ -213,9 +205,9 @@ func topicsMatching(img *image.Image, acls []*records.AccessControlEntry) []*ima
 }
 
 // featureGuaranteeRisks judges all records of a validated change of features, which can include configs.
-func (s *Server) featureGuaranteeRisks(r *changeRequest, req *kmsg.UpdateFeaturesRequest) []risks.Risk {
-	v := s.viewerOf(r.Request)
-	changed := replayed(v.image, s.config.Admin.PlanFeatures(v.image, req))
+func (s *Server) featureGuaranteeRisks(r *changeRequest, preview controller.Preview) []risks.Risk {
+	v := s.viewerBefore(r, preview)
+	changed := preview.After()
 	switch {
 	case changed.ELREnabled() == v.image.ELREnabled():
 		return nil

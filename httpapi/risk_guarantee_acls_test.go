@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/report"
@@ -42,7 +43,8 @@ func TestPreviewOfAnACLNamesTheTopicsWhoseLogsItHides(t *testing.T) {
 			c.node.LogAccess[id] = report.LogAccess{Client: report.BrokerClient{Principal: "User:c"}, Open: report.Allowed, Restricted: tc.restricted}
 		}
 
-		planned := securityPlan{before: viewer{image: c.Image()}, records: []records.Record{tc.created}}
+		preview := controller.Preview{Before: c.Image(), Records: []records.Record{tc.created}}
+		planned := securityPlan{Preview: preview, before: viewer{image: c.Image()}}
 		found := c.server(nil).aclRisks(t.Context(), planned, nil)
 		got := withCode(found, risks.GuaranteeLost)
 		if (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) || strings.Contains(fmt.Sprint(found), "nothing confirms") {

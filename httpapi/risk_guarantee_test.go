@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
@@ -79,8 +80,7 @@ func (c *plannedCluster) view() *plan.View {
 	return &plan.View{Image: c.Image(), Settings: &c.settings, NextOffset: c.Image().EndOffset(), Rand: c.random}
 }
 
-func (c *plannedCluster) Handle(_ context.Context, _ access.Caller, req kmsg.Request) (kmsg.Response, error) {
-	var result plan.Result
+func (c *plannedCluster) plan(req kmsg.Request) (result plan.Result) {
 	switch req := req.(type) {
 	case *kmsg.IncrementalAlterConfigsRequest:
 		result = plan.IncrementalAlterConfigs(c.view(), req)
@@ -91,37 +91,33 @@ func (c *plannedCluster) Handle(_ context.Context, _ access.Caller, req kmsg.Req
 	case *kmsg.AlterPartitionAssignmentsRequest:
 		result = plan.AlterPartitionAssignments(c.view(), req)
 	}
+	return result
+}
+
+func (c *plannedCluster) Handle(_ context.Context, _ access.Caller, req kmsg.Request) (kmsg.Response, error) {
+	result := c.plan(req)
 	c.replay(result.Records...)
 	return result.Response, nil
 }
 
-func (c *plannedCluster) commit(response plan.ManualResponse, result plan.Result) (plan.ManualResponse, error) {
+func (c *plannedCluster) PreviewRequest(_ context.Context, _ access.Caller, req kmsg.Request) (controller.Preview, error) {
+	result := c.plan(req)
+	return controller.Preview{ManualResponse: plan.ManualResponse{Kafka: result.Response}, Before: c.Image(), Records: result.Records}, nil
+}
+
+func (c *plannedCluster) Run(_ context.Context, _ access.Caller, op plan.Operation) (plan.ManualResponse, error) {
+	response, result := op.Plan(c.view())
 	c.replay(result.Records...)
 	return response, nil
 }
 
-func (c *plannedCluster) ChangeTopic(_ context.Context, _ access.Caller, r plan.TopicChange) (plan.ManualResponse, error) {
-	return c.commit(plan.ChangeTopic(c.view(), r))
-}
-
-func (c *plannedCluster) Reassign(_ context.Context, _ access.Caller, r plan.Reassignments) (plan.ManualResponse, error) {
-	return c.commit(plan.Reassign(c.view(), r))
-}
-
-func (c *plannedCluster) PlanFeatures(_ *image.Image, req *kmsg.UpdateFeaturesRequest) []records.Record {
-	applied := *req
-	applied.ValidateOnly = false
-	return plan.UpdateFeatures(c.view(), &applied).Records
+func (c *plannedCluster) Preview(_ context.Context, _ access.Caller, op plan.Operation) (controller.Preview, error) {
+	response, result := op.Plan(c.view())
+	return controller.Preview{ManualResponse: response, Before: c.Image(), Records: result.Records}, nil
 }
 
 func (c *plannedCluster) ForecastReassignments(context.Context, []report.PartitionOrder) report.Forecast {
 	return report.Forecast{}
-}
-
-func (c *plannedCluster) PlanReassignments(
-	_ context.Context, _ access.Caller, req *kmsg.AlterPartitionAssignmentsRequest,
-) (kmsg.Response, error) {
-	return plan.AlterPartitionAssignments(c.view(), req).Response, nil
 }
 
 func (c *plannedCluster) ChangeGoals(_ context.Context, _ access.Caller, r report.GoalChange) (report.Preview, *plan.Refusal, error) {

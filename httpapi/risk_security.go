@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller"
 	"yakt/controller/access"
-	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
@@ -20,13 +20,10 @@ import (
 
 // securityPlan is a change that was only validated.
 type securityPlan struct {
+	controller.Preview
 	// before has the caller, and the image on which the change was planned.
-	before  viewer
-	records []records.Record
+	before viewer
 }
-
-// after returns the metadata as the change would leave it.
-func (p securityPlan) after() *image.Image { return replayed(p.before.image, p.records) }
 
 // isVisible reports whether the caller may learn what is stored. Otherwise the preview has only what the request says.
 func (p securityPlan) isVisible() bool { return p.before.may(access.Describe, access.Cluster) }
@@ -41,14 +38,14 @@ func (s *Server) handleACLs(r *changeRequest, req kmsg.Request) (resp kmsg.Respo
 		return resp, planned, err
 	}
 
-	planned.before = s.viewerOf(r.Request)
-	runInTurn(func() { resp, planned.records, err = s.config.Admin.PlanACLs(planned.before.image, r.caller, req) })
-	if deletion, isDeletion := resp.(*kmsg.DeleteACLsResponse); isDeletion && !planned.isVisible() {
+	runInTurn(func() { planned.Preview, err = s.handle(r, req) })
+	planned.before = s.viewerBefore(r, planned.Preview)
+	if deletion, isDeletion := planned.Kafka.(*kmsg.DeleteACLsResponse); isDeletion && !planned.isVisible() {
 		for i := range deletion.Results {
 			deletion.Results[i].MatchingACLs = nil
 		}
 	}
-	return resp, planned, err
+	return planned.Kafka, planned, err
 }
 
 // aclRisks judges a change of ACLs. requested has the ACLs that it asks to create, including those that exist.
@@ -58,7 +55,7 @@ func (s *Server) aclRisks(ctx context.Context, planned securityPlan, requested [
 	}
 
 	var change risks.ACLChange
-	for _, record := range planned.records {
+	for _, record := range planned.Records {
 		switch record := record.(type) {
 		case *records.AccessControlEntry:
 			change.Created = append(change.Created, record)
@@ -69,7 +66,7 @@ func (s *Server) aclRisks(ctx context.Context, planned securityPlan, requested [
 	change.Before = planned.before.image
 	change.Security = s.aclSecurityFor(ctx, planned.before)
 	runInTurn(func() {
-		change.After = planned.after()
+		change.After = planned.After()
 		found = change.Risks()
 	})
 	return append(found, s.aclGuaranteeRisks(ctx, planned.before, change)...)
@@ -77,9 +74,12 @@ func (s *Server) aclRisks(ctx context.Context, planned securityPlan, requested [
 
 // validateUserChange answers a change of a user without making it.
 func (s *Server) validateUserChange(r *changeRequest, change plan.UserChange) (api.ChangedUser, error) {
-	planned := securityPlan{before: s.viewerOf(r.Request)}
-	var response plan.ManualResponse
-	response, planned.records = s.config.Admin.PlanUserChange(planned.before.image, r.caller, change)
+	preview, err := s.run(r, change)
+	if err != nil {
+		return api.ChangedUser{}, err
+	}
+	planned := securityPlan{Preview: preview, before: s.viewerBefore(r, preview)}
+	response := preview.ManualResponse
 	if !planned.isVisible() && response.Refusal != nil && response.Refusal.Err == kerr.ResourceNotFound {
 		response.Refusal = nil // It would tell that the user does not exist.
 	}
@@ -89,7 +89,7 @@ func (s *Server) validateUserChange(r *changeRequest, change plan.UserChange) (a
 
 	changed := api.ChangedUser{Name: change.Name, Offset: response.Offset}
 	if planned.isVisible() {
-		changed.Credentials = credentialsOf(planned.after(), change.Name)
+		changed.Credentials = credentialsOf(planned.After(), change.Name)
 	}
 	changed.Validation = r.judged(func() []risks.Risk { return s.userRisks(planned, change) })
 	return changed, nil

@@ -23,6 +23,7 @@ import (
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/httpapi/api"
 	"yakt/httpapi/health"
@@ -53,7 +54,7 @@ const (
 
 // elect holds the elections that a request asks for, or only says what they would do.
 func (s *Server) elect(r *changeRequest, body api.ElectionsRequest) (api.Elections, error) {
-	// Unlike with other changes, the controller does not check this: HoldElections and ElectRestored trust their caller.
+	// Unlike with other changes, the controller does not check this: controller.Elections trusts its caller.
 	if p := s.checkPermission(r.Request, access.Alter, access.Cluster); p != nil {
 		return api.Elections{}, p
 	}
@@ -188,15 +189,32 @@ func (e *electionRun) needsElection(p *image.Partition, demoted map[int32]bool) 
 
 // hold holds the elections of some partitions with one request to the controller, and adds them to the result.
 func (e *electionRun) hold(partitions []image.Place) error {
-	held, err := e.send(e.electLeadersRequest(partitions))
+	req := e.electLeadersRequest(partitions)
+	var elections *controller.Elections
+	if admin := e.server.config.Admin; e.restored {
+		elections = admin.ElectionsAfterRestore(req, e.includeEmpty)
+	} else {
+		elections = admin.ElectionsByLogs(e.request.ctx, req, e.winner)
+	}
+
+	e.request.validateOnly = e.result.DryRun
+	outcome, err := e.server.run(e.request, elections)
 	if err != nil {
 		return err
 	}
-	if err := rest.KafkaError(held.Response.ErrorCode, nil); err != nil {
+	if outcome.Refusal != nil {
+		outcome.Kafka = plan.ElectLeadersRefusal(req, outcome.Refusal)
+	}
+	resp := outcome.Kafka.(*kmsg.ElectLeadersResponse)
+	if err := rest.KafkaError(resp.ErrorCode, nil); err != nil {
 		return err
 	}
 
-	e.addOutcomes(held)
+	after := e.server.config.Controller.Image()
+	if e.result.DryRun {
+		after = outcome.After()
+	}
+	e.addOutcomes(resp, elections.Findings, after)
 	return nil
 }
 
@@ -229,21 +247,9 @@ func (e *electionRun) electLeadersRequest(partitions []image.Place) *kmsg.ElectL
 	return req
 }
 
-// send has the controller hold the elections, or only plan them in a dry run.
-func (e *electionRun) send(req *kmsg.ElectLeadersRequest) (controller.Elections, error) {
-	if e.restored {
-		return e.server.config.Admin.ElectRestored(e.request.ctx, e.request.caller, req, e.includeEmpty, e.result.DryRun)
-	}
-
-	return e.server.config.Admin.HoldElections(e.request.ctx, e.request.caller, req, e.winner, e.result.DryRun)
-}
-
-// addOutcomes adds each partition of the controller's response to the result.
-func (e *electionRun) addOutcomes(held controller.Elections) {
-	after := e.server.config.Controller.Image()
-	planned := held.Changes
-
-	for _, topic := range held.Response.Topics {
+// addOutcomes adds each partition of the controller's response to the result. after has the new leaders.
+func (e *electionRun) addOutcomes(resp *kmsg.ElectLeadersResponse, findings map[image.Place]report.Finding, after *image.Image) {
+	for _, topic := range resp.Topics {
 		for _, partition := range topic.Partitions {
 			// The controller was quicker, and the partition has such a leader by now.
 			if partition.ErrorCode == kerr.ElectionNotNeeded.Code {
@@ -252,18 +258,12 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 
 			at := image.Place{Topic: topic.Topic, Partition: partition.Partition}
 			outcome := api.Election{Topic: at.Topic, Partition: at.Partition, Leader: partitionAt(after, at).Leader}
-			finding := held.Findings[at] // This is what the brokers have said about their logs.
+			finding := findings[at] // This is what the brokers have said about their logs.
 
 			if err := rest.KafkaError(partition.ErrorCode, partition.ErrorMessage); err != nil {
 				outcome.Detail = err.Error()
 				e.recordWaiting(partition.ErrorCode, finding)
 			} else {
-				// A dry run leaves the image as it is. Its winners are in the planned records, one for each success
-				// and in the order of the response.
-				if e.result.DryRun {
-					outcome.Leader = planned[0].Leader
-					planned = planned[1:]
-				}
 				outcome.Elected = true
 				before := partitionAt(e.before.image, at)
 				if e.restore.AwaitsLogs(&before) {
@@ -281,7 +281,7 @@ func (e *electionRun) addOutcomes(held controller.Elections) {
 // recordWaiting counts a failed election as waiting if a later attempt may succeed: the brokers have not shown yet that
 // the new leader has all records. The finding has the controller's advice on when to try again, if there is any.
 func (e *electionRun) recordWaiting(code int16, finding report.Finding) {
-	// HoldElections uses two of Kafka's codes for this. REPLICA_NOT_AVAILABLE means that the brokers' reports were too
+	// The controller uses two of Kafka's codes for this. REPLICA_NOT_AVAILABLE means that the brokers' reports were too
 	// old by the time of the write. POLICY_VIOLATION with a wait means that the new leader may still lack records.
 	evidenceOutdated := code == kerr.ReplicaNotAvailable.Code
 	refusedForNow := code == kerr.PolicyViolation.Code && finding.Wait > 0

@@ -126,7 +126,6 @@ func (s *Server) patchFeatures(r *changeRequest, body api.PatchFeaturesRequest) 
 
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.SetVersion(updateFeaturesVersion)
-	req.ValidateOnly = r.validateOnly
 	before := levelsOf(s.config.Controller.Image())
 	for _, name := range slices.Sorted(maps.Keys(levels)) {
 		level := levels[name]
@@ -141,11 +140,11 @@ func (s *Server) patchFeatures(r *changeRequest, body api.PatchFeaturesRequest) 
 		req.FeatureUpdates = append(req.FeatureUpdates, update)
 	}
 
-	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
+	outcome, err := s.handle(r, req)
 	if err != nil {
 		return api.ChangedFeatures{}, err
 	}
-	updated := resp.(*kmsg.UpdateFeaturesResponse)
+	updated := outcome.Kafka.(*kmsg.UpdateFeaturesResponse)
 	if err := rest.KafkaError(updated.ErrorCode, updated.ErrorMessage); err != nil {
 		return api.ChangedFeatures{}, err
 	}
@@ -158,7 +157,7 @@ func (s *Server) patchFeatures(r *changeRequest, body api.PatchFeaturesRequest) 
 		after[records.FeatureKRaftVersion] = img.KRaftVersion() // No request changes it.
 	}
 	judgement := r.judged(func() []risks.Risk {
-		return append(risks.OfFeatures(levelsOf(img), levels), s.featureGuaranteeRisks(r, req)...)
+		return append(risks.OfFeatures(levelsOf(img), levels), s.featureGuaranteeRisks(r, outcome)...)
 	})
 	features := api.FeatureLevels{Offset: img.EndOffset(), Features: describeFeatures(after)}
 	return api.ChangedFeatures{FeatureLevels: features, Validation: judgement}, nil

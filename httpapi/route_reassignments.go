@@ -241,8 +241,8 @@ func (s *Server) postReassignments(r *changeRequest, body api.ReassignmentsReque
 	if err != nil {
 		return api.StartedReassignments{}, err
 	}
-	response, err := s.config.Admin.Reassign(r.ctx, r.caller, plan.Reassignments{Request: req, ValidateOnly: r.validateOnly})
-	if err := manualError(response, err); err != nil {
+	response, err := s.run(r, plan.Reassignments{Request: req})
+	if err := manualError(response.ManualResponse, err); err != nil {
 		return api.StartedReassignments{}, err
 	}
 

@@ -141,11 +141,16 @@ func (s *Server) cancelChunk(r *changeRequest, partitions []image.Place) (refusa
 		req.Topics = appendAssignment(req.Topics, at, nil)
 	}
 
-	resp, err := s.alterAssignments(r, req)
+	if r.validateOnly {
+		if p := s.checkPermission(r.Request, access.Alter, access.Cluster); p != nil {
+			return nil, p
+		}
+	}
+	outcome, err := s.handle(r, req)
 	if err != nil {
 		return nil, err
 	}
-	altered := resp.(*kmsg.AlterPartitionAssignmentsResponse)
+	altered := outcome.Kafka.(*kmsg.AlterPartitionAssignmentsResponse)
 	if err := rest.KafkaError(altered.ErrorCode, altered.ErrorMessage); err != nil {
 		return nil, err
 	}
@@ -160,17 +165,6 @@ func (s *Server) cancelChunk(r *changeRequest, partitions []image.Place) (refusa
 		}
 	}
 	return refusals, nil
-}
-
-// alterAssignments passes a request to the controller. Kafka's request has no flag validateOnly, so a preview takes another way.
-func (s *Server) alterAssignments(r *changeRequest, req *kmsg.AlterPartitionAssignmentsRequest) (kmsg.Response, error) {
-	if !r.validateOnly {
-		return s.config.Controller.Handle(r.ctx, r.caller, req)
-	}
-	if p := s.checkPermission(r.Request, access.Alter, access.Cluster); p != nil {
-		return nil, p
-	}
-	return s.config.Admin.PlanReassignments(r.ctx, r.caller, req)
 }
 
 // describeCancellations returns the response after cancelReassignments.

@@ -39,7 +39,8 @@ func (s *Server) checkLogDirs(
 	}
 
 	// The balancer relies on partitions and brokers that exist.
-	if err := manualError(s.config.Admin.Reassign(r.ctx, r.caller, plan.Reassignments{Request: req, ValidateOnly: true})); err != nil {
+	checked, err := s.config.Admin.Preview(r.ctx, r.caller, plan.Reassignments{Request: req})
+	if err := manualError(checked.ManualResponse, err); err != nil {
 		return nil, err
 	}
 	preview, refusal, err := s.config.Admin.ChangeGoals(r.ctx, r.caller, report.GoalChange{Place: wanted})

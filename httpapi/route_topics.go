@@ -219,14 +219,15 @@ func (s *Server) previewTopics(r *changeRequest, body api.PreviewTopicsRequest) 
 		entries = append(entries, topic.toKafka())
 	}
 
-	answers, response, err := s.config.Admin.PreviewTopicCreations(r.ctx, r.caller, entries)
-	if err := manualError(response, err); err != nil {
+	r.validateOnly = true // Nothing is created, and each topic gets its risks.
+	creations := &plan.CreationPreview{Topics: entries}
+	response, err := s.run(r, creations)
+	if err := manualError(response.ManualResponse, err); err != nil {
 		return api.TopicPreviews{}, err
 	}
 
-	r.validateOnly = true // Each topic gets its risks.
 	result := api.TopicPreviews{Offset: response.Offset}
-	for i, answer := range answers {
+	for i, answer := range creations.Answers {
 		preview := api.TopicPreview{Name: answer.Topic}
 		if e := kerr.TypedErrorForCode(answer.ErrorCode); e != nil {
 			preview.Error = e.Message
@@ -268,13 +269,13 @@ func (s *Server) patchTopic(r *changeRequest, body api.PatchTopicRequest) (api.C
 	}
 
 	name := pathParameter(r.Request, "name")
-	change := plan.TopicChange{Name: name, Configs: values, NumPartitions: body.NumPartitions, ValidateOnly: r.validateOnly}
-	response, err := s.config.Admin.ChangeTopic(r.ctx, r.caller, change)
-	if err := manualError(response, err); err != nil {
+	change := plan.TopicChange{Name: name, Configs: values, NumPartitions: body.NumPartitions}
+	response, err := s.run(r, change)
+	if err := manualError(response.ManualResponse, err); err != nil {
 		return api.ChangedTopic{}, err
 	}
 	result := api.ChangedTopic{Name: name, TopicID: response.TopicID, Offset: response.Offset}
-	if result.Changes = s.viewerOf(r.Request).changesOf(change, response); result.Changes != nil {
+	if result.Changes = s.viewerOf(r.Request).changesOf(change, response.ManualResponse); result.Changes != nil {
 		result.Changed = new(len(result.Changes) > 0)
 	}
 	result.Validation = r.judged(func() []risks.Risk { return s.topicChangeRisks(r, change) })
@@ -314,36 +315,20 @@ const deleteTopicsVersion = 6
 // deleteTopic deletes one topic, with the same request that a client of Kafka would send.
 func (s *Server) deleteTopic(r *changeRequest, _ noBody) (api.ChangedTopic, error) {
 	name := pathParameter(r.Request, "name")
-	if r.validateOnly {
-		return s.validateTopicDeletion(r, name)
-	}
-
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.SetVersion(deleteTopicsVersion)
 	req.TimeoutMillis = int32(s.config.CommitTimeout.Milliseconds())
 	req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}
 
-	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
+	outcome, err := s.handle(r, req)
 	if err != nil {
 		return api.ChangedTopic{}, err
 	}
-	deleted := resp.(*kmsg.DeleteTopicsResponse).Topics[0]
+	deleted := outcome.Kafka.(*kmsg.DeleteTopicsResponse).Topics[0]
 	if err := rest.KafkaError(deleted.ErrorCode, deleted.ErrorMessage); err != nil {
 		return api.ChangedTopic{}, err
 	}
 
-	// Kafka's response has no offset. But the change is committed, so the present image contains it.
-	offset := s.config.Controller.Image().EndOffset()
-	return api.ChangedTopic{Name: name, TopicID: deleted.TopicID, Offset: offset}, nil
-}
-
-// validateTopicDeletion answers as deleteTopic would, and deletes nothing.
-func (s *Server) validateTopicDeletion(r *changeRequest, name string) (api.ChangedTopic, error) {
-	response, err := s.config.Admin.ValidateTopicDeletion(r.ctx, r.caller, name)
-	if err := manualError(response, err); err != nil {
-		return api.ChangedTopic{}, err
-	}
-
 	judgement := r.judged(func() []risks.Risk { return risks.OfTopicDeletion(name) })
-	return api.ChangedTopic{Name: name, TopicID: response.TopicID, Offset: response.Offset, Validation: judgement}, nil
+	return api.ChangedTopic{Name: name, TopicID: deleted.TopicID, Offset: outcome.Offset, Validation: judgement}, nil
 }

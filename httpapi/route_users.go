@@ -190,7 +190,7 @@ func (s *Server) changeUser(r *changeRequest, change plan.UserChange) (api.Chang
 		return s.validateUserChange(r, change)
 	}
 
-	response, err := s.config.Admin.ChangeUser(r.ctx, r.caller, change)
+	response, err := s.config.Admin.Run(r.ctx, r.caller, change)
 	if err := manualError(response, err); err != nil {
 		return api.ChangedUser{}, err
 	}

@@ -44,6 +44,13 @@ type Admin interface {
 	// ChangesSince returns the changes committed after a time.
 	ChangesSince(ctx context.Context, timestampMs int64, maxRecords int) (controller.Changes, error)
 
+	// Run runs an operation, and returns once it is committed.
+	Run(context.Context, access.Caller, plan.Operation) (plan.ManualResponse, error)
+	// Preview returns what Run would do, and changes nothing.
+	Preview(context.Context, access.Caller, plan.Operation) (controller.Preview, error)
+	// PreviewRequest does the same for a request of Kafka's protocol.
+	PreviewRequest(context.Context, access.Caller, kmsg.Request) (controller.Preview, error)
+
 	// RegisterManually registers a broker that has no process, and so sends no heartbeats.
 	RegisterManually(context.Context, access.Caller, plan.ManualBroker) (plan.ManualResponse, error)
 	// ChangeRegistration fences or unfences a broker, starts its controlled shutdown, or sets its log directories.
@@ -57,31 +64,15 @@ type Admin interface {
 
 	// CreatePartition adds the next partition to a topic.
 	CreatePartition(context.Context, access.Caller, plan.NewPartition) (plan.ManualResponse, error)
-	// ChangeTopic changes the configs of a topic and adds partitions, all or nothing.
-	ChangeTopic(context.Context, access.Caller, plan.TopicChange) (plan.ManualResponse, error)
-	// PreviewTopicCreations says how the creation of some topics, one after the other, would end.
-	PreviewTopicCreations(
-		context.Context, access.Caller, []kmsg.CreateTopicsRequestTopic,
-	) ([]kmsg.CreateTopicsResponseTopic, plan.ManualResponse, error)
-	// ValidateTopicDeletion checks whether a caller could delete a topic now.
-	ValidateTopicDeletion(ctx context.Context, from access.Caller, name string) (plan.ManualResponse, error)
-
-	// Reassign starts reassignments, all or none.
-	Reassign(context.Context, access.Caller, plan.Reassignments) (plan.ManualResponse, error)
-	// PlanReassignments returns the response that a request would have, and changes nothing.
-	PlanReassignments(context.Context, access.Caller, *kmsg.AlterPartitionAssignmentsRequest) (kmsg.Response, error)
 	// ForecastReassignments says what some reassignments would cause.
 	ForecastReassignments(context.Context, []report.PartitionOrder) report.Forecast
 
-	// HoldElections asks the brokers about their logs, and then elects. winner is the broker that is to win unclean
-	// elections, or nil.
-	HoldElections(
-		ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest, winner *int32, dryRun bool,
-	) (controller.Elections, error)
-	// ElectRestored ends the waits after a restore. includeEmpty includes the partitions that may have moved.
-	ElectRestored(
-		ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest, includeEmpty, dryRun bool,
-	) (controller.Elections, error)
+	// ElectionsByLogs asks the brokers about their logs, and returns the operation that elects. winner is the broker that is to
+	// win unclean elections, or nil.
+	ElectionsByLogs(ctx context.Context, req *kmsg.ElectLeadersRequest, winner *int32) *controller.Elections
+	// ElectionsAfterRestore returns the operation that ends the waits after a restore. includeEmpty includes the partitions
+	// that may have moved.
+	ElectionsAfterRestore(req *kmsg.ElectLeadersRequest, includeEmpty bool) *controller.Elections
 	// AcceptLoss agrees to lose the metadata that only brokers have.
 	AcceptLoss(context.Context, access.Caller) error
 
@@ -95,15 +86,6 @@ type Admin interface {
 	ChangePolicies(context.Context, access.Caller, plan.PolicyChange, func(*plan.Refusal))
 	// TryPolicies returns what the policies would do under some assumptions.
 	TryPolicies(context.Context, access.Caller, report.TrialAssumptions) (report.PolicyTrial, *plan.Refusal)
-
-	// ChangeUser changes the credentials of a user.
-	ChangeUser(context.Context, access.Caller, plan.UserChange) (plan.ManualResponse, error)
-	// PlanUserChange returns the response and the records that ChangeUser would have on an image.
-	PlanUserChange(*image.Image, access.Caller, plan.UserChange) (plan.ManualResponse, []records.Record)
-	// PlanACLs does the same for a request that creates or deletes ACLs.
-	PlanACLs(*image.Image, access.Caller, kmsg.Request) (kmsg.Response, []records.Record, error)
-	// PlanFeatures returns the records that a change of the features would have on an image.
-	PlanFeatures(*image.Image, *kmsg.UpdateFeaturesRequest) []records.Record
 
 	// ReplicaSizes returns recent sizes of the replicas, or nil if this node can ask no broker.
 	ReplicaSizes(context.Context, *image.Topic) *report.Sizes

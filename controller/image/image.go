@@ -69,6 +69,15 @@ func (i *Image) Timestamp() int64 { return i.timestamp }
 // goroutines can call it at once.
 func (i *Image) Edit() *Edit { return &Edit{head: *i, frozen: i} }
 
+// With returns the image that some records would leave if they came next in the log. It panics like Replay.
+func (i *Image) With(recs []records.Record) *Image {
+	edit := i.Edit()
+	for n, r := range recs {
+		edit.Replay(r, i.endOffset+int64(n))
+	}
+	return edit.Image()
+}
+
 // Edit replays records on a copy of an image. It belongs to one goroutine.
 type Edit struct {
 	// head is the state after the records that the edit has replayed so far.

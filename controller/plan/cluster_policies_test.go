@@ -94,7 +94,7 @@ func (g *governed) create(req *kmsg.CreateTopicsRequest, want ...string) {
 
 func (g *governed) grow(topic string, count int32, want string) {
 	g.Helper()
-	_, manual := ChangeTopic(g.view(), TopicChange{Name: topic, NumPartitions: &count})
+	_, manual := TopicChange{Name: topic, NumPartitions: &count}.Plan(g.view())
 	r := CreatePartitions(g.view(), &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: count}}})
 	g.write(r.Records...)
 	t := r.Response.(*kmsg.CreatePartitionsResponse).Topics[0]

@@ -22,6 +22,21 @@ import (
 	"yakt/records/text/shell"
 )
 
+// Operation is the request of a manual operation. The controller can run or preview any value of this type.
+type Operation interface {
+	// OperationName stands for the operation in logs, and as the author of its records.
+	OperationName() string
+	// Plan checks the caller's permissions, and decides on the first step.
+	Plan(*View) (ManualResponse, Result)
+}
+
+// ImageOnly is an Operation whose plan reads nothing but the caller, the image, the time and the settings. Its preview runs beside
+// the writer, and so delays no other operation.
+type ImageOnly interface {
+	Operation
+	ReadsOnlyImage()
+}
+
 // ManualResponse is the response to a manual operation. Each operation sets only the fields that concern it.
 type ManualResponse struct {
 	// Refusal says why the operation was refused. It is nil after a success.
@@ -29,6 +44,8 @@ type ManualResponse struct {
 	// Offset is the end offset of the first image that includes the change.
 	Offset int64
 
+	// Kafka is the response to the request of Kafka's protocol that the operation has answered.
+	Kafka kmsg.Response
 	// BrokerEpoch is the epoch of the broker that was registered or changed.
 	BrokerEpoch int64
 	// TopicID is the id of the topic that was changed.

@@ -129,21 +129,22 @@ func (v *View) growTopicManually(
 	return recs, quota.finishBucket(), nil
 }
 
-// TopicChange is the request of [ChangeTopic].
+// TopicChange is the operation that changes one topic.
 type TopicChange struct {
 	Name string
 	// Configs has the configs to set. A nil value deletes its config.
 	Configs map[string]*string
 	// NumPartitions is the number of partitions after the change. Nil means as many as before.
 	NumPartitions *int32
-	// ValidateOnly asks for the checks without the change, as in Kafka's requests.
-	ValidateOnly bool
 }
 
-// ChangeTopic changes configs like [IncrementalAlterConfigs] and adds partitions like
+// OperationName implements Operation.
+func (TopicChange) OperationName() string { return "ChangeTopic" }
+
+// Plan changes configs like [IncrementalAlterConfigs] and adds partitions like
 // [CreatePartitions], with the permissions of both. Unlike two requests, it does all or nothing. It
 // accepts the present number of partitions, so a caller may repeat it.
-func ChangeTopic(v *View, c TopicChange) (ManualResponse, Result) {
+func (c TopicChange) Plan(v *View) (ManualResponse, Result) {
 	topic, refusal := v.topicToChange(c)
 	if refusal != nil {
 		return refuseManual(refusal)
@@ -164,9 +165,6 @@ func ChangeTopic(v *View, c TopicChange) (ManualResponse, Result) {
 		return refuseManual(excess)
 	}
 	response := ManualResponse{TopicID: topic.ID, PartitionsBefore: topic.NumPartitions(), ConfigDiffs: v.topicConfigDiffs(recs)}
-	if c.ValidateOnly {
-		return response, Result{}
-	}
 	return response, Result{Records: recs, Bucket: bucket}
 }
 
@@ -256,33 +254,19 @@ func (v *View) changeTopicPartitions(c TopicChange, topic *image.Topic) ([]recor
 	return v.growTopicManually(&kmsg.CreatePartitionsRequestTopic{Topic: c.Name, Count: *c.NumPartitions})
 }
 
-// ValidateTopicDeletion makes all checks of [DeleteTopics] for one topic, and deletes nothing. Kafka's request has no flag for that.
-func ValidateTopicDeletion(v *View, name string) (ManualResponse, Result) {
-	req := &kmsg.DeleteTopicsRequest{Version: deleteTopicsIDVersion, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}}
-	answer := DeleteTopics(v, req).Response.(*kmsg.DeleteTopicsResponse).Topics[0]
-	if answer.ErrorCode == 0 {
-		return ManualResponse{TopicID: answer.TopicID}, Result{}
-	}
-
-	refusal := &Refusal{Err: kerr.TypedErrorForCode(answer.ErrorCode)}
-	if answer.ErrorMessage != nil {
-		refusal.Message = *answer.ErrorMessage
-	}
-	return refuseManual(refusal)
-}
-
 // The next part has the manual operation (manual.go) that starts reassignments. Kafka's request applies the valid entries even
 // if it refuses others, which would leave half of a plan running after a typo.
 
-// Reassignments is the request of [Reassign].
+// Reassignments is the operation that starts reassignments.
 type Reassignments struct {
 	Request *kmsg.AlterPartitionAssignmentsRequest
-	// ValidateOnly asks for the checks without the change.
-	ValidateOnly bool
 }
 
-// Reassign is [AlterPartitionAssignments] with the same permission, but it does all or nothing.
-func Reassign(v *View, r Reassignments) (ManualResponse, Result) {
+// OperationName implements Operation.
+func (Reassignments) OperationName() string { return kmsg.AlterPartitionAssignments.Name() }
+
+// Plan is [AlterPartitionAssignments] with the same permission, but it does all or nothing.
+func (r Reassignments) Plan(v *View) (ManualResponse, Result) {
 	if denied := v.needs(access.Alter, access.Cluster); denied != nil {
 		return refuseManual(denied)
 	}
@@ -297,13 +281,9 @@ func Reassign(v *View, r Reassignments) (ManualResponse, Result) {
 		}
 	}
 
-	if r.ValidateOnly {
-		return ManualResponse{}, Result{}
-	}
-
 	var response ManualResponse
 	if result.Rest != nil { // The records only prepare the reassignments, and the next step checks all of them again.
-		response.Rest = func(v *View) (ManualResponse, Result) { return Reassign(v, r) }
+		response.Rest = r.Plan
 	}
 	return response, Result{Records: result.Records, ReservedHolds: result.ReservedHolds}
 }

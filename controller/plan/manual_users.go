@@ -14,7 +14,7 @@ import (
 	"yakt/records"
 )
 
-// UserChange is the request of [ChangeUser].
+// UserChange is the operation that changes one user.
 type UserChange struct {
 	Name string
 	// Set has the credentials to create or replace, each for another mechanism. Their names are ignored.
@@ -25,9 +25,15 @@ type UserChange struct {
 	CreateOnly bool
 }
 
-// ChangeUser sets or deletes credentials of one user like [AlterUserScramCredentials], with the same permission. Unlike
+// OperationName implements Operation.
+func (UserChange) OperationName() string { return kmsg.AlterUserSCRAMCredentials.Name() }
+
+// ReadsOnlyImage implements ImageOnly.
+func (UserChange) ReadsOnlyImage() {}
+
+// Plan sets or deletes credentials of one user like [AlterUserScramCredentials], with the same permission. Unlike
 // several such requests, it does all or nothing.
-func ChangeUser(v *View, c UserChange) (ManualResponse, Result) {
+func (c UserChange) Plan(v *View) (ManualResponse, Result) {
 	if refusal := v.checkUserChange(c); refusal != nil {
 		return refuseManual(refusal)
 	}

@@ -122,7 +122,7 @@ func (s *story) cmdManual(d *datadriven.TestData) string {
 		for _, name := range a.list("remove") {
 			c.Configs[name] = nil
 		}
-		f = func(v *View) (ManualResponse, Result) { return ChangeTopic(v, c) }
+		f = func(v *View) (ManualResponse, Result) { return c.Plan(v) }
 	case "producer-ids":
 		f = func(v *View) (ManualResponse, Result) { return AllocateProducerIDsFor(v, broker) }
 	default:

@@ -13,8 +13,8 @@ import (
 	"yakt/records/collections"
 )
 
-// A CreationPreview finds out how the creation of some topics, one after the other, would end. It ignores the caller's
-// quota, as Kafka's validateOnly does.
+// A CreationPreview is the operation that finds out how the creation of some topics, one after the other, would end. It ignores
+// the caller's quota, as Kafka's validateOnly does. It has no records: the partitions of a long list would not fit into memory.
 type CreationPreview struct {
 	Topics []kmsg.CreateTopicsRequestTopic
 	// Answers has the outcome for each topic that has been checked so far, without its configs.
@@ -26,18 +26,21 @@ type CreationPreview struct {
 	added partitionTally
 }
 
-// Done reports whether each topic has its answer.
-func (p *CreationPreview) Done() bool { return len(p.Answers) == len(p.Topics) }
+// OperationName implements Operation.
+func (*CreationPreview) OperationName() string { return kmsg.CreateTopics.Name() }
 
-// PreviewCreations checks the next topics of a preview, and creates nothing. It stops after about as many partitions as one
+// done reports whether each topic has its answer.
+func (p *CreationPreview) done() bool { return len(p.Answers) == len(p.Topics) }
+
+// Plan checks the next topics of the list. A step ends after about as many partitions as one
 // request may create, so that a long list does not hold up other operations.
-func PreviewCreations(v *View, p *CreationPreview) (ManualResponse, Result) {
+func (p *CreationPreview) Plan(v *View) (ManualResponse, Result) {
 	limits := v.newPartitionLimits()
 	if limits != nil {
 		limits.added = p.added
 	}
 
-	for partitions := int64(0); partitions < maxRecords && !p.Done(); {
+	for partitions := int64(0); partitions < maxRecords && !p.done(); {
 		topic := &p.Topics[len(p.Answers)]
 		req := &kmsg.CreateTopicsRequest{Version: createTopicsConfigsVersion, ValidateOnly: true}
 		req.Topics = append(req.Topics, *topic)
@@ -53,6 +56,9 @@ func PreviewCreations(v *View, p *CreationPreview) (ManualResponse, Result) {
 
 	if limits != nil {
 		p.added = limits.added
+	}
+	if !p.done() {
+		return ManualResponse{Rest: p.Plan}, Result{}
 	}
 	return ManualResponse{}, Result{}
 }

@@ -285,7 +285,8 @@ func (n *node) runElectCommand(req *kmsg.ElectLeadersRequest, broker *int32) {
 	caller := operatorCaller
 	caller.ClientID = electCommand
 	n.tasks.Go(func() {
-		_, _ = n.ctl.HoldElections(impatient{context.Background()}, caller, req, broker, false) // The next status has the result.
+		ctx := impatient{context.Background()}
+		_, _ = n.ctl.Run(ctx, caller, n.ctl.ElectionsByLogs(ctx, req, broker)) // The next status has the result.
 		n.stepSoon()
 	})
 }

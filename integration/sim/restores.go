@@ -267,7 +267,8 @@ func (n *node) electRestored(includeEmpty bool) {
 	caller := operatorCaller
 	caller.ClientID = forceCommand
 	n.tasks.Go(func() {
-		_, _ = n.ctl.ElectRestored(impatient{context.Background()}, caller, req, includeEmpty, false) // The metadata has the result.
+		elections := n.ctl.ElectionsAfterRestore(req, includeEmpty)
+		_, _ = n.ctl.Run(impatient{context.Background()}, caller, elections) // The metadata has the result.
 		n.stepSoon()
 	})
 }
