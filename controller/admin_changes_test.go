@@ -171,11 +171,11 @@ func (x change) make(c *Controller) (err error) {
 	defer cancel()
 	switch x.kind {
 	case "register":
-		_, err = c.RegisterManually(ctx, access.Caller{}, manualBroker(x.broker, x.port))
+		_, err = c.Run(ctx, access.Caller{}, manualBroker(x.broker, x.port))
 	case "fence":
-		_, err = c.ChangeRegistration(ctx, access.Caller{}, plan.RegistrationChange{BrokerID: x.broker, Fenced: &x.yes})
+		_, err = c.Run(ctx, access.Caller{}, plan.RegistrationChange{BrokerID: x.broker, Fenced: &x.yes})
 	case "unregister":
-		_, err = c.UnregisterManually(ctx, access.Caller{}, x.broker)
+		_, err = c.Run(ctx, access.Caller{}, plan.Unregistration(x.broker))
 	case "topic":
 		_, err = c.Handle(ctx, access.Caller{}, createTopics(x.topic))
 	case "delete":
@@ -184,9 +184,9 @@ func (x change) make(c *Controller) (err error) {
 		req.TopicNames = []string{x.topic}
 		_, err = c.Handle(ctx, access.Caller{}, req)
 	case "partition":
-		_, err = c.CreatePartition(ctx, access.Caller{}, plan.NewPartition{TopicName: x.topic})
+		_, err = c.Run(ctx, access.Caller{}, plan.NewPartition{TopicName: x.topic})
 	case "producer":
-		_, err = c.AllocateProducerIDsFor(ctx, access.Caller{}, x.broker)
+		_, err = c.Run(ctx, access.Caller{}, plan.ProducerIDAllocation(x.broker))
 	}
 	return err
 }

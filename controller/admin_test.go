@@ -21,7 +21,7 @@ func manualBroker(id int32, port uint16) plan.ManualBroker {
 
 func registerManually(t *testing.T, c *Controller, id int32, port uint16) plan.ManualResponse {
 	t.Helper()
-	resp, err := c.RegisterManually(t.Context(), script, manualBroker(id, port))
+	resp, err := c.Run(t.Context(), script, manualBroker(id, port))
 	if err != nil || resp.Refusal != nil {
 		t.Fatalf("broker %d: %+v, %v", id, resp, err)
 	}
@@ -42,29 +42,29 @@ func TestManualChangesArePublishedWithTheResponse(t *testing.T) {
 	if code := create(t, c, "orders"); code != 0 {
 		t.Fatal(kerr.ErrorForCode(code))
 	}
-	added, err := c.CreatePartition(t.Context(), script, plan.NewPartition{TopicName: "orders"})
+	added, err := c.Run(t.Context(), script, plan.NewPartition{TopicName: "orders"})
 	topic, ok := c.Image().TopicByName("orders")
 	if err != nil || !ok || added.PartitionID != 2 || added.TopicID != topic.ID || topic.NumPartitions() != 3 {
 		t.Fatalf("%+v, %v", added, err)
 	}
-	block, err := c.AllocateProducerIDsFor(t.Context(), script, 11)
+	block, err := c.Run(t.Context(), script, plan.ProducerIDAllocation(11))
 	next := c.Image().NextProducerID()
 	if err != nil || block.ProducerIDStart != 0 || block.ProducerIDLength != 1000 || next != 1000 {
 		t.Errorf("producer ids %d+%d, next %d, %v", block.ProducerIDStart, block.ProducerIDLength, next, err)
 	}
 	yes := true
 	change := plan.RegistrationChange{BrokerID: 11, Fenced: &yes}
-	if resp, err := c.ChangeRegistration(t.Context(), script, change); err != nil || resp.Refusal != nil {
+	if resp, err := c.Run(t.Context(), script, change); err != nil || resp.Refusal != nil {
 		t.Fatalf("%+v, %v", resp, err)
 	}
 	if b, _ := c.Image().Broker(11); !b.Fenced {
 		t.Error("the broker is not fenced")
 	}
-	resp, err := c.UnregisterManually(t.Context(), script, 11)
+	resp, err := c.Run(t.Context(), script, plan.Unregistration(11))
 	if err != nil || resp.Refusal != nil || c.Image().NumBrokers() != 0 {
 		t.Errorf("%+v, %v, %d brokers", resp, err, c.Image().NumBrokers())
 	}
-	resp, err = c.UnregisterManually(t.Context(), script, 11)
+	resp, err = c.Run(t.Context(), script, plan.Unregistration(11))
 	if err != nil || resp.Refusal == nil || resp.Refusal.Err != kerr.BrokerIDNotRegistered {
 		t.Errorf("%+v, %v", resp, err)
 	}
@@ -106,7 +106,7 @@ func TestStandbyRefusesManualChanges(t *testing.T) {
 	c, l := start(t)
 	l.depose()
 	onLoop(c, c.leadershipChanged)
-	resp, err := c.RegisterManually(t.Context(), script, manualBroker(11, 1))
+	resp, err := c.Run(t.Context(), script, manualBroker(11, 1))
 	if err != nil || resp.Refusal == nil || resp.Refusal.Err != kerr.NotController {
 		t.Errorf("%+v, %v", resp, err)
 	}
@@ -119,7 +119,7 @@ func TestLostManualChangeIsNotController(t *testing.T) {
 	l.mu.Lock()
 	l.epoch++
 	l.mu.Unlock()
-	resp, err := c.RegisterManually(t.Context(), script, manualBroker(11, 1))
+	resp, err := c.Run(t.Context(), script, manualBroker(11, 1))
 	if err != nil || resp.Refusal == nil || resp.Refusal.Err != kerr.NotController {
 		t.Errorf("%+v, %v", resp, err)
 	}
@@ -135,7 +135,7 @@ func TestManualChangeEndsWithItsContext(t *testing.T) {
 	defer close(block)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if resp, err := c.RegisterManually(ctx, script, manualBroker(11, 1)); !errors.Is(err, context.Canceled) {
+	if resp, err := c.Run(ctx, script, manualBroker(11, 1)); !errors.Is(err, context.Canceled) {
 		t.Errorf("%+v, %v", resp, err)
 	}
 }

@@ -197,7 +197,7 @@ func TestShutdownDoesNotOvertakeAFencingThatALostBatchHasCalledOff(t *testing.T)
 func TestShutdownDoesNotWaitForABrokerWithoutAProcess(t *testing.T) {
 	inSite(t, stepsOfOne, func(s *site) {
 		running := s.startFollower(11, "")
-		if _, err := s.c.RegisterManually(s.t.Context(), access.Caller{Internal: true}, manualBroker(200, 1)); err != nil {
+		if _, err := s.c.Run(s.t.Context(), access.Caller{Internal: true}, manualBroker(200, 1)); err != nil {
 			t.Fatal(err)
 		}
 		s.failOver() // The new term begins a session for each unfenced broker.

@@ -42,7 +42,7 @@ func createOn(t *testing.T, c *Controller, name string, replicas ...int32) {
 
 func setFenced(t *testing.T, c *Controller, id int32, fenced bool) {
 	t.Helper()
-	resp, err := c.ChangeRegistration(t.Context(), script, plan.RegistrationChange{BrokerID: id, Fenced: &fenced})
+	resp, err := c.Run(t.Context(), script, plan.RegistrationChange{BrokerID: id, Fenced: &fenced})
 	if err != nil || resp.Refusal != nil {
 		t.Fatalf("broker %d: %+v, %v", id, resp, err)
 	}

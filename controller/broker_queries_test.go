@@ -76,7 +76,7 @@ func (s pooledSite) wantBlocked(broker int32, want int) {
 }
 
 func (s pooledSite) resumeQueries(broker int32) *plan.Refusal {
-	response, err := s.c.ResumeQueries(s.t.Context(), access.Caller{Internal: true}, broker)
+	response, err := s.c.Run(s.t.Context(), access.Caller{Internal: true}, plan.QueryResumption(broker))
 	if err != nil {
 		s.t.Fatal(err)
 	}

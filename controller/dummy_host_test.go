@@ -37,7 +37,7 @@ func startDummies(t *testing.T, catchUp *time.Duration) *Controller {
 
 func fenceDummy(t *testing.T, c *Controller, broker int32, fenced bool) {
 	t.Helper()
-	resp, err := c.ChangeRegistration(t.Context(), script, plan.RegistrationChange{BrokerID: broker, Fenced: &fenced})
+	resp, err := c.Run(t.Context(), script, plan.RegistrationChange{BrokerID: broker, Fenced: &fenced})
 	if err != nil || resp.Refusal != nil {
 		t.Fatal(resp.Refusal, err)
 	}

@@ -33,7 +33,7 @@ func TestChangesOnAFullDiskHaveAStorageError(t *testing.T) {
 	if r.ErrorCode != kerr.KafkaStorageError.Code || r.ErrorMessage == nil {
 		t.Errorf("%+v", r)
 	}
-	manual, err := c.UnregisterManually(t.Context(), script, 101)
+	manual, err := c.Run(t.Context(), script, plan.Unregistration(101))
 	if err != nil || manual.Refusal == nil || manual.Refusal.Err != kerr.KafkaStorageError {
 		t.Errorf("%+v, %v", manual, err)
 	}
@@ -43,7 +43,7 @@ func TestChangesOnAFullDiskHaveAStorageError(t *testing.T) {
 	l.mu.Lock()
 	l.refuse = nil
 	l.mu.Unlock()
-	if a, err := c.UnregisterManually(t.Context(), script, 101); err != nil || a.Refusal != nil {
+	if a, err := c.Run(t.Context(), script, plan.Unregistration(101)); err != nil || a.Refusal != nil {
 		t.Errorf("with free space: %+v, %v", a, err)
 	}
 }

@@ -145,7 +145,7 @@ func TestDeniedTopicsStayUnknown(t *testing.T) {
 	c, _ := startGuarded(t)
 	admin := access.Caller{Principal: "User:admin"}
 	broker := plan.ManualBroker{BrokerID: 101, Host: "broker.example", Port: 9092}
-	if r, err := c.RegisterManually(t.Context(), admin, broker); err != nil || r.Refusal != nil {
+	if r, err := c.Run(t.Context(), admin, broker); err != nil || r.Refusal != nil {
 		t.Fatal(err, r.Refusal)
 	}
 	if _, err := c.Handle(t.Context(), admin, createTopics("secret")); err != nil {

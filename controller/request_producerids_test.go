@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/plan"
 )
 
 func initProducer(t *testing.T, c *Controller, transactionalID *string) *kmsg.InitProducerIDResponse {
@@ -25,7 +27,7 @@ func initProducer(t *testing.T, c *Controller, transactionalID *string) *kmsg.In
 func TestProducerIDsAreUnique(t *testing.T) {
 	c, _ := start(t)
 	registerManually(t, c, 11, 9092)
-	block, err := c.AllocateProducerIDsFor(t.Context(), script, 11)
+	block, err := c.Run(t.Context(), script, plan.ProducerIDAllocation(11))
 	if err != nil {
 		t.Fatal(err)
 	}

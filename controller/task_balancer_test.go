@@ -118,7 +118,7 @@ func TestNoBrokerSharesItsIDWithGoals(t *testing.T) {
 	c, _ := start(t)
 	registerManually(t, c, 11, 11)
 	changeGoals(t, c, script, draining(11))
-	manual, _ := c.RegisterManually(t.Context(), script, manualBroker(stored.BrokerID, 1))
+	manual, _ := c.Run(t.Context(), script, manualBroker(stored.BrokerID, 1))
 	process := plan.RegisterBroker(&plan.View{Image: c.Image(), Settings: c.settings},
 		&kmsg.BrokerRegistrationRequest{BrokerID: stored.BrokerID, ClusterID: c.ClusterID()})
 	if manual.Refusal == nil || process.Refusal == nil || process.Refusal.Message != manual.Refusal.Message {
@@ -134,7 +134,7 @@ func TestNoBrokerSharesItsIDWithGoals(t *testing.T) {
 func TestGoalsNeedThePermissionsForReassignmentsAndConfigs(t *testing.T) {
 	c, _ := startGuarded(t)
 	for id := int32(11); id <= 13; id++ {
-		if _, err := c.RegisterManually(t.Context(), access.Caller{Internal: true}, manualBroker(id, 1)); err != nil {
+		if _, err := c.Run(t.Context(), access.Caller{Internal: true}, manualBroker(id, 1)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -186,7 +186,7 @@ func BenchmarkPlanningBesideChanges(b *testing.B) {
 				})
 			}
 		}
-		if _, err := c.RegisterManually(b.Context(), script, manualBroker(100+id, 1)); err != nil {
+		if _, err := c.Run(b.Context(), script, manualBroker(100+id, 1)); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -153,7 +153,7 @@ func (s *Server) deleteBroker(r *changeRequest, _ noBody) (deletedBrokerJSON, er
 		return deletedBrokerJSON{}, p
 	}
 
-	response, err := s.config.Admin.UnregisterManually(r.ctx, r.caller, id)
+	response, err := s.config.Admin.Run(r.ctx, r.caller, plan.Unregistration(id))
 	if err := manualError(response, err); err != nil {
 		return deletedBrokerJSON{}, err
 	}
@@ -178,7 +178,7 @@ func (s *Server) changeRegistration(r *changeRequest, body registrationChangeBod
 		LogDirs:              body.LogDirs,
 	}
 
-	response, err := s.config.Admin.ChangeRegistration(r.ctx, r.caller, change)
+	response, err := s.config.Admin.Run(r.ctx, r.caller, change)
 	if err := manualError(response, err); err != nil {
 		return brokerResult{}, err
 	}

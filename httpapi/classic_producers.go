@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"yakt/controller/image"
+	"yakt/controller/plan"
 	"yakt/httpapi/internal/rest"
 )
 
@@ -62,7 +63,7 @@ func (s *Server) registerProducer(r *changeRequest, _ noBody) (allocatedBlockJSO
 		return allocatedBlockJSON{}, p
 	}
 
-	response, err := s.config.Admin.AllocateProducerIDsFor(r.ctx, r.caller, id)
+	response, err := s.config.Admin.Run(r.ctx, r.caller, plan.ProducerIDAllocation(id))
 	if err := manualError(response, err); err != nil {
 		return allocatedBlockJSON{}, err
 	}

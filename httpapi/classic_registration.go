@@ -115,7 +115,7 @@ func (s *Server) registerBroker(r *changeRequest, body registerBrokerBody) (brok
 		return s.changeRegistration(r, change)
 	}
 
-	response, err := s.config.Admin.RegisterManually(r.ctx, r.caller, wanted)
+	response, err := s.config.Admin.Run(r.ctx, r.caller, wanted)
 	if err := manualError(response, err); err != nil {
 		return brokerResult{}, err
 	}

@@ -302,7 +302,7 @@ func (s *Server) addPartition(r *changeRequest, body createPartitionBody) (creat
 		Replicas:    body.Replicas,
 	}
 
-	response, err := s.config.Admin.CreatePartition(r.ctx, r.caller, partition)
+	response, err := s.config.Admin.Run(r.ctx, r.caller, partition)
 	if err := manualError(response, err); err != nil {
 		return createdPartitionJSON{}, err
 	}

@@ -23,14 +23,6 @@ var (
 	idleRefusal = &plan.Refusal{Err: kerr.UnknownServerError, Message: errIdle.Detail}
 )
 
-func (idleAdmin) RetireBroker(context.Context, access.Caller, int32) (plan.ManualResponse, error) {
-	return plan.ManualResponse{}, errIdle
-}
-
-func (idleAdmin) ResumeQueries(context.Context, access.Caller, int32) (plan.ManualResponse, error) {
-	return plan.ManualResponse{}, errIdle
-}
-
 func (idleAdmin) PreviewRequest(context.Context, access.Caller, kmsg.Request) (controller.Preview, error) {
 	return controller.Preview{}, errIdle
 }

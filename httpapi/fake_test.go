@@ -88,28 +88,9 @@ func (f *fakeController) Handle(ctx context.Context, from access.Caller, req kms
 	return resp, err
 }
 
-func (f *fakeController) RegisterManually(
-	ctx context.Context, from access.Caller, r plan.ManualBroker) (plan.ManualResponse, error) {
-	return f.take(ctx, from, r)
-}
-
-func (f *fakeController) ChangeRegistration(
-	ctx context.Context, from access.Caller, r plan.RegistrationChange) (plan.ManualResponse, error) {
-	return f.take(ctx, from, r)
-}
-
-func (f *fakeController) UnregisterManually(
-	ctx context.Context, from access.Caller, id int32) (plan.ManualResponse, error) {
-	return f.take(ctx, from, id)
-}
-
-func (f *fakeController) CreatePartition(
-	ctx context.Context, from access.Caller, r plan.NewPartition) (plan.ManualResponse, error) {
-	return f.take(ctx, from, r)
-}
-
 func (f *fakeController) Run(ctx context.Context, from access.Caller, op plan.Operation) (plan.ManualResponse, error) {
-	if _, isModelled := op.(plan.TopicChange); !isModelled {
+	switch op.(type) {
+	case plan.Retirement, plan.QueryResumption, plan.Reassignments, plan.UserChange, *plan.CreationPreview, *controller.Elections:
 		return plan.ManualResponse{}, errIdle
 	}
 	return f.take(ctx, from, op)
@@ -118,11 +99,6 @@ func (f *fakeController) Run(ctx context.Context, from access.Caller, op plan.Op
 func (f *fakeController) Preview(ctx context.Context, from access.Caller, op plan.Operation) (controller.Preview, error) {
 	response, err := f.Run(ctx, from, op)
 	return controller.Preview{ManualResponse: response, Before: f.Image()}, err
-}
-
-func (f *fakeController) AllocateProducerIDsFor(
-	ctx context.Context, from access.Caller, id int32) (plan.ManualResponse, error) {
-	return f.take(ctx, from, id)
 }
 
 // changesRequest holds the arguments of ChangesSince.

@@ -32,10 +32,11 @@ type electedController struct {
 func (c *electedController) Active() bool           { return c.elected.Load() == c.id }
 func (c *electedController) Leader() (int32, int32) { return c.elected.Load(), 1 }
 
-func (c *electedController) AllocateProducerIDsFor(
-	ctx context.Context, from access.Caller, id int32) (plan.ManualResponse, error) {
-	c.blocks.Add(1)
-	return c.take(ctx, from, id)
+func (c *electedController) Run(ctx context.Context, from access.Caller, op plan.Operation) (plan.ManualResponse, error) {
+	if _, allocates := op.(plan.ProducerIDAllocation); allocates {
+		c.blocks.Add(1)
+	}
+	return c.fakeController.Run(ctx, from, op)
 }
 
 // failoverTest has three nodes in a synctest bubble. The client talks to node 2, which takes node 1 for the leader.

@@ -110,7 +110,7 @@ func TestFollowerForwardsChangesToTheLeader(t *testing.T) {
 		t.Errorf("the follower waited for offset %d", follower.waited)
 	}
 	response, body = request(t, "PUT", url+"/delete_broker/%31%30%31", "")
-	if response.StatusCode != 200 || leader.asked != int32(101) {
+	if response.StatusCode != 200 || leader.asked != plan.Unregistration(101) {
 		t.Errorf("response %d %s, the leader got %v", response.StatusCode, body, leader.asked)
 	}
 	if follower.asked != nil {

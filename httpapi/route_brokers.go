@@ -320,7 +320,7 @@ func (s *Server) retireBroker(r *changeRequest, _ noBody) (api.RetiredBroker, er
 		return api.RetiredBroker{}, failure
 	}
 
-	response, err := s.config.Admin.RetireBroker(r.ctx, r.caller, id)
+	response, err := s.config.Admin.Run(r.ctx, r.caller, plan.Retirement(id))
 	if err != nil {
 		return api.RetiredBroker{}, err
 	}

@@ -50,9 +50,9 @@ func TestChangesReachTheController(t *testing.T) {
 			plan.ManualBroker{BrokerID: 101, Host: "h", Port: 9092},
 			200, broker,
 		},
-		"delete a broker":               {"PUT", "/delete_broker/101", ``, int32(101), 200, deleted},
-		"delete a broker, empty object": {"PUT", "/delete_broker/101", ` {} `, int32(101), 200, deleted},
-		"delete a broker, escaped id":   {"PUT", "/delete_broker/%31%301", ``, int32(101), 200, deleted},
+		"delete a broker":               {"PUT", "/delete_broker/101", ``, plan.Unregistration(101), 200, deleted},
+		"delete a broker, empty object": {"PUT", "/delete_broker/101", ` {} `, plan.Unregistration(101), 200, deleted},
+		"delete a broker, escaped id":   {"PUT", "/delete_broker/%31%301", ``, plan.Unregistration(101), 200, deleted},
 		"change a registration": {
 			"PUT", "/broker_registration_change",
 			`{"brokerId":101,"fenced":true,"inControlledShutdown":false,"logDirs":["EAAAAAAAAAAAAAAAAAAABA"]}`,
@@ -83,7 +83,7 @@ func TestChangesReachTheController(t *testing.T) {
 			201, partition,
 		},
 		"register a producer": {
-			"POST", "/register_producer/101", ``, int32(101),
+			"POST", "/register_producer/101", ``, plan.ProducerIDAllocation(101),
 			200, `{"brokerId":101,"producerIdStart":4000,"producerIdLen":1000,"offset":12}`,
 		},
 	} {

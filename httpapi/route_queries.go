@@ -3,6 +3,7 @@ package httpapi
 // This file has the route with which an operator ends the suspension of the controller's queries to a broker.
 
 import (
+	"yakt/controller/plan"
 	"yakt/httpapi/api"
 	"yakt/httpapi/internal/rest"
 )
@@ -14,7 +15,7 @@ func (s *Server) resumeQueries(r *changeRequest, _ noBody) (api.ResumedQueries, 
 		return api.ResumedQueries{}, failure
 	}
 
-	response, err := s.config.Admin.ResumeQueries(r.ctx, r.caller, id)
+	response, err := s.config.Admin.Run(r.ctx, r.caller, plan.QueryResumption(id))
 	if err != nil {
 		return api.ResumedQueries{}, err
 	}

@@ -51,19 +51,6 @@ type Admin interface {
 	// PreviewRequest does the same for a request of Kafka's protocol.
 	PreviewRequest(context.Context, access.Caller, kmsg.Request) (controller.Preview, error)
 
-	// RegisterManually registers a broker that has no process, and so sends no heartbeats.
-	RegisterManually(context.Context, access.Caller, plan.ManualBroker) (plan.ManualResponse, error)
-	// ChangeRegistration fences or unfences a broker, starts its controlled shutdown, or sets its log directories.
-	ChangeRegistration(context.Context, access.Caller, plan.RegistrationChange) (plan.ManualResponse, error)
-	// UnregisterManually removes the broker with an id, after other brokers lead its partitions.
-	UnregisterManually(context.Context, access.Caller, int32) (plan.ManualResponse, error)
-	// RetireBroker unregisters a broker that will not return.
-	RetireBroker(context.Context, access.Caller, int32) (plan.ManualResponse, error)
-	// AllocateProducerIDsFor assigns the next block of producer ids to the broker with an id.
-	AllocateProducerIDsFor(context.Context, access.Caller, int32) (plan.ManualResponse, error)
-
-	// CreatePartition adds the next partition to a topic.
-	CreatePartition(context.Context, access.Caller, plan.NewPartition) (plan.ManualResponse, error)
 	// ForecastReassignments says what some reassignments would cause.
 	ForecastReassignments(context.Context, []report.PartitionOrder) report.Forecast
 
@@ -93,8 +80,6 @@ type Admin interface {
 	BrokerConfigs(ctx context.Context, brokers []int32) *report.ConfigAnswers
 	// BrokersWithoutAuthorizer returns the sorted ids of the brokers that are known to enforce no ACLs.
 	BrokersWithoutAuthorizer() []int32
-	// ResumeQueries lets the controller query a broker again, after unanswered requests have made it stop.
-	ResumeQueries(context.Context, access.Caller, int32) (plan.ManualResponse, error)
 }
 
 // Config configures a Server. A zero limit or timeout means its default.

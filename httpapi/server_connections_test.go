@@ -66,8 +66,7 @@ type slowController struct {
 	proceed chan struct{}
 }
 
-func (c *slowController) UnregisterManually(
-	ctx context.Context, _ access.Caller, _ int32) (plan.ManualResponse, error) {
+func (c *slowController) Run(ctx context.Context, _ access.Caller, _ plan.Operation) (plan.ManualResponse, error) {
 	select {
 	case <-c.proceed:
 		return plan.ManualResponse{}, nil

@@ -124,7 +124,7 @@ func (c *large) inMemory(dir string) {
 
 func (c *large) setFenced(broker int32, fenced bool) {
 	change := plan.RegistrationChange{BrokerID: broker, Fenced: &fenced}
-	answer, err := c.controller.ChangeRegistration(c.b.Context(), access.Caller{}, change)
+	answer, err := c.controller.Run(c.b.Context(), access.Caller{}, change)
 	if err != nil || answer.Refusal != nil {
 		c.b.Fatal(err, answer.Refusal)
 	}
@@ -175,7 +175,7 @@ func (c *large) ask(req kmsg.Request) kmsg.Response {
 func (c *large) fill() {
 	for id := range int32(largeBrokers) {
 		rack := fmt.Sprintf("rack-%d", id%3)
-		answer, err := c.controller.RegisterManually(c.b.Context(), access.Caller{},
+		answer, err := c.controller.Run(c.b.Context(), access.Caller{},
 			plan.ManualBroker{BrokerID: 100 + id, Host: "127.0.0.1", Port: uint16(9000 + id), Rack: &rack})
 		if err != nil || answer.Refusal != nil {
 			c.b.Fatal(err, answer.Refusal)

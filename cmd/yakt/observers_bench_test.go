@@ -25,7 +25,7 @@ func BenchmarkObservers(b *testing.B) {
 	keepHeapFloor()
 	n, addr := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
 	broker := plan.ManualBroker{BrokerID: 101, Host: "h", Port: 9092}
-	if r, err := n.Controller().RegisterManually(b.Context(), access.Caller{}, broker); err != nil || r.Refusal != nil {
+	if r, err := n.Controller().Run(b.Context(), access.Caller{}, broker); err != nil || r.Refusal != nil {
 		b.Fatal(r.Refusal, err)
 	}
 	admin, err := harness.DialKafka(b.Context(), addr, "admin")

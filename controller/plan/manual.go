@@ -87,9 +87,16 @@ func (v *View) mayBeRunning(b *image.Broker) bool {
 	return !b.Fenced || v.Sessions.Alive(b.ID, b.Epoch, v.Now)
 }
 
-// AllocateProducerIDsFor assigns the next block of producer ids to a broker, as
+// ProducerIDAllocation is the operation that assigns producer ids to the broker with this id.
+type ProducerIDAllocation int32
+
+// OperationName implements Operation.
+func (ProducerIDAllocation) OperationName() string { return "AllocateProducerIDsFor" }
+
+// Plan assigns the next block of producer ids to a broker, as
 // [AllocateProducerIDs] does. The caller need not know the broker's epoch.
-func AllocateProducerIDsFor(v *View, broker int32) (ManualResponse, Result) {
+func (op ProducerIDAllocation) Plan(v *View) (ManualResponse, Result) {
+	broker := int32(op)
 	if denied := v.needs(access.Alter, access.Cluster); denied != nil {
 		return refuseManual(denied)
 	}
@@ -109,9 +116,16 @@ func AllocateProducerIDsFor(v *View, broker int32) (ManualResponse, Result) {
 	return resp, result
 }
 
-// UnregisterManually removes a broker from the cluster, as [UnregisterBroker] does. If the changes
+// Unregistration is the operation that removes the broker with this id.
+type Unregistration int32
+
+// OperationName implements Operation.
+func (Unregistration) OperationName() string { return "UnregisterManually" }
+
+// Plan removes a broker from the cluster, as [UnregisterBroker] does. If the changes
 // do not fit into one operation, it fences the broker first.
-func UnregisterManually(v *View, broker int32) (ManualResponse, Result) {
+func (op Unregistration) Plan(v *View) (ManualResponse, Result) {
+	broker := int32(op)
 	if denied := v.needs(access.Alter, access.Cluster); denied != nil {
 		return refuseManual(denied)
 	}
@@ -125,23 +139,30 @@ func UnregisterManually(v *View, broker int32) (ManualResponse, Result) {
 	b, registered := v.Image.Broker(broker)
 	if tooManyPartitions && registered && !b.Fenced {
 		recs, _ := v.inLongSteps().fence(b, image.Place{})
-		rest := func(v *View) (ManualResponse, Result) { return UnregisterManually(v, broker) }
+		rest := op.Plan
 		return ManualResponse{Rest: rest}, Result{Records: recs}
 	}
 	return ManualResponse{Refusal: result.Refusal}, result
 }
 
-// RetireBroker is [UnregisterManually] for a broker that the cluster can do without. Its process
+// Retirement is the operation that retires the broker with this id.
+type Retirement int32
+
+// OperationName implements Operation.
+func (Retirement) OperationName() string { return "UnregisterManually" }
+
+// Plan is that of an [Unregistration] for a broker that the cluster can do without. Its process
 // must have ended, and each of its partitions needs another replica that is in sync and serves.
 // Without one, even a replica that is out of sync may be the best copy that is left.
-func RetireBroker(v *View, broker int32) (ManualResponse, Result) {
+func (op Retirement) Plan(v *View) (ManualResponse, Result) {
+	broker := int32(op)
 	if denied := v.needs(access.Alter, access.Cluster); denied != nil {
 		return refuseManual(denied)
 	}
 	if refusal := v.checkRetirement(broker); refusal != nil {
 		return refuseManual(refusal)
 	}
-	return UnregisterManually(v, broker)
+	return Unregistration(broker).Plan(v)
 }
 
 // checkRetirement refuses to retire a broker that is unknown, may still run, or may have the only good copy of a
@@ -213,8 +234,15 @@ func (v *View) checkOtherCopies(broker int32) *Refusal {
 // The next part lets an operator end the suspension of the controller's queries to a broker
 // (docs/design/broker-liveness.md#one-gate-for-all-queries-to-a-broker).
 
-// ResumeQueries clears the mark that suspends the queries to a broker. Without a mark, it succeeds and changes nothing.
-func ResumeQueries(v *View, broker int32) (ManualResponse, Result) {
+// QueryResumption is the operation that resumes the queries to the broker with this id.
+type QueryResumption int32
+
+// OperationName implements Operation.
+func (QueryResumption) OperationName() string { return "ResumeQueries" }
+
+// Plan clears the mark that suspends the queries to a broker. Without a mark, it succeeds and changes nothing.
+func (op QueryResumption) Plan(v *View) (ManualResponse, Result) {
+	broker := int32(op)
 	if denied := v.needs(access.Alter, access.Cluster); denied != nil {
 		return refuseManual(denied)
 	}

@@ -29,11 +29,14 @@ type RegistrationChange struct {
 	from image.Place
 }
 
-// ChangeRegistration changes the state of a broker and elects new leaders where necessary.
+// OperationName implements Operation.
+func (RegistrationChange) OperationName() string { return "ChangeRegistration" }
+
+// Plan changes the state of a broker and elects new leaders where necessary.
 //
 // Parts of the change that are already true write no record. It may also fence a running process,
 // but the next heartbeat unfences that again.
-func ChangeRegistration(v *View, c RegistrationChange) (ManualResponse, Result) {
+func (c RegistrationChange) Plan(v *View) (ManualResponse, Result) {
 	if denied := v.needs(access.Alter, access.Cluster); denied != nil {
 		return refuseManual(denied)
 	}
@@ -48,7 +51,7 @@ func ChangeRegistration(v *View, c RegistrationChange) (ManualResponse, Result) 
 	recs, next := c.planStep(v)
 	if next != nil {
 		c.from = *next
-		rest := func(v *View) (ManualResponse, Result) { return ChangeRegistration(v, c) }
+		rest := c.Plan
 		return ManualResponse{BrokerEpoch: b.Epoch, Rest: rest}, Result{Records: recs}
 	}
 

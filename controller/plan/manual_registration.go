@@ -36,12 +36,15 @@ type ManualBroker struct {
 // default, Kafka names a listener after its protocol.
 var SecurityProtocols = [...]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 
-// RegisterManually registers a broker without a process and unfences it at once.
+// OperationName implements Operation.
+func (ManualBroker) OperationName() string { return "RegisterManually" }
+
+// Plan registers a broker without a process and unfences it at once.
 //
 // A repeated registration with other values assigns a new epoch. The broker then leaves its sets of in-sync replicas,
 // like a restarted process, but keeps its directories. A repeated registration with the same values changes nothing,
 // unless the broker is fenced or shutting down.
-func RegisterManually(v *View, m ManualBroker) (ManualResponse, Result) {
+func (m ManualBroker) Plan(v *View) (ManualResponse, Result) {
 	if denied := v.needs(access.Alter, access.Cluster); denied != nil {
 		return refuseManual(denied)
 	}
@@ -63,7 +66,7 @@ func RegisterManually(v *View, m ManualBroker) (ManualResponse, Result) {
 		var next *image.Place
 		recs, next = v.inLongSteps().removeIncarnation(m.BrokerID, clean, image.Place{})
 		if next != nil {
-			rest := func(v *View) (ManualResponse, Result) { return RegisterManually(v, m) }
+			rest := m.Plan
 			return ManualResponse{Rest: rest}, Result{Records: recs}
 		}
 		session = endSession(old)

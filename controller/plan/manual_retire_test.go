@@ -16,7 +16,7 @@ func TestOnlyABrokerThatNothingNeedsIsRetired(t *testing.T) {
 		var resp ManualResponse
 		s.do(func(v *View) (r Result) {
 			v.Impaired = func(id int32) bool { return id == impaired }
-			resp, r = RetireBroker(v, broker)
+			resp, r = Retirement(broker).Plan(v)
 			return r
 		})
 		_, stays := s.image.Broker(broker)
@@ -27,7 +27,7 @@ func TestOnlyABrokerThatNothingNeedsIsRetired(t *testing.T) {
 	}
 	fence := func(broker int32) {
 		s.manually(func(v *View) (ManualResponse, Result) {
-			return ChangeRegistration(v, RegistrationChange{BrokerID: broker, Fenced: new(true)})
+			return RegistrationChange{BrokerID: broker, Fenced: new(true)}.Plan(v)
 		})
 	}
 	retire(7, "not registered")
@@ -58,7 +58,7 @@ func TestOnlyABrokerThatNothingNeedsIsRetired(t *testing.T) {
 func TestRefusalToRetireNamesOnlyVisibleTopics(t *testing.T) {
 	s := largeTopic(t, 1, 1)
 	s.manually(func(v *View) (ManualResponse, Result) {
-		return ChangeRegistration(v, RegistrationChange{BrokerID: 1, Fenced: new(true)})
+		return RegistrationChange{BrokerID: 1, Fenced: new(true)}.Plan(v)
 	})
 	clear(s.sessions.alive)
 	s.write(&records.AccessControlEntry{
@@ -71,7 +71,7 @@ func TestRefusalToRetireNamesOnlyVisibleTopics(t *testing.T) {
 	} {
 		v := s.view()
 		v.Caller.Principal = principal
-		if resp, _ := RetireBroker(v, 1); resp.Refusal == nil || !strings.Contains(resp.Refusal.Message, want) {
+		if resp, _ := Retirement(1).Plan(v); resp.Refusal == nil || !strings.Contains(resp.Refusal.Message, want) {
 			t.Errorf("%s gets %v, want %q", principal, resp.Refusal, want)
 		}
 	}
@@ -90,7 +90,7 @@ func TestReplicaThatMayBeOnAFailedDiskIsNoGoodCopy(t *testing.T) {
 	})
 	for _, disksWork := range []bool{true, false} {
 		v.AnyDirectoryFailed = func(int32, int64) bool { return !disksWork }
-		if resp, _ := RetireBroker(v, 1); (resp.Refusal == nil) != disksWork {
+		if resp, _ := Retirement(1).Plan(v); (resp.Refusal == nil) != disksWork {
 			t.Errorf("the other broker's disks work: %v; the refusal is %v", disksWork, resp.Refusal)
 		}
 	}

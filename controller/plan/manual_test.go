@@ -49,11 +49,11 @@ func TestManualOperationsOnManyPartitionsTakeSteps(t *testing.T) {
 	newDirs := []records.UUID{dirID("new")}
 	change := func(c RegistrationChange) func(*View) (ManualResponse, Result) {
 		c.BrokerID = 1
-		return func(v *View) (ManualResponse, Result) { return ChangeRegistration(v, c) }
+		return c.Plan
 	}
-	unregister := func(v *View) (ManualResponse, Result) { return UnregisterManually(v, 1) }
+	unregister := Unregistration(1).Plan
 	register := func(v *View) (ManualResponse, Result) {
-		return RegisterManually(v, ManualBroker{BrokerID: 1, Host: "manual", Port: 9092})
+		return ManualBroker{BrokerID: 1, Host: "manual", Port: 9092}.Plan(v)
 	}
 	gone := func(b *image.Broker) bool { return b == nil }
 	hasNewDirs := func(b *image.Broker) bool { return len(b.LogDirs) == 1 && b.LogDirs[0] == dirID("new") }
@@ -115,13 +115,13 @@ func TestManualOperationsOnManyPartitionsTakeSteps(t *testing.T) {
 func TestManualBrokerNeedsAHostNameOrAddress(t *testing.T) {
 	s := largeTopic(t, 1, 2)
 	for _, host := range []string{"a b", "a\n", "\x00", "a\u00a0b", "a\x7f", "h:1", "[::1]:1", "ssl://h", "a,b"} {
-		resp, result := RegisterManually(s.view(), ManualBroker{BrokerID: 7, Host: host, Port: 9092})
+		resp, result := ManualBroker{BrokerID: 7, Host: host, Port: 9092}.Plan(s.view())
 		if resp.Refusal == nil || resp.Refusal.Err != kerr.InvalidRegistration || len(result.Records) > 0 {
 			t.Errorf("host %q: %+v", host, resp)
 		}
 	}
 	for _, host := range []string{"::1", "[::1]", "10.0.0.1", "kafka-1.example.net", "bücher.example", "under_score"} {
-		resp, _ := RegisterManually(s.view(), ManualBroker{BrokerID: 7, Host: host, Port: 9092})
+		resp, _ := ManualBroker{BrokerID: 7, Host: host, Port: 9092}.Plan(s.view())
 		if resp.Refusal != nil {
 			t.Errorf("host %q: %v", host, resp.Refusal)
 		}

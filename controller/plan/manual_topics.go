@@ -28,8 +28,11 @@ type NewPartition struct {
 	Replicas []int32
 }
 
-// CreatePartition adds one partition to a topic, by the rules of [CreatePartitions].
-func CreatePartition(v *View, p NewPartition) (ManualResponse, Result) {
+// OperationName implements Operation.
+func (NewPartition) OperationName() string { return "CreatePartition" }
+
+// Plan adds one partition to a topic, by the rules of [CreatePartitions].
+func (p NewPartition) Plan(v *View) (ManualResponse, Result) {
 	topic, refusal := v.topicOfNewPartition(p)
 	if refusal != nil {
 		return refuseManual(refusal)

@@ -26,7 +26,7 @@ func TestRefusalsNameOnlyTopicsThatTheCallerMayDescribe(t *testing.T) {
 	s.settings.Authorizer, _ = access.New("User:admin", "")
 
 	addPartition := func(v *View, name string) string {
-		response, _ := CreatePartition(v, NewPartition{TopicName: name, TopicID: hiddenID, PartitionID: new(int32(9))})
+		response, _ := NewPartition{TopicName: name, TopicID: hiddenID, PartitionID: new(int32(9))}.Plan(v)
 		return response.Refusal.Message
 	}
 	for what, message := range map[string]func(*View) string{

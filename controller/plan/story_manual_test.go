@@ -75,7 +75,7 @@ func (s *story) cmdManual(d *datadriven.TestData) string {
 		if a.has("rack") {
 			m.Rack = kmsg.StringPtr(a.text("rack", ""))
 		}
-		f = func(v *View) (ManualResponse, Result) { return RegisterManually(v, m) }
+		f = m.Plan
 	case "change":
 		c := RegistrationChange{BrokerID: broker}
 		flag := func(name string) *bool {
@@ -92,9 +92,9 @@ func (s *story) cmdManual(d *datadriven.TestData) string {
 				c.LogDirs = append(c.LogDirs, dirID(name))
 			}
 		}
-		f = func(v *View) (ManualResponse, Result) { return ChangeRegistration(v, c) }
+		f = c.Plan
 	case "unregister":
-		f = func(v *View) (ManualResponse, Result) { return UnregisterManually(v, broker) }
+		f = Unregistration(broker).Plan
 	case "add":
 		p := NewPartition{TopicName: a.text("topic", "")}
 		if id := a.text("id", ""); id != "" {
@@ -110,7 +110,7 @@ func (s *story) cmdManual(d *datadriven.TestData) string {
 		if a.has("replicas") {
 			p.Replicas = append([]int32{}, a.ids("replicas")...)
 		}
-		f = func(v *View) (ManualResponse, Result) { return CreatePartition(v, p) }
+		f = p.Plan
 	case "topic":
 		c := TopicChange{Name: a.text("name", ""), Configs: map[string]*string{}}
 		if a.has("partitions") {
@@ -124,7 +124,7 @@ func (s *story) cmdManual(d *datadriven.TestData) string {
 		}
 		f = func(v *View) (ManualResponse, Result) { return c.Plan(v) }
 	case "producer-ids":
-		f = func(v *View) (ManualResponse, Result) { return AllocateProducerIDsFor(v, broker) }
+		f = ProducerIDAllocation(broker).Plan
 	default:
 		d.Fatalf(s.tb, "unknown manual operation %s", operation)
 	}

@@ -52,7 +52,7 @@ func (c *Cluster) register(id int32) error {
 	for _, n := range c.Nodes {
 		if _, isKnown := n.Controller().Image().Broker(id); !isKnown {
 			broker := plan.ManualBroker{BrokerID: id, Host: "h", Port: uint16(id)}
-			answer, err := n.Controller().RegisterManually(c.T.Context(), access.Caller{Internal: true}, broker)
+			answer, err := n.Controller().Run(c.T.Context(), access.Caller{Internal: true}, broker)
 			refusals = append(refusals, fmt.Sprint(answer.Refusal, err))
 		}
 	}

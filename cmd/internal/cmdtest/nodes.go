@@ -116,20 +116,20 @@ func MakeChanges(t *testing.T, c *controller.Controller, run, writer int) {
 	for round := range rounds {
 		port := uint16(1 + round + 100*run)
 		registration := plan.ManualBroker{BrokerID: broker, Host: "manual.example", Port: port}
-		answer, err := c.RegisterManually(ctx, access.Caller{}, registration)
+		answer, err := c.Run(ctx, access.Caller{}, registration)
 		check("register", answer, err)
 
 		topic := fmt.Sprintf("%d-%d-%d", run, writer, round)
 		CreateTopicOn(t, c, topic, broker)
-		answer, err = c.CreatePartition(ctx, access.Caller{}, plan.NewPartition{TopicName: topic})
+		answer, err = c.Run(ctx, access.Caller{}, plan.NewPartition{TopicName: topic})
 		check("create partition", answer, err)
 
-		answer, err = c.AllocateProducerIDsFor(ctx, access.Caller{}, broker)
+		answer, err = c.Run(ctx, access.Caller{}, plan.ProducerIDAllocation(broker))
 		check("allocate producer ids", answer, err)
 
 		fenced := round%2 == 0
 		change := plan.RegistrationChange{BrokerID: broker, Fenced: &fenced}
-		answer, err = c.ChangeRegistration(ctx, access.Caller{}, change)
+		answer, err = c.Run(ctx, access.Caller{}, change)
 		check("fence", answer, err)
 	}
 }

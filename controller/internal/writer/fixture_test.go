@@ -134,7 +134,7 @@ func (f *fixture) register(id int32, port uint16) (epoch, end int64) {
 	f.t.Helper()
 	var resp plan.ManualResponse
 	outcome := f.run(&Operation{Name: "RegisterManually", Plan: func(v *plan.View) (result plan.Result) {
-		resp, result = plan.RegisterManually(v, plan.ManualBroker{BrokerID: id, Host: "manual.example", Port: port})
+		resp, result = plan.ManualBroker{BrokerID: id, Host: "manual.example", Port: port}.Plan(v)
 		return result
 	}})
 	if outcome.Err != nil || resp.Refusal != nil {

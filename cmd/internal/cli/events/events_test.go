@@ -24,7 +24,7 @@ func register(t *testing.T, n *node.Node, id int32) {
 	t.Helper()
 	from := access.Caller{Principal: "User:al\u009bice", ClientID: "\x1b[2J\n", Host: "192.0.2.7"}
 	broker := plan.ManualBroker{BrokerID: id, Host: "h", Port: 1, Rack: new("a\rb")}
-	if resp, err := n.Controller().RegisterManually(t.Context(), from, broker); err != nil || resp.Refusal != nil {
+	if resp, err := n.Controller().Run(t.Context(), from, broker); err != nil || resp.Refusal != nil {
 		t.Fatal(resp.Refusal, err)
 	}
 }

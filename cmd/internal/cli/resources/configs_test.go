@@ -63,7 +63,7 @@ func TestOnlyRiskyChangesOfATopicNeedYes(t *testing.T) {
 
 func (c *cluster) fenceBroker(id int32) {
 	fencing := plan.RegistrationChange{BrokerID: id, Fenced: new(true)}
-	if r, err := c.controller.ChangeRegistration(c.t.Context(), access.Caller{}, fencing); err != nil || r.Refusal != nil {
+	if r, err := c.controller.Run(c.t.Context(), access.Caller{}, fencing); err != nil || r.Refusal != nil {
 		c.t.Fatal(err, r.Refusal)
 	}
 }

@@ -50,7 +50,7 @@ func TestReassignmentsAreStartedListedAndCancelled(t *testing.T) {
 // stallMovesTo fences a broker. It never catches up then, so its reassignments stay in progress.
 func (c *cluster) stallMovesTo(broker int32) {
 	fencing := plan.RegistrationChange{BrokerID: broker, Fenced: new(true)}
-	if r, err := c.controller.ChangeRegistration(c.t.Context(), access.Caller{}, fencing); err != nil || r.Refusal != nil {
+	if r, err := c.controller.Run(c.t.Context(), access.Caller{}, fencing); err != nil || r.Refusal != nil {
 		c.t.Fatal(r.Refusal, err)
 	}
 }

@@ -15,7 +15,7 @@ func TestIgnoreAcceptsWarningsButNoFailure(t *testing.T) {
 	t.Parallel()
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	broker := plan.ManualBroker{BrokerID: 101, Host: "h", Port: 1}
-	if r, err := n.Controller().RegisterManually(t.Context(), access.Caller{}, broker); err != nil || r.Refusal != nil {
+	if r, err := n.Controller().Run(t.Context(), access.Caller{}, broker); err != nil || r.Refusal != nil {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	flags := at(addr)

@@ -71,7 +71,7 @@ func expectSteps(t *testing.T, flags client.Flags, code int, check, steps string
 
 func fence(t *testing.T, n *node.Node, fenced bool) {
 	change := plan.RegistrationChange{BrokerID: 101, Fenced: &fenced}
-	r, err := n.Controller().ChangeRegistration(t.Context(), access.Caller{}, change)
+	r, err := n.Controller().Run(t.Context(), access.Caller{}, change)
 	if err != nil || r.Refusal != nil {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -90,7 +90,7 @@ func TestCommandsFollowTheFailureOfABroker(t *testing.T) {
 	t.Parallel()
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	broker := plan.ManualBroker{BrokerID: 101, Host: "h", Port: 1, Rack: new("a\x1b[2J")}
-	if r, err := n.Controller().RegisterManually(t.Context(), access.Caller{}, broker); err != nil || r.Refusal != nil {
+	if r, err := n.Controller().Run(t.Context(), access.Caller{}, broker); err != nil || r.Refusal != nil {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	cmdtest.CreateTopicOn(t, n.Controller(), "t", 101)

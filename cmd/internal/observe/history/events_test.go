@@ -38,7 +38,7 @@ func TestLifeOfATopic(t *testing.T) {
 		})
 	}
 	n.fence(101, true)
-	n.manual(n.Controller().CreatePartition(t.Context(), admin, plan.NewPartition{TopicName: "orders"}))
+	n.manual(n.Controller().Run(t.Context(), admin, plan.NewPartition{TopicName: "orders"}))
 	n.delete(alice, "orders")
 
 	all := n.all(events.Query{Topic: "orders"})

@@ -76,7 +76,7 @@ func (n *running) manual(resp plan.ManualResponse, err error) {
 }
 
 func (n *running) register(id int32) {
-	n.manual(n.Controller().RegisterManually(n.t.Context(), admin, plan.ManualBroker{BrokerID: id, Host: "h", Port: 1}))
+	n.manual(n.Controller().Run(n.t.Context(), admin, plan.ManualBroker{BrokerID: id, Host: "h", Port: 1}))
 }
 
 // do sends a request in its newest version. It must change something.
@@ -118,7 +118,7 @@ func (n *running) delete(from access.Caller, name string) {
 
 func (n *running) fence(id int32, fenced bool) {
 	change := plan.RegistrationChange{BrokerID: id, Fenced: &fenced}
-	n.manual(n.Controller().ChangeRegistration(n.t.Context(), admin, change))
+	n.manual(n.Controller().Run(n.t.Context(), admin, change))
 }
 
 func (n *running) configure(kind kmsg.ConfigResourceType, name, key, value string) {
