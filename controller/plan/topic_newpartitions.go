@@ -136,7 +136,7 @@ func (v *View) checkAssignment(partition int32, replicas []int32, factor int, pr
 		case broker.Cordoned():
 			// As in Apache Kafka 4.4, this holds even if the broker has the replica already.
 			return refuse(kerr.InvalidReplicaAssignment,
-				"All log directories of broker %d are cordoned; assign partition %d to another broker, "+
+				"All log directories of broker %d are cordoned (closed to new replicas); assign partition %d to another broker, "+
 					"or change its cordoned.log.dirs.", id, partition)
 		case isNewReplica && goals.OperatorDrains(v.Image, id):
 			return refuse(kerr.InvalidReplicaAssignment,

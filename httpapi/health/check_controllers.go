@@ -281,7 +281,7 @@ var oldControllerCheck = definition{
 	meaning: `An Apache controller [is running after the migration](migrate/offline.md#when-an-old-controller-starts-again).
 		Changes that reach it succeed but have no effect.`,
 	action: `Stop it. Then run {yakt server --config FILE --take-over} on its host, or {yakt migrate seal DIR} if you no longer
-		need the host.`,
+		need the host. That seals (locks) its directory, so that no controller can start on it.`,
 }
 
 // checkOldControllers warns if one of Apache's controllers runs after a migration. Tools and forwarded requests may

@@ -60,7 +60,8 @@ func (c *cluster) checkGoalsPaused(checks *checkList, progress *report.Progress)
 
 var goalsReachedCheck = definition{
 	code: "GOALS_REACHED", severity: Note,
-	meaning: `A drain or demotion is complete and still in effect: the broker is skipped for new partitions or in elections.`,
+	meaning: `A drain or demotion is complete, and the balancer keeps enforcing it: a drained broker is skipped for new partitions,
+		and a demoted one in elections.`,
 	action: `Stop and unregister the broker, or repeat the drain or demote command with {--undo}. A
 		[policy's drain](reference/policy-rules.md#repairs) does not accept {--undo}, but ends automatically if the broker returns.`,
 }
@@ -68,7 +69,7 @@ var goalsReachedCheck = definition{
 // checkGoalsReached reports on a balancer that has nothing left to do. It reports the goals that stay in force, such as
 // a drain.
 func checkGoalsReached(checks *checkList, progress *report.Progress) {
-	summary := "The balancer has reached these goals, which remain in effect until you undo them: " + nameGoals(progress.Goals) + "."
+	summary := "The balancer has nothing left to do for these goals, but keeps enforcing them until you undo them: " + nameGoals(progress.Goals) + "."
 	fix := newRemedy(EndGoals, noNode)
 	fix.ownSentences = map[Action]string{EndGoals: howToEndGoals(progress.Goals)}
 	if areAllAutomatic(progress.Goals) {

@@ -17,7 +17,7 @@ import (
 // GuaranteeCounts counts the topics that are not known to be within the guarantee.
 type GuaranteeCounts struct {
 	Outside int `json:"outside" doc:"The number of topics that lack a condition of the guarantee."`
-	Unknown int `json:"unknown" doc:"The number of other topics, for which a condition is not confirmed, or whose configs the caller may not describe."`
+	Unknown int `json:"unknown" doc:"The number of other topics, for which not all conditions could be checked, or whose configs the caller may not describe."`
 }
 
 // GuaranteeFacts returns the part of some facts that package guarantee needs.
@@ -164,7 +164,7 @@ func (c *cluster) checkGuarantee(checks *checkList, census *guaranteeCensus) {
 
 	summary := census.describe(c.img.NumTopics(), c.facts.Shadow)
 	if census.unknown > 0 && !c.facts.Shadow {
-		summary += fmt.Sprintf(" For %d more, a condition is not confirmed.", census.unknown)
+		summary += fmt.Sprintf(" For %d more, not all conditions could be checked.", census.unknown)
 	}
 	checks.add(topicsOutsideGuaranteeCheck, census.outside, summary, c.guaranteeRemedy(census))
 }

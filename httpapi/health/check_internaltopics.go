@@ -35,7 +35,7 @@ var internalTopics = map[string]internalTopic{
 var internalTopicRefusedCheck = definition{
 	code: "INTERNAL_TOPIC_REFUSED", severity: Failure,
 	meaning: `The controller keeps refusing to create an internal topic, such as {__consumer_offsets} or {__transaction_state}, so
-		clients wait for a coordinator indefinitely. Usually fewer than three brokers are running and [uncordoned](#brokers_cordoned).
+		clients wait for a coordinator indefinitely. Usually fewer than three brokers are running and [open to new replicas](#brokers_cordoned).
 		The check clears when the topic exists, or a minute after the last refusal.`,
 	action: `Start more brokers, or lower the broker config that the remedy lists, such as {offsets.topic.replication.factor}, and
 		restart the brokers. For other causes, such as a missing permission, follow the error message.`,

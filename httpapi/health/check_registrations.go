@@ -233,8 +233,8 @@ func (c *cluster) checkReusedAddresses(checks *checkList) {
 
 var brokersCordonedCheck = definition{
 	code: "BROKERS_CORDONED", severity: Note,
-	meaning: `All of a broker's log directories are in {cordoned.log.dirs}, so it gets no new replicas. A topic that needs more
-		brokers than remain cannot be created. If all running brokers are cordoned, the first line of the status says so.`,
+	meaning: `A broker is *cordoned*: all its log directories are in {cordoned.log.dirs}, so it gets no new replicas. A topic that
+		needs more brokers than remain cannot be created. If all running brokers are cordoned, the first line of the status says so.`,
 	action: `Remove the key from the static config and restart the broker, or delete the dynamic config with {yakt brokers alter ID --delete KEY}.`,
 }
 
@@ -250,7 +250,7 @@ func (c *cluster) checkCordons(checks *checkList) {
 }
 
 // allCordonedSummary describes a cluster for which allAreCordoned holds.
-const allCordonedSummary = "No topic can be created, because all running brokers are cordoned."
+const allCordonedSummary = "No topic can be created, because all running brokers are cordoned (closed to new replicas)."
 
 // allAreCordoned reports whether there are unfenced brokers, and each of them is cordoned.
 func (c *cluster) allAreCordoned() bool {

@@ -160,7 +160,7 @@ func apacheDirError(dir string) error {
 
 	movedTo := migrate.MovedTo(dir)
 	if movedTo != "" {
-		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and `yakt migrate` has sealed it and moved its log to %s; pass "+
+		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and `yakt migrate` has sealed (locked) it and moved its log to %s; pass "+
 			"that directory with -d", dir, movedTo)
 	}
 

@@ -59,7 +59,7 @@ func (v *previewer) notesOnDisks() (notes []string) {
 	for _, d := range v.scan.Disks {
 		subject := fmt.Sprintf("The log directory %.200q of broker %d", d.Path, d.Broker)
 		if _, whyNot := cordonFor(v.cluster, d); whyNot != "" && d.Dir.Path != "" && !d.Dir.Failed {
-			notes = append(notes, fmt.Sprintf("%s gets no cordon, because %s. The controller chooses another directory "+
+			notes = append(notes, fmt.Sprintf("%s gets no cordon against new replicas, because %s. The controller chooses another directory "+
 				"for each new replica instead.", subject, whyNot))
 		}
 		if v.holdsMetadataLog(d) {

@@ -329,7 +329,7 @@ func (v *previewer) causeOfGap(fullest, emptiest report.BrokerLoad) string {
 	emptiestBroker, _ := v.cluster.Image.Broker(emptiest.Broker)
 	switch {
 	case emptiestBroker.Cordoned():
-		return fmt.Sprintf("all log directories of broker %d are cordoned", emptiest.Broker)
+		return fmt.Sprintf("all log directories of broker %d are cordoned (closed to new replicas)", emptiest.Broker)
 	case v.state.Scope != stored.Scope{}:
 		return "only some topics may move"
 	case emptiest.Rack != fullest.Rack:

@@ -217,7 +217,7 @@ func (p *progress) Text(w io.Writer) {
 	printPartitions(w, "Slow or waiting", p.Slow())
 
 	if reached && len(ofOperators) > 0 {
-		cli.Line(w, "\nThese goals stay in effect until you repeat their command with --undo, or unregister the broker: "+
+		cli.Line(w, "\nThe balancer keeps enforcing these goals until you repeat their command with --undo, or unregister the broker: "+
 			"%s.", cli.List(ofOperators))
 	}
 	for _, goal := range p.Goals {

@@ -20,7 +20,7 @@ type Commands struct {
 	In       In       `cmd:"" help:"Import the metadata log of a stopped Apache controller."`
 	Out      Out      `cmd:"" help:"Roll back to Apache controllers."`
 	Broker   Broker   `cmd:"" help:"Prepare a stopped combined node to start as a broker only."`
-	Seal     Seal     `cmd:"" help:"Prevent an old controller from starting again on its directory."`
+	Seal     Seal     `cmd:"" help:"Seal (lock) an old controller's directory, so that no controller starts on it."`
 }
 
 // comparison is the result of In and Out without --yes. It tells the operator how to find the newest of the stopped

@@ -22,7 +22,8 @@ type ListDisks struct {
 
 // Help implements kong.HelpProvider.
 func (*ListDisks) Help() string {
-	return "STATE is online, failed, or unknown while the broker does not answer. SIZE, FREE and USED describe the file system, " +
+	return "STATE is online, failed, or unknown while the broker does not answer. A CORDONED directory is closed to new replicas. " +
+		"SIZE, FREE and USED describe the file system, " +
 		"and LOGS is what the broker stores in the directory. INCOMING counts the replicas that it is copying there from its other " +
 		"directories. `yakt topics describe TOPIC --disks` shows which directory holds each replica."
 }

@@ -169,7 +169,7 @@ func (l *Listener) serverCredential(conn *ssl.Conn) (credential, error) {
 	}
 
 	c := credential{principal: principal, certificate: conn.ConnectionState().PeerCertificates[0]}
-	if !l.isEntitled(c) || !(l.isRecognizedAnywhere(c) || l.addressCounts(c)) {
+	if !l.isAuthorized(c) || !(l.isIdentifiedAnywhere(c) || l.addressCounts(c)) {
 		return c, l.notControllerError(c)
 	}
 	return c, nil

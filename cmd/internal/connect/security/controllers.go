@@ -6,11 +6,11 @@ package security
 // On a listener with authentication, a peer is a controller if it meets both of these conditions
 // (docs/design/raft-quorum.md#who-counts-as-a-controller):
 //
-//  1. It is entitled: yakt.controller.principals lists its principal, or its login may do everything anyway. So being a
+//  1. It is authorized: yakt.controller.principals lists its principal, or its login may do everything anyway. So being a
 //     controller gives nobody rights that the settings do not give them. An ACL does not count, because the ACLs are in
 //     the log, and a quorum that depended on one could be lost for good.
-//  2. It is recognized: it is listed, has this node's own credential, or answers at a controller's address (voters.go).
-//     That keeps out the brokers and administrators among the super users.
+//  2. It is identified as a controller: it is listed, has this node's own credential, or answers at a controller's address
+//     (voters.go). That keeps out the brokers and administrators among the super users.
 //
 // The credential must be a certificate, or a password of PLAIN, which is in the files of the controllers. The other
 // mechanisms check the users of the cluster, and an administrator of those must not be able to change the quorum.
@@ -39,15 +39,15 @@ func (l *Listener) IsController(p wire.Peer) bool {
 		return true // It has the key of owner.go.
 	}
 
-	c, entitled := l.entitledCredential(p)
-	if !entitled {
+	c, authorized := l.authorizedCredential(p)
+	if !authorized {
 		return false
 	}
-	return l.isRecognizedAnywhere(c) || (l.addressCounts(c) && l.voters.knows(c))
+	return l.isIdentifiedAnywhere(c) || (l.addressCounts(c) && l.voters.knows(c))
 }
 
-// entitledCredential returns the credential of a peer, and whether that is entitled to be a controller's.
-func (l *Listener) entitledCredential(p wire.Peer) (c credential, entitled bool) {
+// authorizedCredential returns the credential of a peer, and whether that is authorized to be a controller's.
+func (l *Listener) authorizedCredential(p wire.Peer) (c credential, authorized bool) {
 	switch {
 	case p.Login != nil && l.login != nil && p.Mechanism == sasl.Plain:
 		c = credential{principal: p.Login.Principal}
@@ -56,11 +56,11 @@ func (l *Listener) entitledCredential(p wire.Peer) (c credential, entitled bool)
 	default:
 		return credential{}, false
 	}
-	return c, l.isEntitled(c)
+	return c, l.isAuthorized(c)
 }
 
-// isEntitled reports whether the settings let the owner of a credential do everything.
-func (l *Listener) isEntitled(c credential) bool {
+// isAuthorized reports whether the settings let the owner of a credential do everything.
+func (l *Listener) isAuthorized(c credential) bool {
 	if l.isListed(c.principal) {
 		return true
 	}
@@ -77,8 +77,8 @@ func (l *Listener) isListed(principal string) bool {
 	return slices.Contains(l.listedPrincipals, principal)
 }
 
-// isRecognizedAnywhere reports whether an entitled credential is a controller's, wherever it answers.
-func (l *Listener) isRecognizedAnywhere(c credential) bool {
+// isIdentifiedAnywhere reports whether an authorized credential is a controller's, wherever it answers.
+func (l *Listener) isIdentifiedAnywhere(c credential) bool {
 	if !c.isCertificate() {
 		return l.isListed(c.principal) || c.principal == "User:"+l.login.User()
 	}
@@ -90,7 +90,7 @@ func (l *Listener) isRecognizedAnywhere(c credential) bool {
 	return l.login == nil && l.TLS.IsLikeOwn(c.certificate)
 }
 
-// addressCounts reports whether an entitled credential is a controller's if it answers at a controller's address.
+// addressCounts reports whether an authorized credential is a controller's if it answers at a controller's address.
 func (l *Listener) addressCounts(c credential) bool {
 	hasList := len(l.listedPrincipals) > 0
 	if !c.isCertificate() {
@@ -113,7 +113,7 @@ func (l *Listener) notControllerError(c credential) error {
 
 	key := config.ControllersKey
 	superUserIsEnough := len(l.listedPrincipals) == 0 && (!c.isCertificate() || l.SASL == nil)
-	if superUserIsEnough && !l.isEntitled(c) {
+	if superUserIsEnough && !l.isAuthorized(c) {
 		key = "super.users"
 	}
 	return fmt.Errorf("%s is not a controller; if it should be one, add it to %s", c.principal, key)
@@ -138,14 +138,14 @@ func (n *Node) QuorumSender(conn net.Conn, img *image.Image) raftlog.Sender {
 		return n.judgeByHost(sender, caller, img)
 	}
 
-	c, entitled := n.entitledCredential(peer)
+	c, authorized := n.authorizedCredential(peer)
 	if c.principal == "" {
 		c.principal = caller.Principal
 	}
 	sender.Stranger = n.notControllerError(c)
 
 	// A refused peer may be a controller whose credential this node has not seen yet.
-	if entitled && n.addressCounts(c) {
+	if authorized && n.addressCounts(c) {
 		sender.Stranger = &link.Doubt{Refusal: sender.Stranger, Resolve: func() raftlog.Sender { return n.searchAddresses(c, sender) }}
 	}
 	return sender

@@ -23,15 +23,15 @@ func (n *Node) CheckControllers() error {
 
 // CheckAsVoter returns an error if no controller with this node's settings would take this node for one.
 func (n *Node) CheckAsVoter() error {
-	return n.settings.Mask(n.checkOwnEntitlement())
+	return n.settings.Mask(n.checkOwnAuthorization())
 }
 
-func (l *Listener) checkOwnEntitlement() error {
+func (l *Listener) checkOwnAuthorization() error {
 	switch {
 	case !l.Authenticates():
 		return nil
 	case l.login != nil:
-		if l.isEntitled(credential{principal: "User:" + l.User()}) {
+		if l.isAuthorized(credential{principal: "User:" + l.User()}) {
 			return nil
 		}
 		return notSuperUserError("User:" + l.User())
@@ -50,7 +50,7 @@ func (l *Listener) checkOwnEntitlement() error {
 		return fmt.Errorf("the controllers cannot authenticate each other, because a certificate is no login on a listener with SASL. "+
 			"If only controllers have such certificates, list the principals of all of them: %s=%s;… "+
 			"If brokers may share them, %s", config.ControllersKey, own, plainRemedy)
-	case !l.isEntitled(credential{principal: own}):
+	case !l.isAuthorized(credential{principal: own}):
 		return notSuperUserError(own)
 	}
 	return nil

@@ -26,7 +26,7 @@ const (
 
 // needsOwnerKey reports whether the node's credential is a certificate that does not count as a controller's.
 func (n *Node) needsOwnerKey() bool {
-	return n.login == nil && n.checksCertificates() && n.checkOwnEntitlement() != nil
+	return n.login == nil && n.checksCertificates() && n.checkOwnAuthorization() != nil
 }
 
 // readOwnerKey returns the key in a data directory, or nil if none can be read.

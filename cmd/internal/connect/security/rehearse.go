@@ -24,7 +24,7 @@ import (
 // Rehearse connects to a voter, which may be one of Apache's, with the TLS and the credentials that this node will use.
 // The error says what would fail, and which line of the properties mends it.
 func (l *Listener) Rehearse(ctx context.Context, addr string) error {
-	if err := l.checkOwnEntitlement(); err != nil {
+	if err := l.checkOwnAuthorization(); err != nil {
 		return err
 	}
 
@@ -45,7 +45,7 @@ func (l *Listener) Rehearse(ctx context.Context, addr string) error {
 			return l.withRemedy(err)
 		}
 	case l.Authenticates():
-		// Without a login, checkOwnEntitlement has shown that the listener has TLS.
+		// Without a login, checkOwnAuthorization has shown that the listener has TLS.
 		return l.rehearseCertificate(conn.(*ssl.Conn))
 	}
 	return nil
@@ -61,7 +61,7 @@ func (l *Listener) rehearseCertificate(conn *ssl.Conn) error {
 
 	// If the voter cannot use this certificate as a client, it calls with another one. That one never answers at its
 	// address, so this node would not recognize it by the address.
-	if isServerOnly(c.certificate) && !l.isRecognizedAnywhere(c) {
+	if isServerOnly(c.certificate) && !l.isIdentifiedAnywhere(c) {
 		return fmt.Errorf("the certificate of %s is only for servers (no clientAuth usage), "+
 			"so that controller connects with another certificate; "+
 			"list the principals of both in %s=%[1]s;…", c.principal, config.ControllersKey)

@@ -112,8 +112,8 @@ func (n *Node) addImpostorRisks(risks *riskList) {
 			"remove the empty ssl.endpoint.identification.algorithm, and add the controllers' host names to their certificates")
 	}
 
-	entitlesAnyCertificate := n.SASL == nil && n.authorizer == nil && len(n.listedPrincipals) == 0
-	if n.Authenticates() && skipsHostCheck && entitlesAnyCertificate {
+	authorizesAnyCertificate := n.SASL == nil && n.authorizer == nil && len(n.listedPrincipals) == 0
+	if n.Authenticates() && skipsHostCheck && authorizesAnyCertificate {
 		risks.add("any host at a voter's address can vote if it has a certificate signed by the CA",
 			"remove the empty ssl.endpoint.identification.algorithm, or set "+config.ControllersKey)
 	}

@@ -73,9 +73,9 @@ func TestSharedCertificatesGiveNoRights(t *testing.T) {
 	}
 }
 
-// TestOwnCredentialNeedsAnEntitlement checks for each kind of credential that a node refuses to start with other voters
+// TestOwnCredentialMustBeAuthorized checks for each kind of credential that a node refuses to start with other voters
 // exactly if it would not take a caller with its own credential for a controller.
-func TestOwnCredentialNeedsAnEntitlement(t *testing.T) {
+func TestOwnCredentialMustBeAuthorized(t *testing.T) {
 	ca := harness.NewCA(t)
 	leaf, _ := ca.Pair(t, "controller")
 	mutualTLS := cmdtest.SecureFile(t, ca)

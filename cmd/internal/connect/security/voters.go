@@ -1,7 +1,7 @@
 package security
 
 // Controllers may have a certificate each, or a PLAIN user each, and Apache's files do not list those. But they list
-// the controllers' addresses. So an entitled caller counts as a controller if the same credential answers at one of those
+// the controllers' addresses. So an authorized caller counts as a controller if the same credential answers at one of those
 // addresses. An address that the caller names itself would prove nothing, since any super user can open a port.
 //
 // Every connection that this node opens to a controller shows who answers there. If an unknown caller claims to be a
@@ -157,7 +157,7 @@ func (n *Node) HasYetToJoin(id int32) bool {
 	return !slices.ContainsFunc(registration.Features, isOfYAKt)
 }
 
-// searchAddresses probes the addresses of all controllers for the entitled credential of a caller, and returns the final
+// searchAddresses probes the addresses of all controllers for the authorized credential of a caller, and returns the final
 // decision about it. refused is what it may do as a stranger. The text of a refusal goes to the caller, and must fit
 // into the 255 bytes of a reply.
 func (n *Node) searchAddresses(c credential, refused raftlog.Sender) raftlog.Sender {

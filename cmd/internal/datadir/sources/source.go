@@ -198,7 +198,7 @@ func (s *Source) captureApache(dir, work string) error {
 	s.Log, s.Damage, s.Node = capture.Log, capture.Damage, &capture.Of.Node
 	s.self = records.ReplicaKey{ID: capture.Of.Node, DirectoryID: capture.Of.Directory}
 	if capture.Sealed {
-		s.Retired = "a migration has sealed it"
+		s.Retired = "a migration has sealed (locked) it"
 	}
 	return nil
 }

@@ -114,7 +114,7 @@ func (t *Takeover) whyAgreementWaits(f facts) error {
 		return f.withPeers(fmt.Errorf("%s has no log of Apache's controller, so this node does not count towards a majority, and only "+
 			"joins once YAKt has taken over. If a volume is missing, stop this node and mount it", s.ApacheDir))
 	case agreement.Left:
-		return f.withPeers(fmt.Errorf("%s is permanently sealed, because YAKt has taken over, but YAKt's directory %s is empty, "+
+		return f.withPeers(fmt.Errorf("%s is permanently sealed (locked against any start), because YAKt has taken over, but YAKt's directory %s is empty, "+
 			"so this node only joins a running quorum. If a volume is missing, stop this node and mount it", s.ApacheDir, s.DataDir))
 	case agreement.OtherVoters:
 		return f.withPeers(fmt.Errorf("the quorum at %s has imported a log that shares no voter with the log in %s, "+

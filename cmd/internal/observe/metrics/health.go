@@ -50,7 +50,7 @@ func (p *page) addHealth(health monitor.Result) {
 		verdictValues[string(health.Report.Verdict)])
 	p.gauge("yakt_topics_outside_guarantee", "Topics that lack a condition of the durability guarantee.",
 		float64(health.Report.Guarantee.Outside))
-	p.gauge("yakt_topics_guarantee_unknown", "Other topics, for which a condition of that guarantee is not confirmed.",
+	p.gauge("yakt_topics_guarantee_unknown", "Other topics, for which not all conditions of that guarantee could be checked.",
 		float64(health.Report.Guarantee.Unknown))
 	for _, check := range health.Checks {
 		labels := []string{"code", check.Code, "severity", string(check.Severity)}

@@ -46,7 +46,7 @@ func Directory(ctx context.Context, dir string, properties map[string]string) (R
 
 	report := tally.Report()
 	if log.Sealed {
-		report.Warnings = append(report.Warnings, "this directory was sealed in a migration to YAKt, so its log ends there")
+		report.Warnings = append(report.Warnings, "this directory was sealed (locked) in a migration to YAKt, so its log ends there")
 	}
 	return report, nil
 }

@@ -132,7 +132,7 @@ func WhyNoTarget(s goals.State, broker int32, dir brokerinfo.Directory) string {
 	case s.DrainsDisk(broker, dir.Path, dir.ID):
 		state = "is being drained"
 	case dir.Cordoned:
-		state = "is cordoned"
+		state = "is cordoned (closed to new replicas)"
 	case dir.MayBeCordoned:
 		state = "may be cordoned; to tell, the controllers need DescribeConfigs on the cluster"
 	case !dir.HasSize():

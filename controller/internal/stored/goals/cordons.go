@@ -34,6 +34,6 @@ func CordonAdvice(img *image.Image) string {
 	if len(ids) > maxNamedCordons {
 		ids = append(ids[:maxNamedCordons], "and others")
 	}
-	return fmt.Sprintf("All log directories of %s %s are cordoned; change cordoned.log.dirs there to allow new replicas.",
+	return fmt.Sprintf("All log directories of %s %s are cordoned (closed to new replicas); change cordoned.log.dirs there to open them.",
 		noun, strings.Join(ids, ", "))
 }
