@@ -6,7 +6,6 @@ package controller
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -142,10 +141,6 @@ func (c *Controller) checkMayChangeGoals(from access.Caller, change report.GoalC
 	// A pause and an undo always work.
 	resumes := change.Pause != nil && !*change.Pause
 	startsWork := change.Adds() || resumes
-	drainsDir := slices.ContainsFunc(change.Add, func(g report.Goal) bool { return g.Kind == report.GoalDrainDir })
-	if change.Store && drainsDir {
-		return c.checkVotersKnow(cluster.Image, "the drain of a log directory", goals.DisksLevel)
-	}
 	if change.Store && startsWork {
 		return c.checkReservedID(cluster.Image, "goals")
 	}
@@ -170,23 +165,6 @@ func (c *Controller) checkReservedID(img *image.Image, what string) *plan.Refusa
 	}
 	const format = "A node has the id %d, which YAKt reserves to store %s; give that node another node.id."
 	return &plan.Refusal{Err: kerr.PolicyViolation, Message: fmt.Sprintf(format, stored.BrokerID, what)}
-}
-
-// checkVotersKnow is checkReservedID for a goal that the previous release lacks. It also refuses that while a voter might become the
-// active controller and ignore it. level is the level of goals.Feature that the goal needs.
-func (c *Controller) checkVotersKnow(img *image.Image, what string, level int16) *plan.Refusal {
-	older := c.quorum.VotersBelow(img, goals.Feature, level)
-	if len(older) == 0 {
-		return c.checkReservedID(img, what)
-	}
-
-	format := "Controller %d is not known to run a YAKt release that supports %s; " +
-		"start it with the active controller's release and try again, or run `yakt quorum remove %[1]d` if it is gone."
-	if !img.MetadataVersion().HasControllerRegistration() {
-		format = "Below metadata.version 3.7, controller %d cannot report whether its release supports %s; " +
-			"upgrade metadata.version with `yakt features set`."
-	}
-	return &plan.Refusal{Err: kerr.PolicyViolation, Message: fmt.Sprintf(format, older[0], what)}
 }
 
 // ChangePolicies changes the cluster's policies, and checks the caller's permissions. It calls respond exactly

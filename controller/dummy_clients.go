@@ -142,7 +142,7 @@ func (c *Controller) catchUpWithLeader(ctx context.Context) (leader int32, caugh
 		switch img := c.Image(); {
 		case !c.quorum.IsVoter() || !dummies.IsTestCluster(img):
 			return leader, false // No dummy has this node's address.
-		case anotherLeads && keepsAllDummies(img, leader):
+		case anotherLeads && leaderKeepsAllDummies(img):
 			return leader, false
 		case anotherLeads && c.catchUpWith(ctx, leader):
 			c.dummyClients.timedOutIn.Store(0)
@@ -165,12 +165,9 @@ func (c *Controller) catchUpWithLeader(ctx context.Context) (leader int32, caugh
 	return c.nodeID, true
 }
 
-// keepsAllDummies reports whether a leader is known to give its standbys no dummies, as older releases do. A registration
-// that is merely missing proves nothing, since this node may lag.
-func keepsAllDummies(img *image.Image, leader int32) bool {
-	if _, registered := img.Controller(leader); registered {
-		return !dummies.CanHost(img, leader)
-	}
+// leaderKeepsAllDummies reports whether standbys get no dummies. The leader gives them only to registered controllers, and below
+// metadata.version 3.7 none can register.
+func leaderKeepsAllDummies(img *image.Image) bool {
 	return !img.MetadataVersion().HasControllerRegistration()
 }
 

@@ -39,7 +39,7 @@ func (c *Controller) canCatchUpForLogin() bool {
 		return false
 	}
 	leader, _ := c.Leader()
-	return leader >= 0 && !keepsAllDummies(img, leader)
+	return leader >= 0 && !leaderKeepsAllDummies(img)
 }
 
 // catchUpOnce makes one attempt to catch up with another node that leads.

@@ -63,10 +63,9 @@ func (c *Controller) hasSomethingToWatch(img *image.Image) bool {
 func (c *Controller) cluster() balance.Cluster {
 	view := c.clusterView()
 	return balance.Cluster{
-		Cluster:          view,
-		WithoutDiskGoals: c.quorum.VotersBelow(view.Image, goals.Feature, goals.DisksLevel),
-		AbsentVoters:     c.quorum.AbsentVoters(),
-		DummiesCatchUp:   c.dummyHost.catchUp != nil,
-		PrincipalAt:      c.principalAt,
+		Cluster:        view,
+		AbsentVoters:   c.quorum.AbsentVoters(),
+		DummiesCatchUp: c.dummyHost.catchUp != nil,
+		PrincipalAt:    c.principalAt,
 	}
 }

@@ -24,12 +24,6 @@ var (
 		sentence: "The balancer is paused, so the following works only after you have reviewed `yakt goals` " +
 			"and run `yakt goals --resume`.",
 	}
-	// Goals need the registrations of the other voters, which show that their releases have a balancer.
-	raiseVersionForGoals = prerequisite{
-		neededBy: regexp.MustCompile(resumeBalancer.neededBy.String() + "|`yakt goals --resume"),
-		sentence: "The balancer needs metadata.version 3.7, so the following works only a few seconds after you have run " +
-			"`yakt features set metadata.version=3.7 --yes`, which cannot be undone.",
-	}
 	raiseVersionForELR = prerequisite{
 		neededBy: regexp.MustCompile("`yakt features set [^`]*" + regexp.QuoteMeta(records.FeatureELRVersion)),
 		sentence: "ELR needs metadata.version 4.0, so first run `yakt features set metadata.version=4.0 --yes`. " +
@@ -44,13 +38,7 @@ func (c *cluster) unmetPrerequisites() []prerequisite {
 		unmet = append(unmet, resumeBalancer)
 	}
 
-	version := c.img.MetadataVersion()
-	quorum := c.img.Voters()
-	hasOtherVoters := quorum != nil && len(quorum.Voters) > 1
-	if hasOtherVoters && !version.HasControllerRegistration() {
-		unmet = append(unmet, raiseVersionForGoals)
-	}
-	if !version.HasELR() {
+	if !c.img.MetadataVersion().HasELR() {
 		unmet = append(unmet, raiseVersionForELR)
 	}
 	if advice := c.adviceBeforeELR(); advice != "" {

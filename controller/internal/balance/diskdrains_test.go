@@ -517,7 +517,6 @@ func TestFullDiskIsRelievedByTheBrokersOtherDiskFirst(t *testing.T) {
 			"with one replica":       {kafka44, 1, func(*volumeWorld) {}, 0},
 			"without the fixes":      {kafka39, 2, func(*volumeWorld) {}, 0},
 			"without the permission": {kafka44, 2, func(w *volumeWorld) { w.isDenied = true }, 0},
-			"with an older voter":    {kafka44, 2, func(w *volumeWorld) { w.withoutDiskGoals = []int32{7} }, 0},
 		} {
 			t.Run(by+" "+name, func(t *testing.T) {
 				w := fullDisk(t, test.level, test.factor)
@@ -559,7 +558,6 @@ func TestPlacementsThatCannotBeCarriedOutAreRefused(t *testing.T) {
 	for mention, prepare := range map[string]func(*volumeWorld){
 		"Alter on the cluster": func(w *volumeWorld) { w.isDenied = true },
 		"before 4.2":           func(w *volumeWorld) { w.level = kafka39; w.register(1, 2) },
-		"controller 7":         func(w *volumeWorld) { w.withoutDiskGoals = []int32{7} },
 		"has failed":           func(w *volumeWorld) { w.failedDisk = []int32{1} },
 		"is cordoned":          func(w *volumeWorld) { w.staticCordon = "/b" },
 		"being drained":        func(w *volumeWorld) { w.store(add(drainDir(1, "/b"))) },

@@ -145,7 +145,6 @@ func TestEachPlanSaysWhyAFullDiskGetsNoLocalMoves(t *testing.T) {
 	for mention, prepare := range map[string]func(*volumeWorld){
 		"Alter on the cluster":  func(w *volumeWorld) { w.isDenied = true },
 		"before 4.2":            func(w *volumeWorld) { w.level = kafka39; w.register(1, 2) },
-		"controller 7":          func(w *volumeWorld) { w.withoutDiskGoals = []int32{7} },
 		"is cordoned":           func(w *volumeWorld) { w.staticCordon = "/b" },
 		"has room for":          func(w *volumeWorld) { w.volume(1, "/b").otherFiles = 4*gib - 10*mib },
 		"share its file system": func(w *volumeWorld) { w.volume(1, "/b").total = 100 * mib },

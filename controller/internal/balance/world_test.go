@@ -66,11 +66,10 @@ type world struct {
 	failedDisk []int32                      // brokers that report a failed log directory
 	mute       []int32                      // brokers that do not tell their sizes
 
-	watches          bool // the disks are watched, and policies act
-	absentVoters     int
-	withoutDiskGoals []int32         // voters
-	sharing          map[int32]int32 // the broker whose replicas are on the same file system
-	garbage          []garbage
+	watches      bool // the disks are watched, and policies act
+	absentVoters int
+	sharing      map[int32]int32 // the broker whose replicas are on the same file system
+	garbage      []garbage
 
 	// minISRInFiles is the brokers' min.insync.replicas, if that is not the controller's.
 	minISRInFiles int
@@ -238,7 +237,7 @@ func (w *world) cluster() Cluster {
 	var c Cluster
 	c.Cluster = brokerinfo.Cluster{Image: w.img, Now: w.now, Statuses: map[int32]report.BrokerStatus{}, MinISR: int(w.settings.MinISR)}
 	c.Configs = w.collector.Configs
-	c.AbsentVoters, c.WithoutDiskGoals = w.absentVoters, w.withoutDiskGoals
+	c.AbsentVoters = w.absentVoters
 	for b := range w.img.Brokers() {
 		c.Statuses[b.ID] = report.BrokerStatus{Condition: report.Serving}
 		if condition := w.conditions[b.ID]; condition != "" {

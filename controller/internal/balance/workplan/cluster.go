@@ -35,8 +35,6 @@ import (
 // Cluster adds what only the balancer needs to what the active controller knows at one time.
 type Cluster struct {
 	brokerinfo.Cluster
-	// WithoutDiskGoals has the voters that have not registered with goals.DisksLevel or a later one.
-	WithoutDiskGoals []int32
 	// AbsentVoters counts the voters that have not lately had the whole log.
 	AbsentVoters int
 	// DummiesCatchUp says that the controller runs with --dummy-catch-up.

@@ -60,11 +60,6 @@ func (c *Cluster) WhyNoLocalMoves(sizes *brokerinfo.Sizes, broker int32) string 
 		return reason
 	}
 
-	// An older release would ignore the move if it became the active controller, and leave its throttle for ever.
-	if len(c.WithoutDiskGoals) > 0 {
-		return fmt.Sprintf("Nothing moves between a broker's disks until controller %d runs the active controller's release.",
-			c.WithoutDiskGoals[0])
-	}
 	if errors.Is(sizes.CheckAlter(broker), brokerinfo.ErrAlterDenied) {
 		return c.AlterDeniedReason(broker)
 	}

@@ -34,8 +34,6 @@ const (
 	Level = 6
 	// PoliciesLevel is the first level that knows all policies. Raise it with a new one.
 	PoliciesLevel = 5
-	// DisksLevel is the first level that knows the goals for log directories, and local moves.
-	DisksLevel = 6
 	// None stands for no broker.
 	None = -1
 )
