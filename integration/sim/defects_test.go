@@ -339,7 +339,7 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "restart-the-delay", // a new active controller delays a shutdown for the whole time again
 		File: "controller/internal/brokers/liveness/shutdowns.go",
-		Old:  "now.Add(-stored.WaitedUntil(now))",
+		Old:  "now.Add(-earlier.WaitedUntil(now))",
 		New:  "now",
 	}, "delayed-shutdowns-end"},
 	{harness.Defect{
