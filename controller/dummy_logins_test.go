@@ -23,7 +23,7 @@ type loginStandby struct {
 }
 
 // startLoginNode returns a node that is still active. follow makes it a standby.
-func startLoginNode(t *testing.T) *loginStandby {
+func startLoginNode(t *testing.T, changes ...func(*Config)) *loginStandby {
 	s := &loginStandby{answers: make(chan *standbyResponse)}
 	s.Controller, s.log = startWith(t, func(cfg *Config) {
 		cfg.DummyBrokers = 3
@@ -33,6 +33,9 @@ func startLoginNode(t *testing.T) *loginStandby {
 			Features:     []kmsg.ControllerRegistrationRequestFeature{{Name: DummyHostFeature, MaxSupportedVersion: 1}},
 		}
 		cfg.CallController = s.call
+		for _, change := range changes {
+			change(cfg)
+		}
 	})
 	synctest.Wait()
 	return s
@@ -173,15 +176,6 @@ func TestLoginDoesNotWaitWhereNoCatchUpIsPossibleOrNeeded(t *testing.T) {
 			register(t, s.Controller, 7)
 			s.follow(2)
 		},
-		"under a release whose standbys host no dummies": func(t *testing.T, s *loginStandby) {
-			s.log.setOthers(fakeMember{voter: fakeVoter(2, "localhost"), votes: true})
-			synctest.Wait()
-			handle[kmsg.Response](t, s.Controller, &kmsg.ControllerRegistrationRequest{
-				ControllerID: 2, IncarnationID: [16]byte{2},
-				Listeners: []kmsg.ControllerRegistrationRequestListener{{Name: "CONTROLLER", Host: "localhost", Port: 5020}},
-			})
-			s.follow(2)
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -193,4 +187,15 @@ func TestLoginDoesNotWaitWhereNoCatchUpIsPossibleOrNeeded(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLoginDoesNotWaitWhileNoStandbyCanRegister(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lastWithoutRegistrations = 14 // 3.6-IV2
+		s := startLoginNode(t, func(cfg *Config) { cfg.Settings.MetadataVersion = lastWithoutRegistrations })
+		s.follow(2)
+		if isDone := s.beginLogin(t.Context()); !isDone() || s.calls.Load() != 0 {
+			t.Errorf("the login waits, or has caused %d calls", s.calls.Load())
+		}
+	})
 }
