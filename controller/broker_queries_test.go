@@ -241,6 +241,7 @@ func TestWithheldRequestDoesNotHoldAnUncleanElection(t *testing.T) {
 func TestRecoveryDoesNotWaitForTheOneBrokerBehindAFirewall(t *testing.T) {
 	inPooledSite(t, true, nil, func(s pooledSite) {
 		s.pools[13].Set(handlerpool.Faults{NetworkDown: true})
+		s.fail(context.DeadlineExceeded, 13) // The test of access finds the firewall.
 		s.failOver()
 		s.wait(150)
 		s.beginWait()

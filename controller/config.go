@@ -96,10 +96,6 @@ type Config struct {
 	Brokers transport.Brokers
 	// NoPeriodicQueries turns off the queries that only watch the brokers. Elections, goals and people still cause queries.
 	NoPeriodicQueries bool
-	// MayReadLogs returns false if a broker is known to deny the controller the logs of a topic. It must not block, and may be nil.
-	MayReadLogs func(img *image.Image, b *image.Broker, topic *image.Topic) bool
-	// PrincipalAt returns the controller's principal at a broker, or "" if that is unknown. It must not block, and may be nil.
-	PrincipalAt func(broker int32) string
 	// Scheduler lets a simulator run the queries to brokers, with their limits and timeouts, in simulated time. It is only for a
 	// controller that is driven through Attach. SubmitGoals and ElectionsByLogs must then be called in one of its tasks.
 	Scheduler Scheduler

@@ -50,6 +50,7 @@ import (
 	"yakt/controller/internal/writer"
 	"yakt/controller/internal/writer/fair"
 	"yakt/controller/plan"
+	"yakt/controller/transport"
 	"yakt/records"
 )
 
@@ -69,7 +70,7 @@ type Controller struct {
 	clock             func() time.Time
 	onPanic           func(request, principal, host string, value any)
 	noPeriodicQueries bool
-	principalAt       func(broker int32) string
+	transport         transport.Brokers
 	log               Log
 	// recoveryConfig is nil if elections go by the metadata alone.
 	recoveryConfig *elections.RecoveryConfig
@@ -173,7 +174,7 @@ func New(cfg Config) *Controller {
 		brokerConfigs:     newBrokerConfigs(&cfg, gate),
 		gate:              gate,
 		noPeriodicQueries: cfg.NoPeriodicQueries,
-		principalAt:       cfg.PrincipalAt,
+		transport:         cfg.Brokers,
 		previewSlot:       make(chan struct{}, 1),
 	}
 	if c.settings.Self != nil {

@@ -66,6 +66,6 @@ func (c *Controller) cluster() balance.Cluster {
 		Cluster:        view,
 		AbsentVoters:   c.quorum.AbsentVoters(),
 		DummiesCatchUp: c.dummyHost.catchUp != nil,
-		PrincipalAt:    c.principalAt,
+		PrincipalAt:    func(broker int32) string { return c.transport.AccessTo(broker).Principal },
 	}
 }

@@ -31,13 +31,12 @@ func (c *Controller) newRecoveryConfig(cfg *Config) *elections.RecoveryConfig {
 		return nil
 	}
 	return &elections.RecoveryConfig{
-		Timeout:    cfg.RecoveryTimeout,
-		Limit:      cfg.RecoveryStartupTimeout,
-		ChecksOnce: cfg.NoPeriodicQueries,
-		Collector:  &c.collector,
-		Describe:   c.brokers.Describe,
-		CanAsk:     cfg.Brokers.CanAsk,
-		MayRead:    cfg.MayReadLogs,
+		Timeout:   cfg.RecoveryTimeout,
+		Limit:     cfg.RecoveryStartupTimeout,
+		Collector: &c.collector,
+		Describe:  c.brokers.Describe,
+		CanAsk:    cfg.Brokers.CanAsk,
+		AccessTo:  cfg.Brokers.AccessTo,
 	}
 }
 
@@ -136,5 +135,5 @@ func (c *Controller) Recoveries() *report.Recoveries {
 	if recovery == nil {
 		return nil
 	}
-	return recovery.Report(c.Image())
+	return recovery.Report()
 }

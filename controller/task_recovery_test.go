@@ -46,6 +46,7 @@ func inBlackout(t *testing.T, change func(*Config), test func(*blackout)) {
 		cfg.RecoveryTimeout = time.Minute
 		brokersOf(cfg).Offsets = o.listOffsets
 		brokersOf(cfg).Refusal = o.canAsk
+		brokersOf(cfg).Access = o.accessTo
 		if change != nil {
 			change(cfg)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
+	"yakt/controller/transport"
 	"yakt/integration/harness/tier"
 	"yakt/records"
 )
@@ -45,6 +46,20 @@ func (o *blackout) canAsk(b *image.Broker) error {
 		return errNoListener
 	}
 	return nil
+}
+
+// accessTo is transport.Brokers.AccessTo.
+func (o *blackout) accessTo(broker int32) transport.Access {
+	o.answers.Lock()
+	defer o.answers.Unlock()
+	if _, runs := o.ends[broker]; !runs {
+		return transport.Access{}
+	}
+	failure := o.failures[broker]
+	if _, isAnswer := failure.(*kerr.Error); isAnswer || failure == nil {
+		return transport.Access{IsConfirmed: true}
+	}
+	return transport.Access{Err: failure}
 }
 
 // withEachObstacle runs a test in clusters whose controller has never been able to read some brokers.

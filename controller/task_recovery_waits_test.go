@@ -6,12 +6,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
@@ -22,14 +20,6 @@ import (
 )
 
 var errFailedLogin error = transport.RefusalError{Err: errors.New("wrong password")}
-
-// wantAccessError checks that the report gives a reason why each broker cannot be asked.
-func (o *blackout) wantAccessError(reason string) {
-	o.t.Helper()
-	if shown := o.c.Recoveries().Unaskable; len(shown) != 3 || !strings.Contains(shown[11], reason) {
-		o.t.Errorf("the report has %v, expected %q for each broker", shown, reason)
-	}
-}
 
 func TestCleanRestartOfAllBrokersDoesNotWait(t *testing.T) {
 	for _, first := range []int32{11, 12} { // Broker 13 leaves an ISR that is large enough, so it is not eligible.
@@ -66,25 +56,6 @@ func TestSilenceEndsNoWaitWithoutAFullCalmMinuteOfThisTerm(t *testing.T) {
 				o.fail(nil, 11, 12, 13)
 				o.wantLeaderAfter(3, 13)
 			})
-		})
-	}
-}
-
-func TestReportSaysWhyLogsCannotBeReadUntilAccessReturns(t *testing.T) {
-	for reason, failure := range map[string]error{
-		"no such listener": errNoListener, "wrong password": errFailedLogin, "allow Read": kerr.TopicAuthorizationFailed,
-		"connection refused": syscall.ECONNREFUSED,
-	} {
-		inBlackout(t, nil, func(o *blackout) {
-			o.fail(failure, 11, 12, 13)
-			o.wait(15)
-			o.wantAccessError(reason)
-
-			o.fail(nil, 11)
-			o.wait(65)
-			if shown := o.c.Recoveries().Unaskable[11]; shown != "" {
-				t.Errorf("the report still says: %s", shown)
-			}
 		})
 	}
 }

@@ -223,9 +223,9 @@ func newRandomCluster(r *rand.Rand) *plannedCluster {
 	}
 	switch r.IntN(4) {
 	case 0:
-		c.node.Recoveries.Unaskable = map[int32]string{105: "refused"}
+		c.node.LogAccess[105] = report.LogAccess{Error: "refused"}
 	case 1:
-		c.node.Recoveries.Unconfirmed = []int32{105}
+		delete(c.node.LogAccess, 105)
 	case 2:
 		c.node.BrokerMinISRs[103] = report.BrokerMinISR{Applied: 1, TooLow: true}
 		c.replay(topicConfig("topic-0", configs.MinISR, "2"), topicConfig("topic-1", configs.MinISR, "2"))
@@ -316,7 +316,7 @@ func TestNewPartitionsThatMayGoToAnUnfitBrokerAreNotChecked(t *testing.T) {
 	if found, _ := change.preview(t, c.server(nil)); len(found) != 1 {
 		t.Errorf("with fit brokers, got %v", found)
 	}
-	c.node.Recoveries.Unaskable = map[int32]string{105: "refused"}
+	c.node.LogAccess[105] = report.LogAccess{Error: "refused"}
 	if found, _ := change.preview(t, c.server(nil)); !strings.Contains(withCode(found, risks.NotChecked), "topic a") {
 		t.Errorf("with an unfit broker, got %v", found)
 	}

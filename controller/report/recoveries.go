@@ -25,10 +25,6 @@ type Recoveries struct {
 	Required map[int32]int `json:"required,omitempty"`
 	// Limited says that an operator has limited the wait for those brokers.
 	Limited bool `json:"limited,omitempty"`
-	// Unaskable has the brokers that do not describe their logs, with the reasons.
-	Unaskable map[int32]string `json:"unaskable,omitempty"`
-	// Unconfirmed has the brokers that have not yet shown this controller that they do.
-	Unconfirmed []int32 `json:"unconfirmed,omitempty"`
 	// Restored counts those of Total that wait after a restore.
 	Restored RestoreWaits `json:"restored,omitzero"`
 }

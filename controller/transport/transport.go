@@ -19,6 +19,8 @@ type Brokers interface {
 	// CanAsk returns an error if the settings allow no query to a broker, for example for lack of credentials.
 	// Elections do not wait for such a broker. It must not block.
 	CanAsk(b *image.Broker) error
+	// AccessTo returns the latest result of this controller's test of its access to a broker's logs. It must not block.
+	AccessTo(broker int32) Access
 	// AskVersions returns once the broker has answered ApiVersions.
 	AskVersions(ctx context.Context, b *image.Broker) error
 	// AskLogDirs sends DescribeLogDirs for all partitions.
@@ -38,6 +40,16 @@ type Brokers interface {
 	MayAlterCluster(ctx context.Context, b *image.Broker) (bool, error)
 	// AlterReplicaLogDirs sends the only request that changes a broker. It may change the request.
 	AlterReplicaLogDirs(ctx context.Context, b *image.Broker, req *kmsg.AlterReplicaLogDirsRequest) (*kmsg.AlterReplicaLogDirsResponse, error)
+}
+
+// Access says whether this controller can read a broker's logs. If it has neither IsConfirmed nor Err, that is unknown.
+type Access struct {
+	// IsConfirmed says that the controller has connected and logged in. The broker may still deny single topics.
+	IsConfirmed bool
+	// Err says why it cannot. It is a refusal, or has lasted for some time while the broker was unfenced.
+	Err error
+	// Principal is the controller's principal at the broker, or "" if that is unknown.
+	Principal string
 }
 
 // ErrNotAsked is the refusal of a request that this controller has no means to send.

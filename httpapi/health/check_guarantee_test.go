@@ -82,8 +82,8 @@ func TestScanFindsTheTopicsThatAreOutsideByThemselves(t *testing.T) {
 	r := testenv.Rand()
 	for range 100 {
 		w := worldWithRandomTopics(r, true)
-		w.Members[0].Node.Recoveries.Unaskable = map[int32]string{int32(103 + r.IntN(3)): "refused"}
-		w.Members[0].Node.Recoveries.Unconfirmed = []int32{int32(102 + r.IntN(4))}
+		w.Members[0].Node.LogAccess[int32(103+r.IntN(3))] = report.LogAccess{Error: "refused"}
+		delete(w.Members[0].Node.LogAccess, int32(102+r.IntN(4)))
 		for i := range 2 * MaxListed / 3 * r.IntN(2) { // Beyond the listed partitions, cohorts have several members.
 			w.place(fmt.Sprint("s", i), 2+i%2, false)
 		}
@@ -232,7 +232,7 @@ func TestRemedyHasAStepForEachFaultOfTheCluster(t *testing.T) {
 	for action, fault := range map[Action]func(*world, *Node){
 		EnableRecovery:  func(_ *world, n *Node) { n.RecoveryOff = true },
 		RemoveWaitLimit: func(_ *world, n *Node) { n.Elections.WaitLimited = true },
-		AllowSizes:      func(_ *world, n *Node) { n.Recoveries.Unaskable = map[int32]string{101: "refused"} },
+		AllowSizes:      func(_ *world, n *Node) { n.LogAccess[101] = report.LogAccess{Error: "refused"} },
 		ApplyMinISR:     func(_ *world, n *Node) { n.BrokerMinISRs[101] = report.BrokerMinISR{TooLow: true} },
 		RemoveDummies:   func(w *world, _ *Node) { w.replay(&records.RegisterBroker{BrokerID: 101}) },
 		UpgradeFeatures: func(w *world, _ *Node) { w.replay(&records.FeatureLevel{Name: records.FeatureELRVersion}) },

@@ -4,7 +4,6 @@ package health
 
 import (
 	"fmt"
-	"maps"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -57,7 +56,7 @@ var brokerLogsUncheckedCheck = definition{
 		A partition with one replica or with unclean elections does not wait. Neither does any partition if
 		{yakt.unclean.recovery.enable} is false. Such an election may skip the most complete replica.`,
 	action: `[Connect the controllers to the brokers](operate/security.md#connect-the-controllers-to-the-brokers). Restart a controller
-		after you correct its file. The check clears in about a minute, but stays while the brokers are down.
+		after you correct its file. The check clears in about a minute. After a refused login, it stays while the brokers are down.
 
 		Or set {yakt.unclean.recovery.enable=false} on each controller, and restart them one at a time. They then elect as
 		Apache's controller does, and all topics are outside the guarantee.`,
@@ -138,7 +137,6 @@ func (c *cluster) unaskableBrokers() map[int32]string {
 			reasons[b.ID] = reason
 		}
 	}
-	maps.Copy(reasons, c.active.Recoveries.Unaskable)
 	return reasons
 }
 

@@ -73,7 +73,7 @@ func (c *cluster) recoveryOf(p *partition) recovery {
 
 	var r recovery
 	mayBeSilent := func(broker int32) bool {
-		return !runs(broker) || c.isUnaskable(broker) || c.deniesTopic(broker, p.topic)
+		return !runs(broker) || c.cannotRead(p, broker)
 	}
 	r.Awaited = filter(p.Replicas, func(broker int32) bool { return c.recoveries.awaited[broker] && mayBeSilent(broker) })
 	r.Required = filter(r.Awaited, func(broker int32) bool { return c.active.Recoveries.Required[broker] > 0 })
@@ -109,7 +109,7 @@ func (c *cluster) explainRecovery(p *partition, r recovery) string {
 			state = "is starting"
 		} else if !c.brokerConditions[broker].Serves() {
 			state = c.describeReplica(p, broker)
-		} else if c.isUnaskable(broker) || c.deniesTopic(broker, p.topic) {
+		} else if c.cannotRead(p, broker) {
 			state = "runs, but the controller cannot query it (BROKER_LOGS_UNCHECKED)"
 		}
 		clauses = append(clauses, fmt.Sprintf("broker %d %s", broker, state))
@@ -172,16 +172,21 @@ func (c *cluster) mayCompareLogs(p *partition, candidates []int32) bool {
 	if c.active.Recoveries == nil || len(p.ISR) > 1 || len(candidates) == 0 {
 		return false
 	}
-	isAskable := func(broker int32) bool { return !c.isUnaskable(broker) }
+	isAskable := func(broker int32) bool { return !c.cannotRead(p, broker) }
 	return slices.ContainsFunc(candidates, isAskable) && len(filter(p.Replicas, isAskable)) > 1
 }
 
-// isUnaskable reports whether the active controller knows that it cannot fully ask a broker about its logs.
+// isUnaskable reports whether the active controller knows that it can read no log of a broker.
 func (c *cluster) isUnaskable(broker int32) bool {
 	if b, registered := c.img.Broker(broker); !registered || b.Manual() {
 		return true
 	}
-	return c.active.Recoveries != nil && c.active.Recoveries.Unaskable[broker] != ""
+	return c.active.LogAccess[broker].Error != ""
+}
+
+// cannotRead reports whether the active controller knows that it cannot read a partition's log at a broker.
+func (c *cluster) cannotRead(p *partition, broker int32) bool {
+	return c.isUnaskable(broker) || c.deniesTopic(broker, p.topic)
 }
 
 // otherReplicasHint names the brokers for which such an election would wait, and which a remedy does not bring back yet.
@@ -214,7 +219,8 @@ func (c *cluster) announceRecovery(p *partition, candidates []int32) string {
 
 	const risk = " A broker that has crashed may have lost records."
 	const advice = " Copy the other replicas' log directories before you start their brokers."
-	switch unaskable := filter(p.Replicas, c.isUnaskable); {
+	unaskable := filter(p.Replicas, func(broker int32) bool { return c.cannotRead(p, broker) })
+	switch {
 	case len(p.ISR) > 1:
 		return ""
 	case c.active.RecoveryOff:

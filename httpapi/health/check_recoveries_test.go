@@ -40,7 +40,8 @@ func TestWhyAdvisesAccessToARunningBrokerThatAnElectionAwaits(t *testing.T) {
 
 	for reason, want := range map[string]Action{"": Wait, "no route to host": AllowSizes} {
 		wait := report.Recovery{TopicID: topic.ID, Awaited: []int32{101}, Required: []int32{101}}
-		w.Members[0].Node.Recoveries = &report.Recoveries{Total: 1, Partitions: []report.Recovery{wait}, Unaskable: map[int32]string{101: reason}}
+		w.Members[0].Node.Recoveries = &report.Recoveries{Total: 1, Partitions: []report.Recovery{wait}}
+		w.Members[0].Node.LogAccess = map[int32]report.LogAccess{101: {Error: reason}}
 		if steps := w.why().Steps; len(steps) != 1 || steps[0].Action != want {
 			t.Errorf("with the obstacle %q, the steps are %v, expected %s", reason, steps, want)
 		}
@@ -92,7 +93,7 @@ func TestStatusSaysHowToEndTheWaitForAnEligibleLeader(t *testing.T) {
 }
 
 func TestNoComparisonIsPromisedThatCannotHappen(t *testing.T) {
-	unaskable := &report.Recoveries{Unaskable: map[int32]string{101: "no listener", 102: "no listener", 103: "no listener"}}
+	unaskable := map[int32]report.LogAccess{101: {Error: "no listener"}, 102: {Error: "no listener"}, 103: {Error: "no listener"}}
 	for name, test := range map[string]struct {
 		elr      bool
 		node     Node
@@ -100,18 +101,19 @@ func TestNoComparisonIsPromisedThatCannotHappen(t *testing.T) {
 		compares bool
 	}{
 		"all is well":     {true, Node{Recoveries: new(report.Recoveries)}, "", true},
-		"no credentials":  {true, Node{Recoveries: unaskable}, "BROKER_LOGS_UNCHECKED", false},
+		"no credentials":  {true, Node{Recoveries: new(report.Recoveries), LogAccess: unaskable}, "BROKER_LOGS_UNCHECKED", false},
 		"recovery is off": {true, Node{RecoveryOff: true}, "BROKER_LOGS_UNCHECKED", false},
 		"ELR is off":      {false, Node{Recoveries: new(report.Recoveries)}, "ELR_OFF", true},
 	} {
 		w := newWorld(test.elr)
 		w.add(allThree, allThree)
 		w.Members[0].Node.Recoveries, w.Members[0].Node.RecoveryOff = test.node.Recoveries, test.node.RecoveryOff
+		w.Members[0].Node.LogAccess = test.node.LogAccess
 		outside := ""
 		if test.note != "" {
 			outside = " TOPICS_OUTSIDE_GUARANTEE"
 		}
-		if report := w.Status(w.img); (report.Verdict == OK) == (test.node.Recoveries == unaskable) || codes(report.Checks) != test.note+outside {
+		if report := w.Status(w.img); (report.Verdict == OK) == (test.node.LogAccess != nil) || codes(report.Checks) != test.note+outside {
 			t.Errorf("%s: the status is %s [%s]", name, report.Verdict, codes(report.Checks))
 		}
 

@@ -56,6 +56,8 @@ func (c *cluster) addStepsAfterRestore(fix *remedy, p *partition) {
 			fix.add(EnableRecovery, noNode)
 		case c.isUnaskable(broker):
 			fix.add(AllowSizes, noNode)
+		case c.deniesTopic(broker, p.topic):
+			c.addStepsToGrantRead(fix, []namedAnswer{{topic: p.topic.Name}})
 		default:
 			fix.add(Wait, kindBroker, broker)
 		}

@@ -262,9 +262,11 @@ func TestStatusNamesEachFault(t *testing.T) {
 			OK, "EARLY_FENCING_OFF", "[{enable-early-fencing  []}]"},
 		{func(w *world) { w.Members[0].Node.Settings = map[string]string{earlyFencingKey: "true"} }, OK, "", ""},
 		{func(w *world) {
-			w.Members[0].Node.Recoveries = &report.Recoveries{Unaskable: map[int32]string{105: "it has no such listener"}}
+			w.Members[0].Node.Recoveries = new(report.Recoveries)
+			w.add([]int32{105}, []int32{105})
+			w.Members[0].Node.LogAccess = map[int32]report.LogAccess{105: {Error: "it has no such listener"}}
 		},
-			OK, "BROKER_LOGS_UNCHECKED", "[{allow-sizes  []}]"},
+			OK, "BROKER_LOGS_UNCHECKED NEXT_BROKER_FAILURE TOPICS_OUTSIDE_GUARANTEE", "[{allow-sizes  []}]"},
 		{func(w *world) { w.Members[0].Node.Active = false },
 			Warning, "CONTROLLER_BEHIND" + nextController, "[{wait controller [1]}]"},
 		{func(w *world) { w.down(3); w.Members[2].Starting = true },

@@ -187,7 +187,7 @@ func (c *cluster) addStepsToQueryBrokers(fix *remedy) {
 	for b := range c.img.Brokers() {
 		if replicas, _ := c.img.NumReplicas(b.ID); replicas > 0 && b.Manual() {
 			fix.add(RemoveDummies, kindBroker, b.ID)
-		} else if !b.Manual() && (c.isUnaskable(b.ID) || c.whyVoterCannotAsk(b.ID) != "") {
+		} else if !b.Manual() && c.whyVoterCannotAsk(b.ID) != "" {
 			fix.add(AllowSizes, noNode)
 		}
 	}

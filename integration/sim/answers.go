@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -95,6 +96,24 @@ func (w brokerClient) CanAsk(b *image.Broker) error {
 		return errNoListener
 	}
 	return nil
+}
+
+// AccessTo implements transport.Brokers. The simulated test of access takes no time.
+func (w brokerClient) AccessTo(id int32) transport.Access {
+	i := slices.IndexFunc(w.brokers, func(b *broker) bool { return b.id == id })
+	if i < 0 || !w.brokers[i].serves() || !w.brokers[i].opened() {
+		return transport.Access{}
+	}
+	switch b := w.brokers[i]; {
+	case b.lockout() == noListener:
+		return transport.Access{Err: errNoListener}
+	case b.lockout() == wrongPassword:
+		return transport.Access{Err: errLogin}
+	case b.lockout() == firewall, b.lacksRoute():
+		return transport.Access{Err: errNoRoute}
+	default:
+		return transport.Access{IsConfirmed: b.listens()}
+	}
 }
 
 // AskVersions implements transport.Brokers.

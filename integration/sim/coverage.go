@@ -64,6 +64,9 @@ func (w *world) guaranteeFacts() (facts health.Facts) {
 	node.LogAccess = map[int32]report.LogAccess{}
 	for _, b := range w.brokers {
 		node.LogAccess[b.id] = report.LogAccess{Open: report.Allowed, Restricted: report.Allowed}
+		if b.isLockedOut() {
+			node.LogAccess[b.id] = report.LogAccess{Error: "it is locked out"}
+		}
 		node.BrokerMinISRs[b.id] = report.BrokerMinISR{Applied: w.oracle.rulesOf(w.oracle.head, "").minISR}
 	}
 	facts.LeaderID = active.id

@@ -15,9 +15,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/connect/brokerclient"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/connect/security"
+	"yakt/cmd/internal/observe/logaccess"
 	"yakt/controller"
+	"yakt/controller/transport"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 )
@@ -31,6 +34,15 @@ const (
 	// waitingBrokersFile is the file in a data directory with the brokers that know lost records.
 	waitingBrokersFile = "waiting-brokers.json"
 )
+
+// brokerTransport is the controller's transport.Brokers.
+type brokerTransport struct {
+	*brokerclient.Client
+	logAccess *logaccess.Checker
+}
+
+// AccessTo implements transport.Brokers.
+func (t brokerTransport) AccessTo(broker int32) transport.Access { return t.logAccess.AccessTo(broker) }
 
 // probeBroker opens a TCP connection to a listener of a broker, and closes it without sending anything. It does
 // not block. It calls done later, with the IP address and port that accepted, or with an error.

@@ -7,7 +7,7 @@ package elections
 //
 // All that happens in rounds beside the writer, on the published image. No round waits for a broker.
 //
-//	recovery_brokers.go       whether an election waits for a broker; recovery_reachability.go gathers the evidence
+//	recovery_brokers.go       whether an election waits for a broker; recovery_reachability.go has its history in this term
 //	recovery_departures.go    how long a broker counts as having just left an ISR
 //	recovery_timeout.go       how long an election waits
 //	recovery_logrequests.go   asks the brokers, and asks again
@@ -28,6 +28,7 @@ import (
 	"yakt/controller/internal/stored"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/controller/transport"
 	"yakt/records"
 )
 
@@ -37,16 +38,14 @@ type RecoveryConfig struct {
 	Timeout time.Duration
 	// Limit is how long it waits for a required replica that is down, starting or unread. With 0 there is no limit.
 	Limit time.Duration
-	// ChecksOnce ends the periodic checks of access to a broker once it has been reached.
-	ChecksOnce bool
 
 	Collector *brokerinfo.Collector
 	// Describe returns what the controller knows about a broker.
 	Describe func(*image.Broker, time.Time) report.BrokerStatus
 	// CanAsk returns an error if the settings allow no request to a broker.
 	CanAsk func(*image.Broker) error
-	// MayRead returns false if a broker is known to deny the controller the logs of a topic. It may be nil.
-	MayRead func(*image.Image, *image.Broker, *image.Topic) bool
+	// AccessTo returns the result of this controller's test of its access to a broker's logs.
+	AccessTo func(broker int32) transport.Access
 }
 
 // Recovery has the waits of one term of the active controller. Calls of Round must not overlap. Any goroutine may call the

@@ -11,10 +11,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/rules/bestlog"
-	"yakt/controller/report"
-	"yakt/records/collections"
 )
 
 // Status says what an election may expect of a broker, without the evidence that a term gathers.
@@ -31,7 +28,7 @@ func (r *Recovery) Status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if a := r.access[b.ID]; a != nil && a.isExcused() {
+	if a := r.access[b.ID]; a != nil && a.isExcused {
 		status.Askable = false
 	}
 	return status
@@ -40,9 +37,7 @@ func (r *Recovery) Status(b *image.Broker, now time.Time) bestlog.BrokerStatus {
 // observeBrokers updates what the term knows about the brokers of an image.
 func (r *Recovery) observeBrokers(img *image.Image, now time.Time) {
 	for b := range img.Brokers() {
-		status := r.cfg.Describe(b, now)
-		reach := r.cfg.Collector.ReachabilityIn(img, b.ID)
-		r.observeBroker(img, b, status, reach, now)
+		r.observeBroker(img, b, now)
 	}
 
 	r.mu.Lock()
@@ -53,30 +48,15 @@ func (r *Recovery) observeBrokers(img *image.Image, now time.Time) {
 	})
 }
 
-func (r *Recovery) observeBroker(img *image.Image, b *image.Broker, status report.BrokerStatus, reach brokerinfo.Reachability, now time.Time) {
+func (r *Recovery) observeBroker(img *image.Image, b *image.Broker, now time.Time) {
+	isCalm := r.cfg.Describe(b, now).Condition.Serves() && img.NumLeaderlessOfBroker(b.ID) == 0
+	access := r.cfg.AccessTo(b.ID)
+	reach := r.cfg.Collector.ReachabilityIn(img, b.ID)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.access[b.ID] == nil {
 		r.access[b.ID] = new(reachability)
 	}
-	r.access[b.ID].observe(img, b, status, reach, now)
-}
-
-// accessErrors says for each broker that cannot be asked in full why that is. Fenced brokers are included, since their logs matter
-// most in an outage. The caller holds mu.
-func (r *Recovery) accessErrors(img *image.Image) (reasons map[int32]string) {
-	if img.NumBrokers() < 2 {
-		return nil // No logs will ever be compared.
-	}
-	for b := range img.Brokers() {
-		if replicas, _ := img.NumReplicas(b.ID); replicas == 0 || b.Manual() {
-			continue
-		}
-		if err := r.cfg.CanAsk(b); err != nil {
-			collections.Put(&reasons, b.ID, err.Error())
-		} else if a := r.access[b.ID]; a != nil && a.reportedErr() != nil {
-			collections.Put(&reasons, b.ID, a.reportedErr().Error())
-		}
-	}
-	return reasons
+	r.access[b.ID].observe(b, isCalm, access, reach, now)
 }

@@ -110,7 +110,7 @@ func TestReportCountsAllElectionsAndListsTheFirst(t *testing.T) {
 		r.cfg.Limit = limit
 		r.Round(v)
 
-		report := r.Report(v.Image)
+		report := r.Report()
 		if report.Total != maxListed+1 || report.Required[2] != maxListed+1 || len(report.Partitions) != maxListed {
 			t.Fatalf("%d elections, %v required, %d listed", report.Total, report.Required, len(report.Partitions))
 		}

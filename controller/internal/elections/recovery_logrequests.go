@@ -122,33 +122,12 @@ func (w *wait) forgetRequest(broker int32) {
 	w.logRequests = slices.DeleteFunc(w.logRequests, func(req logRequest) bool { return req.broker == broker })
 }
 
-// ask sends the requests of a round, and then the checks of access that are due.
+// ask sends the requests of a round.
 func (r *Recovery) ask(v *plan.View, due dueRequests) {
 	img := v.Image
 	for _, id := range slices.Sorted(maps.Keys(due)) { // A simulation must be repeatable.
 		b, _ := img.Broker(id)
 		r.inBackground(b, func() { r.askForLogs(img, b, due[id]) })
-	}
-
-	if img.NumBrokers() < 2 {
-		return // No logs will ever be compared.
-	}
-	for b := range img.Brokers() {
-		if !r.mayAsk(b) || r.cfg.CanAsk(b) != nil || !r.needsCheck(img, b, v.Now) {
-			continue
-		}
-		topic, id := r.partitionToCheck(img, b)
-		if topic == nil {
-			continue
-		}
-
-		mayRead := r.mayRead(img, b, topic)
-		r.updateAccess(b, func(a *reachability) {
-			a.recordCheck(v.Now)
-			a.checkedTopic, a.expectedPermission = topic.ID, mayRead
-		})
-		timeout := requestTimeout(r.access[b.ID].failingFor) + r.cfg.Collector.ReachabilityIn(img, b.ID).Allowance()
-		r.inBackground(b, func() { r.checkAccess(img, b, image.PartitionKey{Topic: topic.ID, ID: id}, timeout) })
 	}
 }
 
@@ -172,7 +151,7 @@ func (r *Recovery) askForLogs(img *image.Image, b *image.Broker, subjects []subj
 	for len(subjects) > 0 {
 		some := subjects[:min(len(subjects), maxPartitionsPerRequest)]
 		if _, err := r.cfg.Collector.Logs(r.queryFor(img, b, some)); err != nil {
-			r.deliver(func(now time.Time) { r.readFailure(img, b, subjects, err, now) })
+			r.deliver(func(now time.Time) { readFailure(b, subjects, err, now) })
 			return
 		}
 		subjects = subjects[len(some):]
@@ -222,29 +201,11 @@ func requestTimeout(failingFor time.Duration) time.Duration {
 }
 
 // readFailure records that a broker has not answered about some partitions at all.
-func (r *Recovery) readFailure(img *image.Image, b *image.Broker, subjects []subject, err error, now time.Time) {
-	r.recordFailure(img, b, now)
+func readFailure(b *image.Broker, subjects []subject, err error, now time.Time) {
 	failure := brokerinfo.LogAnswer{Err: err, Refused: transport.IsRefusal(err)}
 	for _, s := range subjects {
 		s.read(b, &failure, now)
 	}
-}
-
-// checkAccess asks a broker about a partition only to see whether it answers, and waits for it.
-func (r *Recovery) checkAccess(img *image.Image, b *image.Broker, at image.PartitionKey, timeout time.Duration) {
-	answer, err := r.cfg.Collector.CheckAccess(img, b.ID, at, timeout)
-	r.deliver(func(now time.Time) {
-		if err != nil {
-			r.recordFailure(img, b, now)
-		} else {
-			r.updateAccess(b, func(a *reachability) { a.recordCheckAnswer(answer, now) })
-		}
-	})
-}
-
-func (r *Recovery) recordFailure(img *image.Image, b *image.Broker, now time.Time) {
-	reach := r.cfg.Collector.ReachabilityIn(img, b.ID)
-	r.updateAccess(b, func(a *reachability) { a.recordFailure(reach, now) })
 }
 
 // updateAccess changes what is known about the way to a broker, unless another process has replaced it.

@@ -74,7 +74,7 @@ var (
 // isAwaited reports whether the election still waits for the broker.
 func (a *askedBroker) isAwaited() bool {
 	a.due(0)
-	listed := a.Report(a.view.Image).Partitions
+	listed := a.Report().Partitions
 	return len(listed) == 1 && slices.Contains(listed[0].Awaited, 2)
 }
 
@@ -335,64 +335,14 @@ func TestLargeOutageIsAskedAboutInBatchesAndElectedInSteps(t *testing.T) {
 	})
 }
 
-func TestFailedRequestEndsItsBatchesAndIsReported(t *testing.T) {
+func TestFailedRequestEndsItsBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeBrokers(t, maxPartitionsPerRequest+1, failsWith(errRefused))
 		f.run(1)
 		if attempts := f.attempts.Load(); attempts != 1 {
 			t.Errorf("broker 2 has got %d requests, expected 1", attempts)
 		}
-		f.run(1)
-		if unaskable := f.Report(f.view.Image).Unaskable; len(unaskable) != 1 || unaskable[2] == "" {
-			t.Errorf("the report names %v, expected only broker 2", unaskable)
-		}
 	})
-}
-
-// The checks keep an outage from waiting for a broker behind a firewall. They are wasted where no logs can be compared.
-func TestChecksInCalmTimesFindABrokerThatCannotBeAsked(t *testing.T) {
-	nothing := func(*fakeBrokers) {}
-	dummy := func(f *fakeBrokers) { f.replay(&records.RegisterBroker{BrokerID: 2, BrokerEpoch: 9}) }
-	alone := func(f *fakeBrokers) { f.replay(&records.UnregisterBroker{BrokerID: 1, BrokerEpoch: 1}) }
-	noCredentials := func(f *fakeBrokers) { f.cfg.CanAsk = withoutRequests.CanAsk }
-	for name, test := range map[string]struct {
-		behavior          behavior
-		change            func(*fakeBrokers)
-		checks            int32
-		awaited, reported bool
-	}{
-		"it answers":                  {answersAfter(0), nothing, 1, true, false},
-		"it is unreachable":           {failsWith(errTimeout), nothing, 21, false, true},
-		"it is the only broker":       {answersAfter(0), alone, 0, true, false},
-		"it is a dummy":               {answersAfter(0), dummy, 0, false, false},
-		"there are no credentials":    {answersAfter(0), noCredentials, 0, false, true},
-		"a dummy needs no credential": {answersAfter(0), func(f *fakeBrokers) { dummy(f); noCredentials(f) }, 0, false, false},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			f := newFakeBrokers(t, 0, test.behavior)
-			for id := range int32(2) {
-				replicas := []int32{2}
-				f.replay(&records.Partition{TopicID: askedPartition.Topic, PartitionID: id, Replicas: replicas, ISR: replicas, Leader: 2})
-			}
-			test.change(f)
-			f.run(70)
-
-			b, _ := f.view.Image.Broker(2)
-			awaited := f.Status(b, f.view.Now).Askable
-			_, reported := f.Report(f.view.Image).Unaskable[2]
-			if checks := f.attempts.Load(); checks != test.checks || awaited != test.awaited || reported != test.reported {
-				t.Errorf("%s: %d checks, awaited: %v, reported: %v", name, checks, awaited, reported)
-			}
-		})
-	}
-}
-
-// The next round may be a while away, and `yakt status` must not crash the controller meanwhile.
-func TestReportCopesWithABrokerThatNoRoundHasSeen(t *testing.T) {
-	f := newFakeBrokers(t, 1, nil)
-	if unaskable := f.Report(f.view.Image).Unaskable; unaskable != nil {
-		t.Errorf("the report names %v", unaskable)
-	}
 }
 
 // Requests that piled up would slow the broker down further.

@@ -23,13 +23,13 @@ var (
 	errPending = &brokerinfo.PendingError{Reason: "it has not answered in time"}
 )
 
-// watchedBroker is broker 1 of a calm cluster, whose checks the test answers.
+// watchedBroker is broker 1 of a calm cluster, whose test of access has a given result.
 type watchedBroker struct {
 	*Recovery
 	edit      *image.Edit
 	now       time.Time
 	condition report.Condition
-	checks    int
+	tested    transport.Access
 
 	gate *brokergate.Gate
 	// outcome is the error of the next request, or nil.
@@ -46,6 +46,7 @@ func newWatchedBroker() *watchedBroker {
 		Collector: &brokerinfo.Collector{Reachability: w.gate.Reachability},
 		Describe:  func(*image.Broker, time.Time) report.BrokerStatus { return report.BrokerStatus{Condition: w.condition} },
 		CanAsk:    func(*image.Broker) error { return nil },
+		AccessTo:  func(int32) transport.Access { return w.tested },
 	}, w.now)
 	w.replay(registration(1, 1), registration(2, 2), &records.Topic{Name: "calm", TopicID: records.UUID{9}},
 		&records.Partition{TopicID: records.UUID{9}, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1})
@@ -70,128 +71,76 @@ func (w *watchedBroker) broker() *image.Broker {
 	return b
 }
 
-// check lets some seconds pass, in which each check that is due has one result.
-func (w *watchedBroker) check(seconds int, result func()) {
+// pass lets some seconds pass, in which the test of access has one result.
+func (w *watchedBroker) pass(seconds int, access transport.Access) {
+	w.tested = access
 	for range seconds {
 		w.now = w.now.Add(time.Second)
 		w.replay()
-		if w.access[1].isCheckDue(w.now) {
-			w.checks++
-			w.access[1].recordCheck(w.now)
-			result()
-		}
 	}
 }
 
-func (w *watchedBroker) fail(seconds int, err error) {
-	w.check(seconds, func() {
-		w.request(w.broker(), err)
-		w.recordFailure(w.edit.View(), w.broker(), w.now)
-	})
-}
-
-func (w *watchedBroker) answer(seconds int, answer brokerinfo.LogAnswer) {
-	w.check(seconds, func() {
-		w.request(w.broker(), nil)
-		w.access[1].recordCheckAnswer(answer, w.now)
-	})
-}
-
-func (w *watchedBroker) work(seconds int) { w.answer(seconds, brokerinfo.LogAnswer{}) }
-
-func (w *watchedBroker) lackPermission(seconds int) {
-	w.answer(seconds, brokerinfo.LogAnswer{Refused: true, Err: errRefused})
-}
+func (w *watchedBroker) fail(seconds int, err error) { w.pass(seconds, transport.Access{Err: err}) }
+func (w *watchedBroker) work(seconds int)            { w.pass(seconds, transport.Access{IsConfirmed: true}) }
 
 func TestElectionsDoWithoutABrokerOnlyAfterACalmMinuteOfFailures(t *testing.T) {
 	type w = *watchedBroker
 	for name, test := range map[string]struct {
-		story    func(w)
-		awaited  bool
-		reported bool
+		story   func(w)
+		awaited bool
 	}{
-		"it works":                       {func(b w) { b.work(600) }, true, false},
-		"a short failure":                {func(b w) { b.fail(10, errTimeout) }, true, false},
-		"a longer failure":               {func(b w) { b.fail(11, errTimeout) }, true, true},
-		"almost a minute":                {func(b w) { b.fail(60, errTimeout) }, true, true},
-		"a minute":                       {func(b w) { b.fail(61, errTimeout) }, false, true},
-		"a minute, then restart":         {func(b w) { b.fail(61, errTimeout); b.replay(registration(1, 9)) }, false, true},
-		"restart within it":              {func(b w) { b.fail(40, errTimeout); b.replay(registration(1, 9)); b.fail(40, errTimeout) }, true, true},
-		"it has worked before":           {func(b w) { b.work(1); b.fail(900, errTimeout) }, true, true},
-		"it has worked before a restart": {func(b w) { b.work(1); b.replay(registration(1, 9)); b.fail(900, errTimeout) }, true, true},
-		"it works afterwards":            {func(b w) { b.fail(61, errTimeout); b.work(61) }, true, false},
-		"it refuses":                     {func(b w) { b.fail(1, errRefused) }, true, true},
-		"it has refused before":          {func(b w) { b.fail(1, errRefused); b.fail(900, errTimeout) }, true, true},
-		"it refuses afterwards":          {func(b w) { b.fail(61, errTimeout); b.fail(61, errRefused) }, true, true},
-		"two short failures":             {func(b w) { b.fail(8, errTimeout); b.work(300); b.fail(8, errTimeout) }, true, false},
-		"it may answer":                  {func(b w) { b.fail(900, errPending) }, true, false},
-		"it may answer afterwards":       {func(b w) { b.fail(61, errTimeout); b.fail(1, errTimeout); b.request(b.broker(), errPending) }, true, true},
-		"its failures are old":           {func(b w) { b.request(b.broker(), errTimeout); b.check(900, func() {}) }, true, false},
-		"it lags":                        {func(b w) { b.condition = report.Lagging; b.fail(900, errTimeout) }, true, true},
-		"it hangs":                       {func(b w) { b.condition = report.Hung; b.fail(900, errTimeout) }, true, true},
-		"it may be dead":                 {func(b w) { b.condition = report.Unheard; b.fail(900, errTimeout) }, true, false},
-		"it is in an outage":             {func(b w) { b.replay(offlineTopic(records.UUID{1})...); b.fail(900, errTimeout) }, true, true},
-		"its check has no end":           {func(b w) { b.check(900, func() {}) }, true, false},
+		"it works":                       {func(b w) { b.work(600) }, true},
+		"a short failure":                {func(b w) { b.fail(10, errTimeout) }, true},
+		"almost a minute":                {func(b w) { b.fail(59, errTimeout) }, true},
+		"a minute":                       {func(b w) { b.fail(61, errTimeout) }, false},
+		"a minute, then restart":         {func(b w) { b.fail(61, errTimeout); b.replay(registration(1, 9)) }, false},
+		"restart within it":              {func(b w) { b.fail(40, errTimeout); b.replay(registration(1, 9)); b.fail(40, errTimeout) }, true},
+		"it has worked before":           {func(b w) { b.work(1); b.fail(900, errTimeout) }, true},
+		"it has worked before a restart": {func(b w) { b.work(1); b.replay(registration(1, 9)); b.fail(900, errTimeout) }, true},
+		"it works afterwards":            {func(b w) { b.fail(61, errTimeout); b.work(61) }, true},
+		"it refuses":                     {func(b w) { b.fail(1, errRefused) }, true},
+		"it has refused before":          {func(b w) { b.fail(1, errRefused); b.fail(900, errTimeout) }, true},
+		"it refuses afterwards":          {func(b w) { b.fail(61, errTimeout); b.fail(61, errRefused) }, true},
+		"two short failures":             {func(b w) { b.fail(8, errTimeout); b.work(300); b.fail(8, errTimeout) }, true},
+		"it may answer":                  {func(b w) { b.fail(40, errTimeout); b.request(b.broker(), errPending); b.fail(40, errTimeout) }, true},
+		"it may answer afterwards":       {func(b w) { b.fail(61, errTimeout); b.fail(1, errTimeout); b.request(b.broker(), errPending) }, true},
+		"its failures are old":           {func(b w) { b.request(b.broker(), errTimeout); b.pass(900, transport.Access{}) }, true},
+		"it lags":                        {func(b w) { b.condition = report.Lagging; b.fail(900, errTimeout) }, true},
+		"it hangs":                       {func(b w) { b.condition = report.Hung; b.fail(900, errTimeout) }, true},
+		"it may be dead":                 {func(b w) { b.condition = report.Unheard; b.fail(900, errTimeout) }, true},
+		"it is in an outage":             {func(b w) { b.replay(offlineTopic(records.UUID{1})...); b.fail(900, errTimeout) }, true},
+		"its test has no result":         {func(b w) { b.pass(900, transport.Access{}) }, true},
 		"it starts": {func(b w) {
 			b.condition = report.Lagging
 			b.replay(&records.BrokerRegistrationChange{BrokerID: 1, BrokerEpoch: 1, Fenced: 1})
 			b.fail(900, errTimeout)
-		}, true, false},
+		}, true},
 
-		"a permission is missing":  {func(b w) { b.lackPermission(1) }, true, true},
-		"it is granted":            {func(b w) { b.lackPermission(1); b.work(61) }, true, false},
-		"a request needs none":     {func(b w) { b.lackPermission(1); b.request(b.broker(), nil) }, true, true},
-		"a request ends a failure": {func(b w) { b.fail(61, errTimeout); b.request(b.broker(), nil) }, true, false},
+		"a request ends a failure": {func(b w) { b.fail(61, errTimeout); b.request(b.broker(), nil) }, true},
 		"an earlier process answers": {func(b w) {
 			earlier := *b.broker()
 			b.fail(61, errTimeout)
 			b.replay(registration(1, 9))
 			b.request(&earlier, nil)
-		}, false, true},
+		}, false},
 		"another broker gets the id": {func(b w) {
 			b.fail(61, errTimeout)
 			b.replay(&records.UnregisterBroker{BrokerID: 1, BrokerEpoch: 1})
 			b.replay(registration(1, 9))
-		}, true, false},
+		}, true},
 		"it answers after its removal": {func(b w) {
 			removed := *b.broker()
 			b.replay(&records.UnregisterBroker{BrokerID: 1, BrokerEpoch: 1})
 			b.request(&removed, nil)
 			b.replay(registration(1, 9))
 			b.fail(61, errTimeout)
-		}, false, true},
-		"it is the only broker": {func(b w) {
-			b.replay(&records.UnregisterBroker{BrokerID: 2, BrokerEpoch: 2})
-			b.fail(1, errRefused)
-		}, true, false},
+		}, false},
 	} {
 		b := newWatchedBroker()
 		test.story(b)
 		awaited := b.Status(b.broker(), b.now).Askable
-		_, reported := b.Report(b.edit.View()).Unaskable[1]
-		if awaited != test.awaited || reported != test.reported {
-			t.Errorf("%s: awaited: %v, reported: %v; expected %v and %v", name, awaited, reported, test.awaited, test.reported)
-		}
-	}
-}
-
-// Each refusal is a line in the broker's log.
-func TestChecksBecomeRareOnceTheirResultIsKnown(t *testing.T) {
-	const hour = 3600
-	type w = *watchedBroker
-	for name, test := range map[string]struct {
-		story func(w)
-		want  int
-	}{
-		"it works":                {func(b w) { b.work(hour) }, 12},
-		"a permission is missing": {func(b w) { b.lackPermission(hour) }, 60},
-		"it refuses":              {func(b w) { b.fail(hour, errRefused) }, 5 + 60},
-		"it is unreachable":       {func(b w) { b.fail(hour, errTimeout) }, 30 + 59},
-	} {
-		b := newWatchedBroker()
-		test.story(b)
-		if b.checks != test.want {
-			t.Errorf("%s: %d checks in an hour, expected %d", name, b.checks, test.want)
+		if awaited != test.awaited {
+			t.Errorf("%s: awaited: %v, expected %v", name, awaited, test.awaited)
 		}
 	}
 }
@@ -206,14 +155,6 @@ func TestElectionWaitsOnlyForBrokersThatMayStillRun(t *testing.T) {
 		if got := b.Status(b.broker(), b.now).Runs; got != runs {
 			t.Errorf("a broker in the condition %v runs: %v", condition, got)
 		}
-	}
-}
-
-func TestMissingCredentialsAreReportedOnlyForBrokersWithReplicas(t *testing.T) {
-	b := newWatchedBroker()
-	b.cfg.CanAsk = withoutRequests.CanAsk
-	if got := b.Report(b.edit.View()).Unaskable; len(got) != 1 || got[1] == "" {
-		t.Errorf("the report names %v, expected only broker 1", got)
 	}
 }
 

@@ -43,36 +43,19 @@ func (all *undecidedElections) add(p bestlog.PendingElection, outcome bestlog.Ou
 	}
 }
 
-// Report returns what the elections wait for, and which brokers of an image cannot be asked.
+// Report returns what the elections wait for.
 // The caller must not change the lists of awaited brokers, nor the counts of the required ones.
-func (r *Recovery) Report(img *image.Image) *report.Recoveries {
+func (r *Recovery) Report() *report.Recoveries {
 	r.mu.Lock()
 	undecided := r.undecided
-	unaskable := r.accessErrors(img)
-	unconfirmed := r.unconfirmed(img)
 	r.mu.Unlock()
 
-	report := &report.Recoveries{Total: undecided.total, Required: undecided.required, Limited: r.cfg.Limit > 0, Unaskable: unaskable}
-	report.Unconfirmed = unconfirmed
+	report := &report.Recoveries{Total: undecided.total, Required: undecided.required, Limited: r.cfg.Limit > 0}
 	report.Restored = undecided.restored.report
 	for _, u := range undecided.listed {
 		report.Partitions = append(report.Partitions, u.describe())
 	}
 	return report
-}
-
-// unconfirmed returns the brokers for which the lack of an obstacle proves nothing yet. A check needs a replica, so any answer
-// counts for a broker that has none. The caller holds mu.
-func (r *Recovery) unconfirmed(img *image.Image) (ids []int32) {
-	for b := range img.Brokers() {
-		a := r.access[b.ID]
-		replicas, _ := img.NumReplicas(b.ID)
-		isConfirmed := a != nil && (a.hasAnsweredCheck || (replicas == 0 && a.wasReached))
-		if !isConfirmed && !b.Manual() {
-			ids = append(ids, b.ID)
-		}
-	}
-	return ids
 }
 
 // describe says what an election waits for.

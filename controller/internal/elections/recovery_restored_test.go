@@ -49,7 +49,7 @@ func (o restoredOrders) answer(d time.Duration, logs map[int32]bestlog.Log) (req
 	return requests, false
 }
 
-func (o restoredOrders) waits() report.RestoreWaits { return o.Report(o.view.Image).Restored }
+func (o restoredOrders) waits() report.RestoreWaits { return o.Report().Restored }
 
 // Without Read, a broker tells only where its logs end.
 func TestAccessThatIsGrantedLaterEndsTheWaitAfterARestore(t *testing.T) {

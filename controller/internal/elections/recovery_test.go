@@ -19,14 +19,15 @@ import (
 	"yakt/records"
 )
 
-// withoutRequests is the config of a controller that sends no checks, since it has no collector.
+// withoutRequests is the config of a controller that has no credentials for any broker.
 var withoutRequests = RecoveryConfig{
 	Timeout:   time.Minute,
 	Collector: new(brokerinfo.Collector),
 	Describe: func(*image.Broker, time.Time) report.BrokerStatus {
 		return report.BrokerStatus{Condition: report.Serving}
 	},
-	CanAsk: func(*image.Broker) error { return transport.ErrNotAsked },
+	CanAsk:   func(*image.Broker) error { return transport.ErrNotAsked },
+	AccessTo: func(int32) transport.Access { return transport.Access{} },
 }
 
 func TestPlanElectsOnlyWithAnswersThatStillHold(t *testing.T) {
@@ -115,7 +116,7 @@ func TestStoredWaitsOfEarlierReleasesEndNoWaitAndAreDeleted(t *testing.T) {
 	r := newWithSilentBrokers(v)
 	after := viewAfter(edit, r.Round(v)(v).Records).Image
 
-	if listed := r.Report(after).Partitions; len(listed) != 1 || !listed[0].Until.Equal(v.Now.Add(time.Minute)) {
+	if listed := r.Report().Partitions; len(listed) != 1 || !listed[0].Until.Equal(v.Now.Add(time.Minute)) {
 		t.Errorf("the report has %+v, expected a wait of one timeout", listed)
 	}
 	left := maps.Collect(after.Configs(image.ConfigBroker, stored.Resource))
@@ -259,7 +260,7 @@ func TestBrokerThatKeepsDescribingLogsIsNotSilent(t *testing.T) {
 			runUntilPlan(r, v, 1)
 		}
 		waitsForSlow := func(e report.Recovery) bool { return slices.Contains(e.Awaited, slow.ID) }
-		return !slices.ContainsFunc(r.Report(v.Image).Partitions, waitsForSlow)
+		return !slices.ContainsFunc(r.Report().Partitions, waitsForSlow)
 	}
 
 	if timesOut(40) {
@@ -320,7 +321,7 @@ func TestMovedReplicaWaitsForTheOtherLogsWithoutADeadline(t *testing.T) {
 	if runUntilPlan(r, v, 70) != nil {
 		t.Fatal("a timer has ended the wait")
 	}
-	listed := r.Report(v.Image).Partitions
+	listed := r.Report().Partitions
 	if len(listed) != 1 || !slices.Equal(listed[0].Awaited, []int32{1, 2}) || !listed[0].Until.IsZero() {
 		t.Errorf("the report has %+v, expected a wait for both brokers without a deadline", listed)
 	}
@@ -333,13 +334,13 @@ func TestReportNamesTheReplicasWhoseLogsWillStayUnknown(t *testing.T) {
 	v.Inquiry.Status = func(*image.Broker) bestlog.BrokerStatus { return bestlog.BrokerStatus{Runs: true} }
 	r := newWithSilentBrokers(v)
 	r.Round(v)
-	if listed := r.Report(v.Image).Partitions; len(listed) != 1 || !slices.Equal(listed[0].Skipped, []int32{1, 2}) {
+	if listed := r.Report().Partitions; len(listed) != 1 || !slices.Equal(listed[0].Skipped, []int32{1, 2}) {
 		t.Errorf("the report has %+v, expected that both brokers are skipped", listed)
 	}
 
 	answerWithBrokerIDs(r, v.Image, askedPartition)
 	r.Round(v)
-	if listed := r.Report(v.Image).Partitions; len(listed) != 1 || listed[0].Skipped != nil {
+	if listed := r.Report().Partitions; len(listed) != 1 || listed[0].Skipped != nil {
 		t.Errorf("the report has %+v, expected that no broker with an answer is skipped", listed)
 	}
 }

@@ -179,15 +179,7 @@ func (f Facts) judgeQueries(b *image.Broker) Verdict {
 		return Verdict{Lacks: BrokerQueries}
 	}
 
-	v := f.judgeConnections(b)
-	switch {
-	case f.Recoveries == nil:
-	case f.Recoveries.Unaskable[b.ID] != "":
-		v.Lacks |= BrokerQueries
-	case slices.Contains(f.Recoveries.Unconfirmed, b.ID):
-		v.Doubts |= BrokerQueries
-	}
-	return v
+	return f.judgeConnections(b)
 }
 
 // judgeAppliedMinISR says whether a broker could acknowledge a message that fewer replicas have than the elections assume.

@@ -26,12 +26,14 @@ func newWorld() *world {
 		Settings:   map[int32]Settings{1: {}, 2: {}},
 		MinISRs:    map[int32]report.BrokerMinISR{},
 		Recoveries: new(report.Recoveries),
+		LogAccess:  map[int32]map[int32]report.LogAccess{1: {}},
 	}}
 	w.replay(&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(records.LatestMetadataVersion)},
 		&records.FeatureLevel{Name: records.FeatureELRVersion, Level: 1}, &records.Topic{Name: "t", TopicID: topicID})
 	for id := int32(101); id <= 104; id++ {
 		w.replay(&records.RegisterBroker{BrokerID: id, IncarnationID: records.UUID{1}})
 		w.MinISRs[id] = report.BrokerMinISR{Applied: 2, Static: 1}
+		w.LogAccess[1][id] = report.LogAccess{Open: report.Allowed}
 	}
 	w.set("", configs.MinISR, "2")
 	w.add(records.Partition{Replicas: []int32{101, 102, 103}})
@@ -80,7 +82,7 @@ func TestEachConditionDecidesTheVerdict(t *testing.T) {
 	type ids = []int32
 	unclean := Settings{UncleanElection: true}
 	tooLow := report.BrokerMinISR{Applied: 1, TooLow: true}
-	unaskable := func(w *world, id int32) { w.Recoveries.Unaskable = map[int32]string{id: "refused"} }
+	unaskable := func(w *world, id int32) { w.LogAccess[1][id] = report.LogAccess{Error: "refused"} }
 
 	for name, test := range map[string]struct {
 		change func(*world)
@@ -133,7 +135,7 @@ func TestEachConditionDecidesTheVerdict(t *testing.T) {
 			w.replay(&records.RegisterBroker{BrokerID: 101 + 256})
 			w.add(records.Partition{Replicas: ids{101, 101 + 256}})
 		}, "outside broker-queries"},
-		"not yet asked": {func(w *world) { w.Recoveries.Unconfirmed = ids{102} }, "unknown broker-queries"},
+		"not yet asked": {func(w *world) { delete(w.LogAccess[1], 102) }, "unknown broker-queries"},
 		"one dummy":     {func(w *world) { w.replay(&records.RegisterBroker{BrokerID: 102}) }, "outside broker-queries"},
 		"only dummies": {func(w *world) {
 			for id := int32(101); id <= 104; id++ {
@@ -163,7 +165,7 @@ func TestRestrictedCallerCannotTellTheClustersFaultsApart(t *testing.T) {
 	for i, change := range []func(*world){
 		func(w *world) { w.RecoveryOff = true },
 		func(w *world) { w.Recoveries.Limited = true },
-		func(w *world) { w.Recoveries.Unaskable = map[int32]string{101: "refused"} },
+		func(w *world) { w.LogAccess[1][101] = report.LogAccess{Error: "refused"} },
 		func(w *world) { w.MinISRs[101] = report.BrokerMinISR{TooLow: true} },
 	} {
 		w := newWorld()
@@ -174,7 +176,7 @@ func TestRestrictedCallerCannotTellTheClustersFaultsApart(t *testing.T) {
 	}
 
 	w := newWorld()
-	w.Recoveries.Unconfirmed = []int32{101}
+	delete(w.LogAccess[1], 101)
 	if got := w.verdict(false); got != "unknown cluster" {
 		t.Errorf("a doubt: got %q", got)
 	}

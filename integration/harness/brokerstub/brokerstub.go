@@ -13,7 +13,9 @@ import (
 // Brokers is a transport.Brokers with a function for each method. A query without one fails with transport.ErrNotAsked.
 type Brokers struct {
 	// Refusal is the result of CanAsk. With nil, each broker may be asked.
-	Refusal   func(*image.Broker) error
+	Refusal func(*image.Broker) error
+	// Access is the result of AccessTo. With nil, that is unknown.
+	Access    func(broker int32) transport.Access
 	Versions  func(context.Context, *image.Broker) error
 	LogDirs   func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 	Disks     func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
@@ -30,6 +32,14 @@ func (s *Brokers) CanAsk(b *image.Broker) error {
 		return nil
 	}
 	return s.Refusal(b)
+}
+
+// AccessTo calls Access.
+func (s *Brokers) AccessTo(broker int32) transport.Access {
+	if s.Access == nil {
+		return transport.Access{}
+	}
+	return s.Access(broker)
 }
 
 // AskVersions calls Versions.

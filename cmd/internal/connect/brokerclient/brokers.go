@@ -173,8 +173,6 @@ func (bc *Client) ReloadCertificates() error {
 	return nil
 }
 
-var _ transport.Brokers = (*Client)(nil)
-
 // AskLogDirs asks a broker for its log directories, with the sizes of all replicas in them.
 func (bc *Client) AskLogDirs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	var allTopics []kmsg.DescribeLogDirsRequestTopic // In this request, nil means all, and an empty list means none.

@@ -1,5 +1,6 @@
 // Package logaccess tests whether this controller could read the brokers' logs in an unclean recovery. Each controller runs it,
 // because the outage that needs the logs may also cause a failover. The verdict on a topic follows from the results of all voters.
+// Nothing else answers that question: the health checks and the elections both read these results.
 //
 //	checker.go  when a broker is checked, and what a failure means
 //	check.go    one check: the login, the principal and the permissions
@@ -35,7 +36,7 @@ const (
 	maxRunning = 50
 )
 
-// Checker has this controller's access to each broker. Any goroutine may call Results and MayRead, and one may call Poll.
+// Checker has this controller's access to each broker. Any goroutine may call Results and AccessTo, and one may call Poll.
 type Checker struct {
 	Client *brokerclient.Client
 	// Authorizer is this controller's own, or nil. Where no topic can show a broker's settings, they are assumed to be the same.
@@ -102,18 +103,17 @@ func (c *Checker) Results() map[int32]report.LogAccess {
 	return results
 }
 
-// PrincipalAt implements controller.Config.PrincipalAt.
-func (c *Checker) PrincipalAt(broker int32) string {
-	return cmp.Or(c.Results()[broker].Client.Principal, c.Client.Principal())
-}
+// AccessTo implements transport.Brokers.
+func (c *Checker) AccessTo(broker int32) transport.Access {
+	result := transport.Access{Principal: c.Client.Principal()}
 
-// MayRead returns false if a broker is known to deny a topic. It implements controller.Config.MayReadLogs.
-func (c *Checker) MayRead(img *image.Image, b *image.Broker, topic *image.Topic) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-
-	state := c.brokers[b.ID]
-	return state == nil || state.access == nil || !state.access.Denies(img, topic)
+	if state := c.brokers[broker]; state != nil && state.access != nil {
+		result.IsConfirmed, result.Err = state.failure == nil, state.failure
+		result.Principal = cmp.Or(state.access.Client.Principal, result.Principal)
+	}
+	return result
 }
 
 // Poll starts the checks that are due, and does not wait for them. They end with ctx.

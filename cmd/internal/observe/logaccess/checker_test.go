@@ -362,6 +362,25 @@ func TestClosedPortCountsOnlyWhileTheBrokerStaysUnfenced(t *testing.T) {
 	}
 }
 
+func TestElectionsGetTheSameAnswerAsTheHealthChecks(t *testing.T) {
+	w := newWorld(t, nil, nil)
+	expect := func(after time.Duration, isConfirmed, fails bool) {
+		t.Helper()
+		shown, _ := w.pass(after)
+		got := w.AccessTo(101)
+		if got.IsConfirmed != isConfirmed || (got.Err != nil) != fails || (shown.Error != "") != fails {
+			t.Errorf("elections get %+v and the health checks %+v, want confirmed: %v, fails: %v", got, shown, isConfirmed, fails)
+		}
+	}
+
+	expect(0, false, false)
+	expect(time.Second, true, false)
+	w.port.Close()
+	expect(2*checkInterval, false, true)
+	w.register(true)
+	expect(time.Second, false, false)
+}
+
 func nodeWithStores(t *testing.T, ca *harness.CA) *security.Node {
 	file := filepath.Join(t.TempDir(), "controller.properties")
 	if err := os.WriteFile(file, []byte(strings.Join(ca.Stores(t, "controller"), "\n")), 0o600); err != nil {

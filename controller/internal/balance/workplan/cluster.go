@@ -39,7 +39,7 @@ type Cluster struct {
 	AbsentVoters int
 	// DummiesCatchUp says that the controller runs with --dummy-catch-up.
 	DummiesCatchUp bool
-	// PrincipalAt is controller.Config.PrincipalAt. It may be nil.
+	// PrincipalAt returns the controller's principal at a broker, or "" if that is unknown. It may be nil.
 	PrincipalAt func(broker int32) string
 }
 

@@ -165,7 +165,7 @@ func TestLateAnswerIsNoFailureToConnect(t *testing.T) {
 		began := time.Now()
 		w.sick.Set(faults{AtConnectionLimit: true})
 		w.wantResult(w.gate().Routine(), onHealthyDisk, "cannot be queried")
-		if !w.reachability().HasOnlyFailedSince(began) {
+		if r := w.reachability(); r.Reached || r.FailedAt.Before(began) {
 			w.Fatalf("the failure is not recorded: %+v", w.reachability())
 		}
 

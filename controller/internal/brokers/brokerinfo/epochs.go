@@ -121,12 +121,6 @@ func (q *inquiry) narrow(l *openLog, response *kmsg.FetchResponseTopicPartition)
 	}
 }
 
-// refusesFetch reports whether the broker says that the controller may not read a partition.
-func (q *inquiry) refusesFetch(s Subject) bool {
-	responses, _ := q.fetchEpochs([]*openLog{{Subject: &s, answer: new(LogAnswer)}})
-	return responses[s.at] != nil && responses[s.at].ErrorCode == kerr.TopicAuthorizationFailed.Code
-}
-
 // maxThrottledFetches limits the attempts at one step of the search. A later query begins it anew.
 const maxThrottledFetches = 3
 

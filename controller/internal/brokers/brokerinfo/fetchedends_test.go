@@ -66,7 +66,8 @@ func TestFailedFetchAfterADenialDescribesNoLog(t *testing.T) {
 	b.spoil = func(*kmsg.FetchResponseTopicPartition) error { return context.DeadlineExceeded }
 	img, partitions := b.metadata()
 	collector := Collector{Client: b, Runner: b}
-	if answer, err := collector.CheckAccess(img, 1, partitions[0], LogsTimeout); err == nil {
+	query := LogsQuery{Image: img, Broker: 1, Subjects: SubjectsIn(img, partitions[0]), Timeout: LogsTimeout}
+	if answer, err := collector.Logs(query); err == nil {
 		t.Errorf("after a timeout, the answer is %#v", answer)
 	}
 }

@@ -84,22 +84,6 @@ func (c *Collector) Logs(query LogsQuery) ([]LogAnswer, error) {
 	return q.answers, nil
 }
 
-// CheckAccess shows whether Logs would be answered in full, by asking about one log. The partition may have a leader.
-func (c *Collector) CheckAccess(img *image.Image, broker int32, partition image.PartitionKey, timeout time.Duration) (LogAnswer, error) {
-	query := LogsQuery{Image: img, Broker: broker, Subjects: SubjectsIn(img, partition), Timeout: timeout}
-	q := &inquiry{LogsQuery: query, ctx: c.Runner.Context(), tasks: c.Tasks(), client: c.Client}
-	if err := q.askEnds(); err != nil {
-		return LogAnswer{}, err
-	}
-
-	answer := q.answers[0]
-	if answer.Err == nil && q.refusesFetch(q.Subjects[0]) {
-		answer.Refused = true
-		answer.Err = deniedError(broker)
-	}
-	return answer, nil
-}
-
 // inquiry is a series of requests to one broker about the same logs.
 type inquiry struct {
 	LogsQuery

@@ -311,21 +311,6 @@ func TestWideRangeIsFinalOnlyIfAnotherAttemptCannotHelp(t *testing.T) {
 	}
 }
 
-func TestCheckOfAccessNoticesOnlyAMissingPermissionToRead(t *testing.T) {
-	for code, refused := range map[int16]bool{0: false, kerr.OffsetOutOfRange.Code: false, kerr.TopicAuthorizationFailed.Code: true} {
-		b := &logBroker{logs: []storedLog{{}}}
-		b.spoil = func(p *kmsg.FetchResponseTopicPartition) error {
-			p.ErrorCode = code
-			return nil
-		}
-		img, partitions := b.metadata()
-		collector := Collector{Client: b, Runner: b}
-		if answer, err := collector.CheckAccess(img, 1, partitions[0], LogsTimeout); err != nil || answer.Refused != refused {
-			t.Errorf("after the error code %d, the check has %+v and %v", code, answer, err)
-		}
-	}
-}
-
 func TestThrottledFetchIsRepeatedAndIsNoEvidence(t *testing.T) {
 	logs := []storedLog{{epochs: []int32{2, 5, 7}, latestEpoch: 7}}
 	now := logBroker{logs: logs, throttles: func(fetch int) bool { return fetch%2 == 1 }}

@@ -163,14 +163,6 @@ func (r Reachability) isInBackoff(now time.Time) bool {
 	return r.IsFailing() && r.RulesOutAnswers(r.LastErr) && now.Sub(r.FailedAt).Abs() < failureBackoff
 }
 
-// Unclean recovery. It loses records if it does without a log, so it needs more; see package elections.
-
-// HasOnlyFailedSince reports whether a request has failed after some time, and nothing in this term has shown that the way to
-// the broker may be open.
-func (r Reachability) HasOnlyFailedSince(since time.Time) bool {
-	return !r.Reached && !r.FailedAt.Before(since)
-}
-
 // IsTimeout reports whether an error is or wraps a timeout.
 func IsTimeout(err error) bool {
 	failure, found := errors.AsType[net.Error](err)
