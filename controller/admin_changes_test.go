@@ -15,6 +15,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/integration/harness"
+	"yakt/integration/harness/brokerstub"
 	"yakt/records"
 )
 
@@ -312,7 +313,7 @@ func TestChangesWhileTheLogIsCompacted(t *testing.T) {
 // so on.
 func written(t *testing.T, batches ...[]records.Record) *Controller {
 	t.Helper()
-	c := New(Config{NodeID: 2, Settings: plan.Settings{SessionTimeout: time.Second}})
+	c := New(Config{NodeID: 2, Brokers: new(brokerstub.Brokers), Settings: plan.Settings{SessionTimeout: time.Second}})
 	l := newFakeLog(c)
 	c.Attach(l)
 	t.Cleanup(l.close)

@@ -14,22 +14,16 @@ import (
 	"yakt/records"
 )
 
-// configureCollector prepares the collector of a new controller. One of the next three methods must follow.
+// configureCollector prepares the collector of a new controller. Its queries run on the goroutine that causes them,
+// until one of the next two methods changes that.
 func (c *Controller) configureCollector(cfg *Config) {
 	gate := c.gate
 	c.collector.Client = gate.Routine()
 	c.collector.RecoveryClient = gate.Recovery()
 	c.collector.Dirs = gate
-	if cfg.Brokers != nil {
-		c.collector.Configs = c.brokerConfigs.cache
-	}
+	c.collector.Configs = c.brokerConfigs.cache
 	c.collector.Reachability = gate.Reachability
 	c.collector.Scheduler = cfg.Scheduler
-}
-
-// runInline lets the rounds and queries run on the goroutine that causes them.
-func (c *Controller) runInline() {
-	c.tasks.rounds = inlineRunner{}
 	c.collector.Runner = inlineRunner{}
 }
 

@@ -27,7 +27,7 @@ type brokerConfigs struct {
 }
 
 func newBrokerConfigs(cfg *Config, gate *brokergate.Gate) brokerConfigs {
-	cache := brokerinfo.NewConfigCache(cfg.configsRequest(gate), cfg.Logger)
+	cache := brokerinfo.NewConfigCache(configsRequest(gate), cfg.Logger)
 	cache.ReadsOnce = cfg.NoPeriodicQueries
 	cache.Reachability = gate.Reachability
 	cache.Scheduler = cfg.Scheduler
@@ -37,11 +37,8 @@ func newBrokerConfigs(cfg *Config, gate *brokergate.Gate) brokerConfigs {
 	}
 }
 
-// configsRequest returns the function that asks a broker for its configs, or nil without Config.Brokers.
-func (cfg *Config) configsRequest(gate *brokergate.Gate) func(context.Context, *image.Broker) (brokerinfo.Configs, error) {
-	if cfg.Brokers == nil {
-		return nil
-	}
+// configsRequest returns the function that asks a broker for its configs.
+func configsRequest(gate *brokergate.Gate) func(context.Context, *image.Broker) (brokerinfo.Configs, error) {
 	names := brokerinfo.ConfigNames()
 	return func(ctx context.Context, b *image.Broker) (brokerinfo.Configs, error) {
 		entries, err := gate.DescribeConfigs(ctx, b, nil) // All are needed, since any may be stored for the broker.
@@ -51,7 +48,7 @@ func (cfg *Config) configsRequest(gate *brokergate.Gate) func(context.Context, *
 
 // watch keeps the cache up to date. The run loop calls it at each tick, also on a standby. It does not block.
 func (state *brokerConfigs) watch(img *image.Image, now time.Time, isActive func() bool) {
-	if !state.cache.CanAsk() || !due(state.lastWatch, configsWatchInterval, now) {
+	if !due(state.lastWatch, configsWatchInterval, now) {
 		return
 	}
 	state.lastWatch = now
@@ -75,11 +72,8 @@ func (state *brokerConfigs) staticMinISRs(img *image.Image) func(broker int32) i
 }
 
 // BrokerMinISRs compares the stored min.insync.replicas with what each broker has reported, by broker id. Only the active
-// controller keeps that up to date, and only with Config.Brokers.
+// controller keeps that up to date.
 func (c *Controller) BrokerMinISRs() map[int32]report.BrokerMinISR {
-	if !c.brokerConfigs.cache.CanAsk() {
-		return nil
-	}
 	return c.brokerConfigs.cache.MinISRs(c.Image())
 }
 
@@ -101,7 +95,7 @@ func (c *Controller) cordonsTask() *periodicTask {
 }
 
 // AuthorizingBrokers returns the brokers that have an authorizer, each with the evidence. Only the active controller keeps
-// that up to date, and only with Config.Brokers.
+// that up to date.
 func (c *Controller) AuthorizingBrokers() map[int32]string {
 	return c.brokerConfigs.cache.Authorizers(c.Image())
 }

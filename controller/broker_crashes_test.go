@@ -102,7 +102,7 @@ func TestListenerThatNeverAcceptedProvesNothing(t *testing.T) {
 func TestRefusalFromBeforeAReconnectionProvesNothing(t *testing.T) {
 	late := make(chan func(string, error), 1)
 	inSite(t, func(cfg *Config) {
-		cfg.ProbeBroker = func(_ context.Context, _ string, done func(string, error)) { late <- done }
+		brokersOf(cfg).Probes = func(_ context.Context, _ string, done func(string, error)) { late <- done }
 	}, func(s *site) {
 		a := s.startBroker(11, "")
 		(<-late)(a.addr, nil)
@@ -134,7 +134,7 @@ func TestConnectionsLostInAStallAreNoSign(t *testing.T) {
 }
 
 func TestWithoutProbesCrashesWaitForTheSession(t *testing.T) {
-	inSite(t, func(cfg *Config) { cfg.ProbeBroker = nil }, func(s *site) {
+	inSite(t, func(cfg *Config) { cfg.EarlyFencing = false }, func(s *site) {
 		a := s.startBroker(11, "")
 		a.crash()
 		s.pass(testSession - tickInterval)

@@ -22,7 +22,7 @@ func afterFailover(t *testing.T, test func(s *site, running *sync.Map, a, b *bro
 			go answered(false)
 		}
 	}
-	inSite(t, func(cfg *Config) { cfg.PingRegistered = ping }, func(s *site) {
+	inSite(t, func(cfg *Config) { brokersOf(cfg).Pings = ping }, func(s *site) {
 		a, b := s.startBroker(11, ""), s.startBroker(12, "")
 		running.Store(a.addr, true)
 		running.Store(b.addr, true)
@@ -84,7 +84,7 @@ func inPingedSite(t *testing.T, test func(*pingedSite)) {
 	p := new(pingedSite)
 	configure := func(cfg *Config) {
 		cfg.CutOff = p.cutOff.Load
-		cfg.PingRegistered = func(_ context.Context, b *image.Broker, answered func(bool)) {
+		brokersOf(cfg).Pings = func(_ context.Context, b *image.Broker, answered func(bool)) {
 			_, dead := p.dead.Load(b.ID)
 			_, unproven := p.unproven.Load(b.ID)
 			if !dead {

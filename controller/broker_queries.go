@@ -55,14 +55,9 @@ func (c *Controller) suspensionsTask() *periodicTask {
 // the permissions, and forward such reads to the active controller.
 
 // ReplicaSizes returns recent sizes from the collector's cache, and collects them if necessary. It waits only a few seconds
-// for a broker. If topic is not nil, the sizes are from after its creation. The result is nil without Config.Brokers.
+// for a broker. If topic is not nil, the sizes are from after its creation.
 // A standby reports a failure for each broker, because only the active controller may send requests that can block a handler.
 func (c *Controller) ReplicaSizes(ctx context.Context, topic *image.Topic) *report.Sizes {
-	collector := &c.collector
-	if !collector.Client.CanDescribeReplicas() {
-		return nil
-	}
-
 	cluster := c.clusterView()
 	if cluster.Statuses == nil {
 		return sizesOfStandby(cluster.Image)
@@ -70,7 +65,7 @@ func (c *Controller) ReplicaSizes(ctx context.Context, topic *image.Topic) *repo
 
 	// The active controller asks the same brokers as its balancer, or the two could not share a collection.
 	q := brokerinfo.SizesQuery{Image: cluster.Image, Now: cluster.Now, Live: cluster.Live}
-	return collector.Summary(ctx, q, topic)
+	return c.collector.Summary(ctx, q, topic)
 }
 
 func sizesOfStandby(img *image.Image) *report.Sizes {
@@ -81,11 +76,7 @@ func sizesOfStandby(img *image.Image) *report.Sizes {
 	return sizes
 }
 
-// BrokerConfigs asks some brokers for all their configs. It waits only a few seconds for a broker. The result is nil without
-// Config.Brokers.
+// BrokerConfigs asks some brokers for all their configs. It waits only a few seconds for a broker.
 func (c *Controller) BrokerConfigs(ctx context.Context, brokers []int32) *report.ConfigAnswers {
-	if !c.brokerConfigs.cache.CanAsk() {
-		return nil
-	}
 	return new(c.brokerConfigs.reader.Read(ctx, c.collector.Runner, c.Image(), brokers))
 }

@@ -347,8 +347,8 @@ func TestBrokerGetsTimeToReconnectIfItsListenersDisagree(t *testing.T) {
 func TestDistantBrokerGetsMoreTimeToReconnect(t *testing.T) {
 	const roundTrip = 150 * time.Millisecond
 	distant := func(cfg *Config) {
-		probe := cfg.ProbeBroker
-		cfg.ProbeBroker = func(ctx context.Context, addr string, done func(string, error)) {
+		probe := brokersOf(cfg).Probes
+		brokersOf(cfg).Probes = func(ctx context.Context, addr string, done func(string, error)) {
 			time.AfterFunc(roundTrip, func() { probe(ctx, addr, done) })
 		}
 	}
@@ -380,7 +380,7 @@ func TestRegistrationCannotMakeTheControllerScanPorts(t *testing.T) {
 func TestNameOfACrashedBrokerIsNotResolvedAgain(t *testing.T) {
 	var moved atomic.Bool
 	inSite(t, func(cfg *Config) {
-		cfg.ProbeBroker = func(_ context.Context, addr string, done func(string, error)) {
+		brokersOf(cfg).Probes = func(_ context.Context, addr string, done func(string, error)) {
 			if moved.Load() && addr == "b:11" {
 				go done("", syscall.ECONNREFUSED)
 			} else {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/integration/harness/brokerstub"
 	"yakt/records"
 	"yakt/wire/reply"
 )
@@ -37,7 +38,7 @@ func controllersRequest() *kmsg.DescribeClusterRequest {
 // leaderless returns a controller without a log, and its log, which has another voter and no
 // leader.
 func leaderless() (*Controller, *fakeLog) {
-	c := New(Config{NodeID: 1, ListenerName: "CONTROLLER"})
+	c := New(Config{NodeID: 1, Brokers: new(brokerstub.Brokers), ListenerName: "CONTROLLER"})
 	l := newFakeLog(c)
 	l.others = []fakeMember{{voter: fakeVoter(2, "other.example"), votes: true}}
 	l.elect(-1)

@@ -54,7 +54,7 @@ func TestRequestsForTopicsThatOnlyBrokersCreateReachABroker(t *testing.T) {
 					if tc.denied {
 						cfg.Settings.Authorizer, _ = access.New("", "false")
 					}
-					cfg.AskBroker = func(_ context.Context, addr, clientID string, req kmsg.Request) error {
+					brokersOf(cfg).Relays = func(_ context.Context, addr, clientID string, req kmsg.Request) error {
 						if addr != "broker.example:9092" || clientID != "app" {
 							t.Errorf("a request of %q goes to %s", clientID, addr)
 						}

@@ -7,9 +7,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/transport"
 	"yakt/records"
@@ -73,27 +70,14 @@ type Config struct {
 	// Waiting is the last argument that StoreWaiting got before this process started. It may be nil.
 	Waiting map[int32]records.SnapshotID
 
-	// AskBroker sends a request to a PLAINTEXT listener of a broker, so that it creates a topic for
-	// a client. With nil, clients have to turn to a broker themselves.
-	AskBroker func(ctx context.Context, addr, clientID string, req kmsg.Request) error
-
-	// ProbeBroker opens a TCP connection to a listener of a broker and closes it without sending
-	// anything. It must not block. It calls done later, with the IP address and port that accepted,
-	// or with an error, which is syscall.ECONNREFUSED for a refusal. With nil, a crashed broker is
-	// fenced only at the end of its session.
-	ProbeBroker func(ctx context.Context, addr string, done func(reached string, err error))
-	// PingRegistered checks whether a broker runs that may be unable to reach this controller. It calls answered
-	// later if the broker answers at one of its listeners; a proxy or another broker must not count. proved says
-	// that the answer has shown the broker's identity. It must not block. With nil, each broker is fenced after
-	// one session.
-	PingRegistered func(ctx context.Context, b *image.Broker, answered func(proved bool))
 	// CutOff reports whether calls between this node and a majority of the voters fail in either direction. A silent
 	// broker is then pinged before it is fenced. It must not block, and may be nil.
 	CutOff func() bool
 
-	// Brokers queries the brokers for their logs, disks and configs. With nil, the metadata alone decides: the balancer works by
-	// counts of replicas, trusts an ISR once it has been steady for a while, and assumes the controller's min.insync.replicas.
+	// Brokers sends all that the controller sends to brokers. It is required.
 	Brokers transport.Brokers
+	// EarlyFencing lets the controller probe a broker that seems to have crashed, and fence it before the end of its session.
+	EarlyFencing bool
 	// NoPeriodicQueries turns off the queries that only watch the brokers. Elections, goals and people still cause queries.
 	NoPeriodicQueries bool
 	// Scheduler lets a simulator run the queries to brokers, with their limits and timeouts, in simulated time. It is only for a
@@ -101,8 +85,8 @@ type Config struct {
 	Scheduler Scheduler
 
 	// RecoveryTimeout is how long an election waits for the replicas' logs, if no replica is known to have all acknowledged
-	// records. It does not run while a replica that may have the only copy of some is down or starting. With 0, or without
-	// Brokers, such elections go by the metadata alone.
+	// records. It does not run while a replica that may have the only copy of some is down or starting. With 0, such
+	// elections go by the metadata alone.
 	RecoveryTimeout time.Duration
 	// RecoveryStartupTimeout limits the wait for such a replica, at the risk of its records. With 0 there is no limit.
 	// The replica still gets at least RecoveryTimeout, like any other.

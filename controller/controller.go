@@ -196,7 +196,7 @@ func New(cfg Config) *Controller {
 	c.brokers.Attach(c.writer)
 	c.recoveryConfig = c.newRecoveryConfig(&cfg)
 	c.tasks = taskRunner{
-		writer: c.writer, clock: cfg.Clock, newTasks: c.periodicTasks, onTask: cfg.OnTask, onPanic: cfg.OnPanic,
+		writer: c.writer, clock: cfg.Clock, newTasks: c.periodicTasks, rounds: inlineRunner{}, onTask: cfg.OnTask, onPanic: cfg.OnPanic,
 		running: map[string]bool{}, panickedAt: map[string]time.Time{},
 	}
 	c.referrals = c.newReferrals(&cfg)
@@ -233,18 +233,21 @@ func (c *Controller) newObservers(cfg *Config) *observers.Server {
 }
 
 func (c *Controller) newBrokerTracker(cfg *Config) *liveness.Tracker {
-	return liveness.New(liveness.Config{
+	config := liveness.Config{
 		SessionTimeout: cfg.Settings.SessionTimeout,
 		Clock:          cfg.Clock,
 		Logger:         cfg.Logger,
 		Observers:      c.observers,
 		Active:         c.Active,
 		StaticMinISR:   c.brokerConfigs.cache.KnownStaticMinISR,
-		Probe:          cfg.ProbeBroker,
-		Ping:           cfg.PingRegistered,
+		Ping:           cfg.Brokers.Ping,
 		CutOff:         cfg.CutOff,
 		Queries:        c.gate.Evidence,
-	})
+	}
+	if cfg.EarlyFencing {
+		config.Probe = cfg.Brokers.Probe
+	}
+	return liveness.New(config)
 }
 
 func (c *Controller) newWriter(cfg *Config) *writer.Writer {
@@ -269,7 +272,7 @@ func (c *Controller) newReferrals(cfg *Config) *referrals.Referrals {
 		Authorizer: cfg.Settings.Authorizer,
 		Clock:      cfg.Clock,
 		Logger:     cfg.Logger,
-		AskBroker:  cfg.AskBroker,
+		AskBroker:  cfg.Brokers.Relay,
 		Plaintext: func(from access.Caller) bool {
 			return c.quorum.ListenerOf(from).Protocol == membership.ProtocolPlaintext
 		},
@@ -286,9 +289,7 @@ func (c *Controller) Attach(log Log) {
 	c.quorum.Attach(log)
 	c.writer.Attach(log)
 	c.observers.Attach(log)
-	if c.collector.Scheduler == nil {
-		c.runInline() // Start replaces this.
-	} else {
+	if c.collector.Scheduler != nil {
 		c.gate.Start(context.Background())
 		c.runInSimulation()
 	}

@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller"
 	"yakt/controller/access"
+	"yakt/integration/harness/brokerstub"
 	"yakt/raftlog"
 	"yakt/records"
 )
@@ -25,7 +26,7 @@ func Example() {
 	defer os.RemoveAll(dir)
 
 	// A dummy broker has no process. It is registered at the controller's own address.
-	config := controller.Config{NodeID: 1, DummyBrokers: 1}
+	config := controller.Config{NodeID: 1, Brokers: new(brokerstub.Brokers), DummyBrokers: 1}
 	config.Settings.MetadataVersion = records.LatestMetadataVersion
 	config.Settings.Self = &kmsg.ControllerRegistrationRequest{
 		ControllerID: 1,

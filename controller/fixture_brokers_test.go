@@ -37,7 +37,7 @@ func inSite(t *testing.T, change func(*Config), test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{t: t, ports: map[string]error{}, probes: map[string]int{}}
 		s.c, s.l = startWith(t, func(cfg *Config) {
-			cfg.ProbeBroker = s.probe
+			cfg.EarlyFencing, brokersOf(cfg).Probes = true, s.probe
 			if change != nil {
 				change(cfg)
 			}
@@ -46,11 +46,8 @@ func inSite(t *testing.T, change func(*Config), test func(*site)) {
 	})
 }
 
-// brokersOf returns the stub that answers a controller's queries, and gives the config one if it has none.
+// brokersOf returns the stub that answers a controller's queries.
 func brokersOf(cfg *Config) *brokerstub.Brokers {
-	if cfg.Brokers == nil {
-		cfg.Brokers = new(brokerstub.Brokers)
-	}
 	return cfg.Brokers.(*brokerstub.Brokers)
 }
 

@@ -130,7 +130,7 @@ func (s *lossSite) copyOfLog() []records.Batch {
 func (s *lossSite) startOn(batches []records.Batch) {
 	s.c.Close()
 	cfg := testConfig()
-	cfg.ProbeBroker = s.probe
+	cfg.EarlyFencing, brokersOf(&cfg).Probes = true, s.probe
 	c := New(cfg)
 	l := newFakeLog(c)
 	last := batches[len(batches)-1]

@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/plan"
+	"yakt/integration/harness/brokerstub"
 	"yakt/records"
 )
 
@@ -28,7 +29,7 @@ func start(t testing.TB) (*Controller, *fakeLog) {
 }
 
 func testConfig() Config {
-	return Config{NodeID: 1, ListenerName: "CONTROLLER", Settings: plan.Settings{
+	return Config{NodeID: 1, Brokers: new(brokerstub.Brokers), ListenerName: "CONTROLLER", Settings: plan.Settings{
 		SessionTimeout: 9 * time.Second, NumPartitions: 1, DefaultReplicationFactor: 1, MinISR: 1,
 		MetadataVersion: records.DefaultMetadataVersion,
 	}}

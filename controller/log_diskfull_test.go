@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/plan"
+	"yakt/integration/harness/brokerstub"
 	"yakt/records"
 )
 
@@ -53,7 +54,7 @@ func TestChangesOnAFullDiskHaveAStorageError(t *testing.T) {
 func TestTakeoverOnAFullDiskBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		settings := plan.Settings{MetadataVersion: records.DefaultMetadataVersion}
-		c := New(Config{NodeID: 1, ListenerName: "CONTROLLER", Settings: settings})
+		c := New(Config{NodeID: 1, Brokers: new(brokerstub.Brokers), ListenerName: "CONTROLLER", Settings: settings})
 		l := newFakeLog(c)
 		var opened atomic.Int32
 		l.refuse = func(b records.Batch) error {

@@ -12,6 +12,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/integration/harness/brokerstub"
 	"yakt/records"
 )
 
@@ -129,7 +130,7 @@ func TestFetchFromTheStartReturnsASnapshotID(t *testing.T) {
 	if !bytes.Equal(got, l.snapshots[id]) {
 		t.Fatalf("FetchSnapshot returned %d bytes, the file has %d", len(got), len(l.snapshots[id]))
 	}
-	other := New(Config{NodeID: 2, Settings: plan.Settings{SessionTimeout: time.Second}})
+	other := New(Config{NodeID: 2, Brokers: new(brokerstub.Brokers), Settings: plan.Settings{SessionTimeout: time.Second}})
 	if err := other.Restore(id, bytes.NewReader(got)); err != nil {
 		t.Fatal(err)
 	}

@@ -29,10 +29,6 @@ func admitConfigs(c *Controller, op writer.Operation) {
 		return
 	}
 
-	if !c.brokerConfigs.cache.CanAsk() {
-		admitClient(c, op)
-		return
-	}
 	go func() {
 		if _, file, isKnown := c.brokerConfigs.defaults(op.Ctx, img, c.clock()); isKnown {
 			op = withBrokerFile(op, file)

@@ -57,7 +57,7 @@ func (c *Controller) PendingDefaults() report.PendingDefaults {
 }
 
 // BrokersWithOwnDefaultFactor returns the brokers whose automatic topics get one replica, although this controller's default is
-// higher. Only the active controller keeps that up to date, and only with Config.Brokers.
+// higher. Only the active controller keeps that up to date.
 func (c *Controller) BrokersWithOwnDefaultFactor() []int32 {
 	img := c.Image()
 	if c.settings.DefaultReplicationFactor == 1 || img.NumBrokers() < 2 {

@@ -27,7 +27,7 @@ const (
 
 // newRecoveryConfig returns the config of unclean recovery, or nil if elections go by the metadata alone.
 func (c *Controller) newRecoveryConfig(cfg *Config) *elections.RecoveryConfig {
-	if cfg.Brokers == nil || cfg.RecoveryTimeout <= 0 {
+	if cfg.RecoveryTimeout <= 0 {
 		return nil
 	}
 	return &elections.RecoveryConfig{

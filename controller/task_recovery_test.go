@@ -393,7 +393,7 @@ func TestUncleanElectionWaitsOnlyForRunningBrokers(t *testing.T) {
 func TestFailoverDoesNotEndTheWaitOfAnUncleanElection(t *testing.T) {
 	for name, configure := range map[string]func(*Config){
 		"with early fencing":    allowUnclean,
-		"without early fencing": func(cfg *Config) { allowUnclean(cfg); cfg.ProbeBroker = nil },
+		"without early fencing": func(cfg *Config) { allowUnclean(cfg); cfg.EarlyFencing = false },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBlackout(t, configure, func(o *blackout) {

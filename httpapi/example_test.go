@@ -11,6 +11,7 @@ import (
 	"yakt/controller"
 	"yakt/controller/plan"
 	"yakt/httpapi"
+	"yakt/integration/harness/brokerstub"
 	"yakt/raftlog"
 	"yakt/records"
 )
@@ -24,7 +25,7 @@ func Example() {
 	}
 	defer os.RemoveAll(dir)
 
-	c := controller.New(controller.Config{NodeID: 1, Settings: plan.Settings{MetadataVersion: records.LatestMetadataVersion}})
+	c := controller.New(controller.Config{NodeID: 1, Brokers: new(brokerstub.Brokers), Settings: plan.Settings{MetadataVersion: records.LatestMetadataVersion}})
 	metadataLog, err := raftlog.Open(raftlog.Config{NodeID: 1, Dir: dir, Advertise: "controller.example:9093", Machine: c})
 	if err != nil {
 		log.Fatal(err)

@@ -40,6 +40,16 @@ type Brokers interface {
 	MayAlterCluster(ctx context.Context, b *image.Broker) (bool, error)
 	// AlterReplicaLogDirs sends the only request that changes a broker. It may change the request.
 	AlterReplicaLogDirs(ctx context.Context, b *image.Broker, req *kmsg.AlterReplicaLogDirsRequest) (*kmsg.AlterReplicaLogDirsResponse, error)
+
+	// Probe opens a TCP connection to a listener of a broker, and closes it without sending anything. It must not block. It calls
+	// done later, with the IP address and port that accepted, or with an error, which is syscall.ECONNREFUSED for a refusal.
+	Probe(ctx context.Context, addr string, done func(reached string, err error))
+	// Ping checks whether a broker runs that may be unable to reach this controller. It must not block. It calls answered later
+	// if the broker answers at one of its listeners; a proxy or another broker must not count. proved says that the answer has
+	// shown the broker's identity.
+	Ping(ctx context.Context, b *image.Broker, answered func(proved bool))
+	// Relay sends a client's request to a PLAINTEXT listener of a broker without any credentials, so that it creates a topic.
+	Relay(ctx context.Context, addr, clientID string, req kmsg.Request) error
 }
 
 // Access says whether this controller can read a broker's logs. If it has neither IsConfirmed nor Err, that is unknown.

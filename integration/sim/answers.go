@@ -13,6 +13,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/transport"
+	"yakt/integration/harness/brokerstub"
 )
 
 // Brokers answer the controller's pings, and its questions about their logs. They tell no more than Apache's: no
@@ -59,35 +60,39 @@ func (b *broker) listens() bool {
 	return b.serves() && b.opened() && !b.refusesControllers() && !b.lacksRoute() && !b.sickness.threadsBlocked
 }
 
-// pinger returns controller.Config.PingRegistered.
-func (n *node) pinger() func(context.Context, *image.Broker, func(proved bool)) {
-	if n.w.scenario == Chaos && n.w.seed%4 != 3 { // A broker that is spared misses the faults around a fencing.
-		return nil
-	}
-	return func(_ context.Context, asked *image.Broker, answered func(proved bool)) {
-		b := n.w.broker(asked.ID)
-		n.after(2*b.latency(), func() {
-			if b.listens() {
-				n.w.count("pings answered")
-				answered(true)
-			}
-		})
-	}
-}
-
 // brokerClient is the transport.Brokers of a controller.
 type brokerClient struct {
 	*world
 	sender *node
 }
 
-// brokerClient returns controller.Config.Brokers. Without unclean recovery, the controllers of Chaos query nobody.
+// brokerClient returns controller.Config.Brokers. Without unclean recovery, the brokers of Chaos refuse all queries. They store
+// no records, so no handover could pass a comparison of their logs.
 func (n *node) brokerClient() transport.Brokers {
-	w := n.w
-	if w.scenario == Chaos && w.recoveryTimeout == 0 {
-		return nil
+	client := brokerClient{n.w, n}
+	if n.w.scenario == Chaos && n.w.recoveryTimeout == 0 {
+		return &brokerstub.Brokers{Probes: client.Probe, Pings: client.Ping}
 	}
-	return brokerClient{w, n}
+	return client
+}
+
+// Ping implements transport.Brokers.
+func (w brokerClient) Ping(_ context.Context, asked *image.Broker, answered func(proved bool)) {
+	if w.scenario == Chaos && w.seed%4 != 3 { // A broker that is spared misses the faults around a fencing.
+		return
+	}
+	b := w.broker(asked.ID)
+	w.sender.after(2*b.latency(), func() {
+		if b.listens() {
+			w.count("pings answered")
+			answered(true)
+		}
+	})
+}
+
+// Relay implements transport.Brokers. No simulated client asks for a topic that only a broker can create.
+func (brokerClient) Relay(context.Context, string, string, kmsg.Request) error {
+	return transport.ErrNotAsked
 }
 
 // CanAsk implements transport.Brokers.

@@ -121,44 +121,39 @@ func newGuesses() guesses {
 	return guesses{accepted: map[int32]bool{}, refused: map[int32]bool{}, fenced: map[registration]bool{}}
 }
 
-// prober returns controller.Config.ProbeBroker.
-func (n *node) prober() func(context.Context, string, func(string, error)) {
-	if n.w.lateFencing {
-		return nil
+// Probe implements transport.Brokers.
+func (w brokerClient) Probe(_ context.Context, addr string, done func(string, error)) {
+	n := w.sender
+	i := slices.IndexFunc(w.brokers, func(b *broker) bool { return addr == fmt.Sprintf("broker%d:9092", b.id) })
+	if i < 0 {
+		violate("probes-go-to-brokers", "node %d probes %s, expected a registered listener", n.id, addr)
 	}
-	return func(_ context.Context, addr string, done func(string, error)) {
-		w := n.w
-		i := slices.IndexFunc(w.brokers, func(b *broker) bool { return addr == fmt.Sprintf("broker%d:9092", b.id) })
-		if i < 0 {
-			violate("probes-go-to-brokers", "node %d probes %s, expected a registered listener", n.id, addr)
+	n.after(w.between(100*time.Microsecond, 20*time.Millisecond), func() {
+		b := w.brokers[i]
+		var err error
+		switch {
+		case w.ledger == nil && !w.faultsOver && w.chance(0.5):
+			err = []error{nil, os.ErrDeadlineExceeded, syscall.ECONNREFUSED, syscall.ECONNREFUSED}[w.rand.IntN(4)]
+		case b.powerless, b.lacksRoute():
+			err = os.ErrDeadlineExceeded
+		case b.state == brokerDown, b.refusesControllers():
+			err = syscall.ECONNREFUSED
 		}
-		n.after(w.between(100*time.Microsecond, 20*time.Millisecond), func() {
-			b := w.brokers[i]
-			var err error
-			switch {
-			case w.ledger == nil && !w.faultsOver && w.chance(0.5):
-				err = []error{nil, os.ErrDeadlineExceeded, syscall.ECONNREFUSED, syscall.ECONNREFUSED}[w.rand.IntN(4)]
-			case b.powerless, b.lacksRoute():
-				err = os.ErrDeadlineExceeded
-			case b.state == brokerDown, b.refusesControllers():
-				err = syscall.ECONNREFUSED
+		w.tracef("node %d: probes broker %d: %v", n.id, b.id, err)
+		switch g := &n.guesses; {
+		case err == nil:
+			g.accepted[b.id], w.life(b.processID).reachedIn = true, n.term
+		case err == syscall.ECONNREFUSED && g.accepted[b.id]:
+			g.refused[b.id] = true
+			n.mayAwait()
+			if w.ledger != nil {
+				g.watchesUntil = w.now + w.pace.session/4
+				n.after(3*time.Millisecond, n.answerWaitingFetches)
 			}
-			w.tracef("node %d: probes broker %d: %v", n.id, b.id, err)
-			switch g := &n.guesses; {
-			case err == nil:
-				g.accepted[b.id], w.life(b.processID).reachedIn = true, n.term
-			case err == syscall.ECONNREFUSED && g.accepted[b.id]:
-				g.refused[b.id] = true
-				n.mayAwait()
-				if w.ledger != nil {
-					g.watchesUntil = w.now + w.pace.session/4
-					n.after(3*time.Millisecond, n.answerWaitingFetches)
-				}
-			}
-			done(addr, err)
-			n.tickSoon()
-		})
-	}
+		}
+		done(addr, err)
+		n.tickSoon()
+	})
 }
 
 // mayAwait records a reason for unclean elections to wait. A request in the writer prolongs that.

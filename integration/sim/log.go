@@ -57,11 +57,10 @@ func (n *node) boot() {
 		Logger:       slog.New(traceLog{n}),
 		MaxBatch:     w.maxBatch,
 		OlderCluster: n.olderCluster,
-		ProbeBroker:  n.prober(),
+		EarlyFencing: !w.lateFencing,
 		Brokers:      n.brokerClient(),
 
 		Scheduler:              n.tasks,
-		PingRegistered:         n.pinger(),
 		RecoveryTimeout:        w.recoveryTimeout,
 		RecoveryStartupTimeout: w.startupTimeout,
 	})

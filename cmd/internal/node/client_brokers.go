@@ -44,12 +44,12 @@ type brokerTransport struct {
 // AccessTo implements transport.Brokers.
 func (t brokerTransport) AccessTo(broker int32) transport.Access { return t.logAccess.AccessTo(broker) }
 
-// probeBroker opens a TCP connection to a listener of a broker, and closes it without sending anything. It does
+// Probe opens a TCP connection to a listener of a broker, and closes it without sending anything. It does
 // not block. It calls done later, with the IP address and port that accepted, or with an error.
 //
 // A refusal is syscall.ECONNREFUSED on each platform. For early fencing, that is part of the evidence that the
 // broker's process has ended.
-func probeBroker(ctx context.Context, addr string, done func(reached string, err error)) {
+func (brokerTransport) Probe(ctx context.Context, addr string, done func(reached string, err error)) {
 	go func() {
 		dialer := net.Dialer{Timeout: brokerProbeTimeout}
 		conn, err := dialer.DialContext(ctx, "tcp", addr)
@@ -66,9 +66,9 @@ func probeBroker(ctx context.Context, addr string, done func(reached string, err
 	}()
 }
 
-// askBroker sends a client's request to a PLAINTEXT listener of a broker, without any credentials
+// Relay sends a client's request to a PLAINTEXT listener of a broker, without any credentials
 // of this node. The controller uses it for topics that only a broker can create.
-func askBroker(ctx context.Context, addr, clientID string, req kmsg.Request) error {
+func (brokerTransport) Relay(ctx context.Context, addr, clientID string, req kmsg.Request) error {
 	_, err := peers.Request(ctx, dialPlain, addr, clientID, req)
 	return err
 }

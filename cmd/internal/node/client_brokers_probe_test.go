@@ -15,7 +15,7 @@ func TestProbeSendsNothingAndReportsARefusal(t *testing.T) {
 	addr := harness.FreeAddr(t)
 	probe := func() (reached string, err error) {
 		done := make(chan struct{})
-		probeBroker(t.Context(), addr, func(r string, e error) { reached, err = r, e; close(done) })
+		brokerTransport{}.Probe(t.Context(), addr, func(r string, e error) { reached, err = r, e; close(done) })
 		<-done
 		return reached, err
 	}

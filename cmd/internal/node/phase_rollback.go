@@ -101,6 +101,7 @@ func (n *Node) serveHandedBack(ctx context.Context, stopped *rollback.Stopped, s
 		NodeID:   n.settings.NodeID,
 		Settings: n.settings.Settings,
 		Logger:   n.logger,
+		Brokers:  brokerTransport{n.brokerClient, n.logAccess},
 	})
 
 	// Combined nodes get the last entry over Kafka's protocol, from a courier. No other rollback has one.

@@ -56,8 +56,7 @@ func (n *Node) controllerConfig(
 		ClientListeners:   settings.ClientListeners,
 		CutOff:            func() bool { return n.log.MayBeCutOff() },
 		Lease:             leaseFor(settings.LeaderTimeout),
-		AskBroker:         askBroker,
-		PingRegistered:    n.brokerClient.Ping,
+		EarlyFencing:      settings.EarlyFencing,
 		Brokers:           brokerTransport{n.brokerClient, n.logAccess},
 		NoPeriodicQueries: !settings.BrokerMonitoring,
 		OlderCluster:      onOlderCluster,
@@ -66,10 +65,6 @@ func (n *Node) controllerConfig(
 		Logger:            n.logger,
 		OnPanic:           n.panics.record,
 		OnTask:            n.tasks.Report,
-	}
-	if settings.EarlyFencing {
-		// Without a probe, the controller fences a crashed broker only at the end of its session.
-		cfg.ProbeBroker = probeBroker
 	}
 	if settings.UncleanRecovery {
 		cfg.RecoveryTimeout = settings.RecoveryTimeout

@@ -38,10 +38,12 @@ type client struct {
 	AskOffsets    func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
 }
 
-func (c *client) CanDescribeReplicas() bool { return c.Ask != nil }
-func (c *client) CanDescribeDisks() bool    { return c.AskDisks != nil }
+func (c *client) CanDescribeDisks() bool { return c.AskDisks != nil }
 
 func (c *client) DescribeReplicas(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	if c.Ask == nil {
+		return nil, transport.ErrNotAsked
+	}
 	return c.Ask(ctx, b)
 }
 

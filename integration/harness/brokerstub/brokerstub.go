@@ -24,6 +24,10 @@ type Brokers struct {
 	Epochs    func(context.Context, *image.Broker, *kmsg.FetchRequest) (*kmsg.FetchResponse, error)
 	MayAlter  func(context.Context, *image.Broker) (bool, error)
 	AlterDirs func(context.Context, *image.Broker, *kmsg.AlterReplicaLogDirsRequest) (*kmsg.AlterReplicaLogDirsResponse, error)
+	// Without Probes or Pings, those get no answer.
+	Probes func(ctx context.Context, addr string, done func(reached string, err error))
+	Pings  func(ctx context.Context, b *image.Broker, answered func(proved bool))
+	Relays func(ctx context.Context, addr, clientID string, req kmsg.Request) error
 }
 
 // CanAsk calls Refusal.
@@ -113,4 +117,26 @@ func (s *Brokers) AlterReplicaLogDirs(
 		return nil, transport.ErrNotAsked
 	}
 	return s.AlterDirs(ctx, b, req)
+}
+
+// Probe calls Probes.
+func (s *Brokers) Probe(ctx context.Context, addr string, done func(reached string, err error)) {
+	if s.Probes != nil {
+		s.Probes(ctx, addr, done)
+	}
+}
+
+// Ping calls Pings.
+func (s *Brokers) Ping(ctx context.Context, b *image.Broker, answered func(proved bool)) {
+	if s.Pings != nil {
+		s.Pings(ctx, b, answered)
+	}
+}
+
+// Relay calls Relays.
+func (s *Brokers) Relay(ctx context.Context, addr, clientID string, req kmsg.Request) error {
+	if s.Relays == nil {
+		return transport.ErrNotAsked
+	}
+	return s.Relays(ctx, addr, clientID, req)
 }

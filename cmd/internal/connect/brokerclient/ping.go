@@ -41,7 +41,7 @@ type pong struct {
 	who identity
 }
 
-// Ping returns at once, and calls answered later if the broker runs. It implements controller.Config.PingRegistered.
+// Ping returns at once, and calls answered later if the broker runs. It implements transport.Brokers.
 func (bc *Client) Ping(ctx context.Context, b *image.Broker, answered func(proved bool)) {
 	go func() {
 		if runs, proved := bc.Runs(ctx, b); runs {

@@ -24,6 +24,7 @@ import (
 	"yakt/cmd/internal/connect/security"
 	"yakt/controller"
 	"yakt/integration/harness"
+	"yakt/integration/harness/brokerstub"
 	"yakt/raftlog"
 	"yakt/raftlog/link"
 	"yakt/raftlog/migrate"
@@ -48,7 +49,7 @@ func newMember(t *testing.T, change func(*config.Settings)) (m *Member, stop fun
 	logger := slog.New(slog.DiscardHandler)
 	secure, err := security.Load(s)
 	must(t, err)
-	c := controller.New(controller.Config{NodeID: s.NodeID, ListenerName: s.ListenerName, Settings: s.Settings})
+	c := controller.New(controller.Config{NodeID: s.NodeID, Brokers: new(brokerstub.Brokers), ListenerName: s.ListenerName, Settings: s.Settings})
 	log, err := raftlog.Open(raftlog.Config{NodeID: s.NodeID, Dir: s.DataDir, Advertise: s.Addr, Machine: c})
 	must(t, err)
 	c.Start(log)

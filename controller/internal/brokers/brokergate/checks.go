@@ -76,9 +76,6 @@ func (g *Gate) dueCheck(img *image.Image, b *image.Broker, p *process, now time.
 	return nil
 }
 
-// canProbe reports whether the gate sends requests of its own.
-func (g *Gate) canProbe() bool { return g.isStarted() && g.cfg.Brokers != nil }
-
 func (g *Gate) isProbeDue(img *image.Image, b *image.Broker, p *process, now time.Time) bool {
 	c := &p.contact
 	replicas, _ := img.NumReplicas(b.ID)
@@ -131,7 +128,7 @@ func (g *Gate) listLogs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLog
 	if err == nil && resp.ErrorCode == 0 {
 		g.recordAbandonedCopies(b, resp)
 	}
-	if !g.canProbe() {
+	if !g.isStarted() {
 		return resp, err
 	}
 

@@ -33,17 +33,13 @@ type client struct {
 	lanes []laneID
 }
 
-func (c client) CanDescribeReplicas() bool { return c.gate.cfg.Brokers != nil }
-
 func (c client) DescribeReplicas(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	return sendAs(ctx, c, b, func(ctx context.Context) (*kmsg.DescribeLogDirsResponse, error) {
 		return c.gate.listLogs(ctx, b)
 	})
 }
 
-func (c client) CanDescribeDisks() bool {
-	return c.gate.cfg.Brokers != nil && c.gate.cfg.Watches
-}
+func (c client) CanDescribeDisks() bool { return c.gate.cfg.Watches }
 
 func (c client) DescribeDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	return sendAs(ctx, c, b, func(ctx context.Context) (*kmsg.DescribeLogDirsResponse, error) {
@@ -71,10 +67,6 @@ func sendCopy[Request, Response any](
 
 // sendAs is Gate.send for one type of response.
 func sendAs[Response any](ctx context.Context, c client, b *image.Broker, ask func(context.Context) (Response, error)) (Response, error) {
-	if c.gate.cfg.Brokers == nil {
-		var none Response
-		return none, transport.ErrNotAsked
-	}
 	if !c.gate.isStarted() {
 		return ask(ctx)
 	}

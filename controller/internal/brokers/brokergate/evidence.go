@@ -134,7 +134,7 @@ const firstAnswerTimeout = 2 * time.Second
 // have to wait for the probes' timeouts. The caller holds mu.
 func (g *Gate) awaitsProbe(p *process) bool {
 	mayBeQueried := g.anyAnswers || p.contact.answers || g.tasks.Now().Sub(g.activeSince) < firstAnswerTimeout
-	return g.canProbe() && p.contact.awaitsProbe && mayBeQueried
+	return g.isStarted() && p.contact.awaitsProbe && mayBeQueried
 }
 
 // Evidence returns what the requests show about the process of an unfenced broker. Each verdict takes two timeouts in a row,

@@ -33,7 +33,7 @@ import (
 
 // Config has the settings of a Gate.
 type Config struct {
-	// Brokers sends the requests. With nil, the gate sends none.
+	// Brokers sends the requests.
 	Brokers transport.Brokers
 	// Watches lets the gate probe and ping healthy brokers. Without it, the gate only follows up on requests that time out,
 	// and on the end of a suspension.
@@ -125,7 +125,7 @@ func (g *Gate) Tick(img *image.Image) {
 	defer g.mu.Unlock()
 
 	g.observe(img)
-	if g.active && g.canProbe() {
+	if g.active && g.isStarted() {
 		g.beginChecks(img, g.tasks.Now())
 	}
 }

@@ -130,8 +130,6 @@ func (c *ConfigCache) LogDirs(b *image.Broker) (paths []string, awaited bool) {
 
 	e := c.entries[process{b.ID, b.Epoch}]
 	switch {
-	case !c.CanAsk():
-		return nil, b.Fenced
 	case e == nil:
 		return nil, true
 	case e.configs != nil:

@@ -89,9 +89,6 @@ func (c *Collector) Sizes(q SizesQuery) *Sizes {
 
 // brokersToAsk returns the live brokers. One that a person has registered over HTTP has no process to ask.
 func (c *Collector) brokersToAsk(q SizesQuery) (brokers []int32) {
-	if !c.Client.CanDescribeReplicas() {
-		return nil
-	}
 	for b := range q.Image.Brokers() {
 		if !b.Manual() && q.Live(b.ID) {
 			brokers = append(brokers, b.ID)

@@ -41,8 +41,6 @@ import (
 
 // Client sends requests to brokers, through package brokergate. Several goroutines call it at once.
 type Client interface {
-	// CanDescribeReplicas reports whether DescribeReplicas may be called. If not, there are never any sizes.
-	CanDescribeReplicas() bool
 	// DescribeReplicas sends DescribeLogDirs for all partitions.
 	DescribeReplicas(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 

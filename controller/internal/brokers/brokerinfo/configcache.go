@@ -89,18 +89,12 @@ func NewConfigCache(ask func(context.Context, *image.Broker) (Configs, error), l
 	}
 }
 
-// CanAsk reports whether the cache can ever have any configs.
-func (c *ConfigCache) CanAsk() bool { return c.ask != nil }
-
 // Close cancels the requests in flight.
 func (c *ConfigCache) Close() { c.cancel() }
 
 // Defaults returns the id of a real broker, and its Configs.Static. It returns false if no broker has answered, after at
 // most clientWait. The caller must not change the map.
 func (c *ConfigCache) Defaults(ctx context.Context, img *image.Image, now time.Time) (broker int32, static map[string]string, ok bool) {
-	if !c.CanAsk() {
-		return 0, nil, false
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 

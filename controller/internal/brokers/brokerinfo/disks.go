@@ -189,7 +189,7 @@ func (m *DiskMonitor) ask(collector *Collector, due dueBroker, poll DiskPoll) {
 	needsList := slices.ContainsFunc(dirs, func(dir kmsg.DescribeLogDirsResponseDir) bool {
 		return mayHaveAmpleRoom(dir.TotalBytes, dir.UsableBytes, threshold)
 	})
-	if collector.Client.CanDescribeReplicas() && listIsOld && needsList {
+	if listIsOld && needsList {
 		state.replicasListedAt = now
 		replicaBytes = askReplicaBytes(ctx, collector.Client, due.broker)
 	}

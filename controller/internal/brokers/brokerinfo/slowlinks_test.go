@@ -31,8 +31,6 @@ func (b *distantBroker) transfer(ctx context.Context) error {
 
 func (*distantBroker) Go(work func()) { work() }
 
-func (*distantBroker) CanDescribeReplicas() bool { return true }
-
 func (b *distantBroker) DescribeReplicas(ctx context.Context, _ *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	return new(kmsg.DescribeLogDirsResponse), b.transfer(ctx)
 }

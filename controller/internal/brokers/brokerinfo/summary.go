@@ -230,9 +230,6 @@ type observedImage struct {
 
 // Observe remembers the metadata of the last deletionTime, so that a summary can tell which topics were just recreated.
 func (c *Collector) Observe(img *image.Image, now time.Time) {
-	if !c.Client.CanDescribeReplicas() {
-		return
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 

@@ -56,7 +56,6 @@ func (c *sizedCluster) createTopic(id records.UUID) {
 
 func (c *sizedCluster) Context() context.Context { return c.t.Context() }
 func (*sizedCluster) Go(work func())             { go work() }
-func (*sizedCluster) CanDescribeReplicas() bool  { return true }
 
 func (c *sizedCluster) DescribeReplicas(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	c.requests.Add(1)

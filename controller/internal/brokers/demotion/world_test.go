@@ -284,7 +284,6 @@ func (*world) DescribeDisks(context.Context, *image.Broker) (*kmsg.DescribeLogDi
 	return nil, transport.ErrNotAsked
 }
 
-func (*world) CanDescribeReplicas() bool { return false }
-func (*world) CanDescribeDisks() bool    { return false }
-func (*world) Context() context.Context  { return context.Background() }
-func (*world) Go(work func())            { work() }
+func (*world) CanDescribeDisks() bool   { return false }
+func (*world) Context() context.Context { return context.Background() }
+func (*world) Go(work func())           { work() }

@@ -55,10 +55,10 @@ type Config struct {
 	// StaticMinISR returns the min.insync.replicas in a broker's file, or 0 if that is unknown.
 	StaticMinISR func(img *image.Image, broker int32) int
 	// Probe dials a listener of a broker without blocking, and calls done later; see
-	// controller.Config.ProbeBroker. With nil, early fencing is off.
+	// transport.Brokers. With nil, early fencing is off.
 	Probe func(ctx context.Context, addr string, done func(reached string, err error))
 	// Ping calls answered later if the broker itself answers at one of its listeners; see
-	// controller.Config.PingRegistered. With nil, each broker is fenced after one session.
+	// transport.Brokers.
 	Ping func(ctx context.Context, b *image.Broker, answered func(proved bool))
 	// CutOff reports whether calls between this node and the other controllers fail. It may be nil.
 	CutOff func() bool

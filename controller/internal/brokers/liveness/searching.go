@@ -51,9 +51,6 @@ type pings struct {
 
 // excuseSilence marks the silent brokers as excused, if the fault seems to be this node's own.
 func (t *Tracker) excuseSilence(head *image.Image, now time.Time) {
-	if t.cfg.Ping == nil {
-		return
-	}
 	cutOff := t.cfg.CutOff != nil && t.cfg.CutOff()
 
 	t.mu.Lock()
@@ -131,7 +128,7 @@ func (t *Tracker) isRecentAnswer(at, now time.Time) bool {
 // from half a session until the limit has passed.
 func (t *Tracker) inSearchPeriod(s *session, now time.Time) bool {
 	mayBeOwnFault := !s.activity.heartbeatSeen || s.pings.excused
-	if t.cfg.Ping == nil || !mayBeOwnFault {
+	if !mayBeOwnFault {
 		return false
 	}
 

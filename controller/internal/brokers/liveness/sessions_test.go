@@ -75,11 +75,10 @@ func TestRequestsOfAFormerRegistrationAreAnswered(t *testing.T) {
 	}
 }
 
-// TestTrackerWorksWithoutItsOptionalFunctions prevents a crash of a controller that has no probes, pings or log checks.
+// TestTrackerWorksWithoutItsOptionalFunctions prevents a crash of a controller that has no probes or log checks.
 func TestTrackerWorksWithoutItsOptionalFunctions(t *testing.T) {
 	for name, remove := range map[string]func(*Config){
 		"Probe":   func(cfg *Config) { cfg.Probe = nil },
-		"Ping":    func(cfg *Config) { cfg.Ping = nil },
 		"CutOff":  func(cfg *Config) { cfg.CutOff = nil },
 		"Queries": func(cfg *Config) { cfg.Queries = nil },
 	} {

@@ -75,7 +75,7 @@ type Config struct {
 	Logger     *slog.Logger
 	// Plaintext reports whether a caller uses a listener without TLS and SASL.
 	Plaintext func(access.Caller) bool
-	// AskBroker sends a request to a broker. With nil, clients have to turn to a broker themselves.
+	// AskBroker sends a request to a broker.
 	AskBroker func(ctx context.Context, addr, clientID string, req kmsg.Request) error
 }
 
@@ -227,7 +227,7 @@ func (r *Referrals) refer(ctx context.Context, img *image.Image, from access.Cal
 
 	// At a plaintext listener this node is anonymous. That is the client's own principal only if it is anonymous too.
 	clientIsAnonymous := from.Principal == access.Anonymous && r.cfg.Plaintext(from)
-	canReachBroker := endpoints != nil && r.cfg.AskBroker != nil
+	canReachBroker := endpoints != nil
 	canRelay := relayed != nil && clientIsAnonymous && canReachBroker
 	if canRelay {
 		to := endpoints[rand.IntN(len(endpoints))]
