@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"flag"
 	"os"
 	"os/exec"
 	"strings"
@@ -117,7 +118,6 @@ func TestRoundOfAnEndedTermWritesNothingAndOverlapsNoOther(t *testing.T) {
 }
 
 func TestPanicInAFencingOrInTheWriterEndsTheProcess(t *testing.T) {
-	const variable = "YAKT_TEST_PANIC_IN"
 	bug := func(*plan.View) plan.Result { panic("planted bug") }
 	places := map[string]func(*writer.Writer){
 		"fencing": func(w *writer.Writer) { w.ScheduleFencing(&writer.Operation{Name: "FenceBroker", Plan: bug}) },
@@ -126,7 +126,8 @@ func TestPanicInAFencingOrInTheWriterEndsTheProcess(t *testing.T) {
 		},
 	}
 
-	if plant := places[os.Getenv(variable)]; plant != nil {
+	// The test runs again in a child process, which gets the place as its argument.
+	if plant := places[flag.Arg(0)]; plant != nil {
 		inSite(t, new(caughtPanics).attach, func(s *site) {
 			onLoop(s.c, func() { plant(s.c.writer) })
 			s.pass(time.Second)
@@ -135,8 +136,7 @@ func TestPanicInAFencingOrInTheWriterEndsTheProcess(t *testing.T) {
 	}
 
 	for place := range places {
-		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-		child.Env = append(os.Environ(), variable+"="+place)
+		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", place)
 		if output, err := child.CombinedOutput(); err == nil || !strings.Contains(string(output), "panic: planted bug") {
 			t.Errorf("after a panic in the %s, the process ends with %v:\n%s", place, err, output)
 		}
