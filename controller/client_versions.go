@@ -111,8 +111,8 @@ func isInNetworks(host string, networks []netip.Prefix) bool {
 }
 
 // listsControllerInMetadata decides whether a Metadata response lists the active controller beside the unfenced brokers. Clients
-// choose their connections by it. It may wait for a moment. "Which nodes a client sees" in docs/reference/configuration.md has
-// the same cases as a table.
+// choose their connections by it. It may wait for a moment. docs/design/clients.md#clients-see-what-a-broker-would-show-them
+// has the reasons.
 //
 // Only an admin client needs the controller. A producer or a consumer that waits for real brokers can be lost if it sees nothing
 // else: several libraries replace their bootstrap address by the listed nodes, and behind a forwarded port the controller's

@@ -27,7 +27,8 @@ type minRateConn struct {
 	mu sync.Mutex
 	// sendDeadline is when the bytes so far must have been sent, and answered.
 	sendDeadline time.Time
-	// readDeadline is raft's own limit for the response. It is the later one for a snapshot, which the follower has to load.
+	// readDeadline is raft's own limit for the response. It is the later one for a snapshot, which the follower has to load:
+	// raft allows rpcTimeout for each 256 KiB of it, which is 40 seconds per MiB.
 	readDeadline time.Time
 	// requestTimes has the time that the bytes of each recent request have added, the latest first.
 	requestTimes [maxRequestsInFlight - 1]time.Duration

@@ -16,8 +16,9 @@ package elections
 //   - The leader or a successor cannot be asked at all.
 //   - All of them have answered about this very partition, and the successors had caught up, but the answers keep coming too late.
 //
-// That misses a follower that lags by less than replica.lag.time.max.ms. The risk is accepted; see "No leader loses records" in
-// docs/reference/balancer.md. A broker that can be asked and does not answer may hang, and always blocks the change.
+// That misses a follower that lags by less than replica.lag.time.max.ms. The risk is accepted; see
+// docs/reference/balancer.md#when-log-end-offsets-are-late-or-unavailable. A broker that can be asked and does not answer may hang,
+// and always blocks the change.
 //
 //	handover_queue.go       holds the handovers by partition, for the balancer, the return of leaders and `yakt elect`
 //	handover_state.go       the states in which a check can leave a handover
