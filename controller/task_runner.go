@@ -7,7 +7,8 @@ package controller
 // controller would meet the same bug in the same metadata, and so would the one after it. Fencing is no task: a controller
 // that cannot fence a broker must make way for another one.
 //
-// Code that a task calls must therefore release its locks with defer.
+// Code that a task calls must therefore release its locks with defer. A panic on the goroutine of a query to a broker still
+// ends the process, because the gate and the collector are shared, and cannot start afresh.
 
 import (
 	"errors"

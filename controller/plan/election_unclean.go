@@ -3,7 +3,7 @@ package plan
 // This file connects the elections without a clean claim to package bestlog, which decides them by the replicas' logs.
 //
 // Most plans have no evidence about the logs. Where that could change the winner, they leave the partition without a
-// leader. Package recovery finds it with EachContest, asks the brokers, and passes their answers to ElectByLogs.
+// leader. Package elections finds it with EachContest, asks the brokers, and passes their answers to ElectByLogs.
 
 import (
 	"slices"

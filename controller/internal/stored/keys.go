@@ -128,7 +128,7 @@ var (
 //	policy.recovery.loss      image.Loss      which brokers may follow the log since that loss
 //	policy.recovery.lineage   image.Lineage   the sum of all losses
 
-// RecoveryPrefix begins those three keys, the marks, and the keys of earlier releases that package recovery deletes.
+// RecoveryPrefix begins those three keys, the marks, and the keys of earlier releases that package elections deletes.
 const RecoveryPrefix = PolicyPrefix + "recovery."
 
 // SuspendedCordon is the one key among the configs of a real broker. It has the paths of a suspended cordon, separated by

@@ -18,7 +18,7 @@ type Cluster struct {
 	Statuses map[int32]report.BrokerStatus
 	// MinISR is the min.insync.replicas of the controller's properties.
 	MinISR int
-	// Configs has the brokers' static configs. It is nil if this controller asks for none.
+	// Configs has the brokers' static configs. With nil, as in tests, MinISR is trusted.
 	Configs *ConfigCache
 }
 
