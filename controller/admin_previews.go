@@ -38,7 +38,7 @@ func (p Preview) After() *image.Image { return p.Before.With(p.Records) }
 
 // Preview returns what Run would do now, and changes nothing. An error means that ctx ended first.
 func (c *Controller) Preview(ctx context.Context, from access.Caller, op plan.Operation) (Preview, error) {
-	_, imageOnly := op.(plan.ImageOnly)
+	_, imageOnly := op.(plan.UserChange)
 	return c.preview(ctx, from, op.OperationName(), op.Plan, imageOnly)
 }
 
@@ -74,7 +74,8 @@ func kafkaStep(step func(*plan.View) plan.Result) manualPlan {
 	}
 }
 
-// preview plans all steps of an operation, each on the image that the earlier ones would leave.
+// preview plans all steps of an operation, each on the image that the earlier ones would leave. imageOnly says that the plan
+// reads nothing but the caller, the image, the time and the settings. It then runs beside the writer, and delays no other operation.
 func (c *Controller) preview(
 	ctx context.Context, from access.Caller, name string, step manualPlan, imageOnly bool,
 ) (Preview, error) {

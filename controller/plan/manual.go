@@ -30,13 +30,6 @@ type Operation interface {
 	Plan(*View) (ManualResponse, Result)
 }
 
-// ImageOnly is an Operation whose plan reads nothing but the caller, the image, the time and the settings. Its preview runs beside
-// the writer, and so delays no other operation.
-type ImageOnly interface {
-	Operation
-	ReadsOnlyImage()
-}
-
 // ManualResponse is the response to a manual operation. Each operation sets only the fields that concern it.
 type ManualResponse struct {
 	// Refusal says why the operation was refused. It is nil after a success.

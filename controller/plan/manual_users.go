@@ -28,9 +28,6 @@ type UserChange struct {
 // OperationName implements Operation.
 func (UserChange) OperationName() string { return kmsg.AlterUserSCRAMCredentials.Name() }
 
-// ReadsOnlyImage implements ImageOnly.
-func (UserChange) ReadsOnlyImage() {}
-
 // Plan sets or deletes credentials of one user like [AlterUserScramCredentials], with the same permission. Unlike
 // several such requests, it does all or nothing.
 func (c UserChange) Plan(v *View) (ManualResponse, Result) {

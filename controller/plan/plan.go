@@ -161,7 +161,6 @@ type View struct {
 	leftMarks                    imageCache[map[int32]int64]
 	// storedRestore remembers the latest loss of metadata, once a plan has asked.
 	storedRestore imageCache[*image.Restore]
-	storedLineage imageCache[image.Lineage]
 	// demoteAfter and maxShutdownDelay remember the policies that each change of an ISR depends on.
 	demoteAfter, maxShutdownDelay imageCache[int64]
 	// pool has the brokers that can take new replicas. It is nil until the plan places a partition.

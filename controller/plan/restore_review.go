@@ -35,9 +35,7 @@ const (
 func (v *View) restore() *image.Restore { return v.storedRestore.get(v.Image, (*image.Image).Restore) }
 
 // minLeaderEpoch returns the lowest leader epoch that a new leader may get. It is 0 unless metadata has been lost.
-func (v *View) minLeaderEpoch() int32 {
-	return v.storedLineage.get(v.Image, (*image.Image).Lineage).MinLeaderEpoch
-}
+func (v *View) minLeaderEpoch() int32 { return v.Image.Lineage().MinLeaderEpoch }
 
 // continuityOf returns the continuity of a broker. A dummy has none of its own, and never makes a partition wait.
 func (v *View) continuityOf(id int32) Continuity {
