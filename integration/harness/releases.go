@@ -2,7 +2,7 @@ package harness
 
 import "slices"
 
-// releases contains the released commits, from the oldest. docs/reference/compatibility.md says how to add one.
+// releases contains the released commits, from the oldest. docs/design/tested.md says how to add one.
 var releases = []string{
 	"6af455c",
 	"4080192",

@@ -57,7 +57,7 @@ func TestArchiveOfEachReleaseOpensWhole(t *testing.T) {
 func TestEachReleaseHasAnArchive(t *testing.T) {
 	for _, commit := range harness.ReleasesFrom(firstReleased) {
 		if _, err := os.Stat(archiveOf(commit)); err != nil {
-			t.Errorf("%v; docs/reference/compatibility.md has the command that writes it", err)
+			t.Errorf("%v; docs/design/tested.md has the command that writes it", err)
 		}
 	}
 }
