@@ -41,7 +41,7 @@ func (c *Controller) restoreTasks() []*periodicTask {
 		name:     "ReviewRestore",
 		interval: restoreInterval,
 		plan:     func(v *plan.View) plan.Result { return plan.ReviewRestore(v, c.observers.ShownLogs()) },
-		ready:    func(time.Time) bool { return c.isReviewDue(c.writer.Head()) },
+		ready:    func(now time.Time) bool { return c.isReviewDue(c.writer.Head(), now) },
 	}
 	admit := &periodicTask{
 		name:     "AdmitBrokers",
@@ -63,7 +63,7 @@ func (c *Controller) restoreTasks() []*periodicTask {
 
 // isReviewDue reports whether partitions await their review, and the brokers have shown all that it can learn from them.
 // A silent broker is fenced in time. For one that sends heartbeats but never fetches, the operator's consent ends the wait.
-func (c *Controller) isReviewDue(head *image.Image) bool {
+func (c *Controller) isReviewDue(head *image.Image, now time.Time) bool {
 	if !head.Restore().AwaitsReview() {
 		return false
 	}
@@ -75,7 +75,14 @@ func (c *Controller) isReviewDue(head *image.Image) bool {
 
 	isAccepted := loss != nil && loss.Accepted
 	for b := range head.Brokers() {
-		if !b.Fenced && !b.Manual() && !c.observers.HasShownLog(b.ID) && !isAccepted {
+		if b.Fenced || b.Manual() {
+			continue
+		}
+		if !c.observers.HasShownLog(b.ID) && !isAccepted {
+			return false
+		}
+		// Only a heartbeat after its Fetch shows that a broker serves. An earlier review would take a healthy leader's partitions offline.
+		if c.brokers.Describe(b, now).Condition == report.Unheard {
 			return false
 		}
 	}

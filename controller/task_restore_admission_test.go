@@ -29,6 +29,20 @@ func TestRestoreOfTheNewestLogKeepsBrokersAndLeaders(t *testing.T) {
 	})
 }
 
+func TestLeaderStaysIfItsHeartbeatOvertakesItsFirstFetch(t *testing.T) {
+	inLossSite(t, func(s *lossSite) {
+		s.restore(s.copyOfLog())
+		for _, b := range s.brokers {
+			b.beat(func(req *kmsg.BrokerHeartbeatRequest) { req.CurrentMetadataOffset = b.end.EndOffset - 1 })
+			b.copyLog()
+		}
+		s.pass(2 * time.Second) // This is the time between two heartbeats of Apache's broker.
+
+		s.wantFollowers("after the restore", 101, 102, 103)
+		s.wantLeader(101)
+	})
+}
+
 func TestNoBrokerFollowsUntilEachUnfencedOneHasShownItsLog(t *testing.T) {
 	inLossSite(t, func(s *lossSite) {
 		s.restore(s.copyOfLog())
