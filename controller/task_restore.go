@@ -11,6 +11,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/controller/report"
 )
 
 const (
