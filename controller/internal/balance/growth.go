@@ -187,7 +187,7 @@ func (p *growthPass) whyTopicWaits(t *image.Topic, f stored.AutoFactor, hasGoal 
 	case !p.sizesAreLate && hasGoal:
 		return ""
 	case !p.sizesAreLate:
-		return "The controller is collecting the brokers' disk usage."
+		return "The controller is waiting for the brokers' disk usage."
 	case hasPassed(youngTopicAge, f.Created, p.cluster.Now):
 		return workplan.WhyDisksAreUnknown(t, p.scan)
 	}
