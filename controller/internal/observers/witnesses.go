@@ -41,8 +41,14 @@ type witness struct {
 	limit position
 	// epoch is the one that this node led at the Fetch.
 	epoch int32
-	since time.Time
+	// offset is the end of this node's log at the Fetch.
+	offset int64
+	since  time.Time
 }
+
+// isAnsweredBy reports whether a loss has begun since the Fetch. That is the one which the witness has shown, even if it does not list
+// the broker, which may have been unregistered or admitted meanwhile.
+func (w witness) isAnsweredBy(loss *image.Loss) bool { return loss != nil && loss.Offset >= w.offset }
 
 func (r *quorumRun) hasServed(id int32) bool {
 	r.mu.Lock()
@@ -73,9 +79,7 @@ func (s *Server) ServedBrokers() []int32 {
 // recordWitness takes the position of a broker that gets no records from this node, which leads an epoch.
 func (s *Server) recordWitness(log report.ShownLog, from access.Caller, epoch int32) {
 	img := s.node.Image()
-	if _, registered := img.Broker(log.Broker); !registered {
-		return
-	}
+	_, registered := img.Broker(log.Broker)
 	state := s.lossStateOf(img)
 	limit, _ := s.sharedLimit(log.End.Epoch, nil)
 
@@ -90,8 +94,8 @@ func (s *Server) recordWitness(log report.ShownLog, from access.Caller, epoch in
 	}
 
 	isKnown := s.run.served[log.Broker] || s.run.counted[log.Broker] || s.run.witnesses[log.Broker].epoch == epoch
-	if log.Ahead && IsKafkaNode(from) && !isKnown && !isLeftOver(img, log.End) {
-		s.run.witnesses[log.Broker] = witness{log: log, limit: limit, epoch: epoch, since: s.clock()}
+	if log.Ahead && IsKafkaNode(from) && registered && !isKnown && !isLeftOver(img, log.End) {
+		s.run.witnesses[log.Broker] = witness{log: log, limit: limit, epoch: epoch, offset: img.EndOffset(), since: s.clock()}
 	}
 }
 
@@ -127,7 +131,7 @@ func (s *Server) firstWitness(img *image.Image) (first witness, found bool) {
 	for _, id := range slices.Sorted(maps.Keys(s.run.witnesses)) {
 		w := s.run.witnesses[id]
 		b, registered := img.Broker(id)
-		isNew := w.epoch == epoch && registered && !b.Manual() && !state.explains(w.log)
+		isNew := w.epoch == epoch && registered && !b.Manual() && !w.isAnsweredBy(state.loss) && !state.explains(w.log)
 		if isNew && (!found || w.since.Before(first.since)) {
 			first, found = w, true
 		}

@@ -81,6 +81,44 @@ func TestOnlyARegisteredBrokerWithLostRecordsRevealsALoss(t *testing.T) {
 	}
 }
 
+// A second loss would put all partitions in doubt again, and need another consent.
+func TestWitnessOfASettledLossBeginsNoOther(t *testing.T) {
+	unregister := &records.UnregisterBroker{BrokerID: 1}
+	register := &records.RegisterBroker{BrokerID: 1, IncarnationID: records.UUID{2}}
+
+	for name, settle := range map[string]func(*lossWorld){
+		"it is unregistered when the loss begins": func(w *lossWorld) {
+			w.showAhead(1, fromBroker)
+			w.write(unregister)
+			w.write(w.img.NewLoss().Record())
+		},
+		"it is silent until the loss forgets it": func(w *lossWorld) {
+			w.showAhead(1, fromBroker)
+			loss := w.img.NewLoss()
+			w.write(loss.Record(), unregister)
+			loss.Awaited = nil
+			w.write(loss.Record())
+		},
+		"an earlier loss lists it, and admits it while it is unregistered": func(w *lossWorld) {
+			w.write(new(image.Loss).Record())
+			w.showAhead(1, fromBroker)
+			w.write((&image.Loss{Ahead: []int32{1}}).Record(), unregister)
+			w.recordShown(report.ShownLog{Broker: 1}, fromBroker, w.epoch)
+			w.write(new(image.Loss).Record())
+		},
+	} {
+		w := newLossWorld(t)
+		settle(w)
+		w.write(register)
+		if revealed, found := w.RevealedLoss(w.img, w.now.Add(time.Minute)); found {
+			t.Errorf("%s: another loss begins: %+v", name, revealed)
+		}
+		if w.withholds(7, fromBroker, false) {
+			t.Errorf("%s: a new broker gets no records", name)
+		}
+	}
+}
+
 func TestOpenLossWithholdsTheLogOnlyFromBrokers(t *testing.T) {
 	for name, test := range map[string]struct {
 		replica  int32
