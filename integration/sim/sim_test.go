@@ -66,7 +66,7 @@ func TestGoals(t *testing.T) {
 	runAll(t, withGoals, []string{
 		"goals set", "goals undone", "goals reached", "moves started during faults", "moves cancelled",
 	})
-	runPinned(t, withGoals, 249779778, 1058368096)
+	runPinned(t, withGoals, 62909349, 62909361, 249779778, 1058368096)
 }
 
 // TestOutages checks the order of deaths where brokers store records.
