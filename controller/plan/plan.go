@@ -320,7 +320,7 @@ type Result struct {
 	//
 	// The writer runs Rest after the operations that are already queued. The new view includes the
 	// records of this step and perhaps of other operations. So Rest may remember where to continue,
-	// but must read the state from its view.
+	// but must read the state from its view. Its records count only if those of all earlier steps do.
 	Rest func(*View) Result
 	// ReservedHolds has the topics whose hold of min.insync.replicas Rest relies on (config_minisrholds.go). Until Rest
 	// has run, no other operation ends or raises it.

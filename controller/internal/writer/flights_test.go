@@ -135,6 +135,29 @@ func TestOperationFailsIfAnyOfItsStepsIsLost(t *testing.T) {
 	}
 }
 
+func TestNoStepFollowsALostOne(t *testing.T) {
+	names := []string{"a", "b", "c", "d", "e", "f", "g", "h"} // more than can be in flight
+	var steps [][]records.Record
+	for _, name := range names {
+		steps = append(steps, topicNamed(name))
+	}
+
+	for lost := range names {
+		f := start(t, nil)
+		f.loseBatch(lost + 1)
+		op := f.send(track(steps...))
+		f.settle()
+		if !op.failed() {
+			t.Errorf("step %d is lost, and the outcomes are %v", lost, op.outcomes)
+		}
+		for i, name := range names {
+			if counts := hasTopic(f.writer.Image(), name); counts != (i < lost) {
+				t.Errorf("step %d is lost, and step %d counts: %v", lost, i, counts)
+			}
+		}
+	}
+}
+
 func TestOutcomeEnclosesAllStepsOfItsOperation(t *testing.T) {
 	f := start(t, nil)
 	begin := f.endOffset()

@@ -94,9 +94,13 @@ type Outcome struct {
 	inSteps bool
 }
 
-// decide plans the next step.
+// decide plans the next step. After a failed step the operation ends without further records: the next plan would
+// continue behind the lost work, and the last one could store that all of it is done.
 func (op *Operation) decide(v *plan.View) plan.Result {
-	if op.Plan != nil {
+	switch {
+	case op.firstErr != nil:
+		return plan.Result{}
+	case op.Plan != nil:
 		return op.Plan(v)
 	}
 	return op.Decide(v, op.Request)

@@ -297,7 +297,7 @@ func (w *Writer) applySoftState(result plan.Result, end int64) {
 }
 
 // queueNextStep queues the next step of an operation, if it has one. It does not wait for the commit
-// of this step. If this one is lost, the next one finds its work undone and does it.
+// of this step. If this one is lost, no later one counts (Operation.decide).
 func (w *Writer) queueNextStep(op *Operation, step plan.Result) {
 	w.recordDepartureStep(op, step)
 	w.cancelReservations(op)
