@@ -51,8 +51,11 @@ func (v *View) continuityOf(id int32) Continuity {
 
 // ReviewRestore decides for each unreviewed partition whether it keeps its leader, in steps. Only the controller calls it.
 func ReviewRestore(v *View, shown []report.ShownLog) Result {
-	loss := v.Image.Loss()
-	r := review{sawLoss: isAnyAhead(loss, shown), keepsLeaders: MayKeepLeaders(loss, shown)}
+	restore, loss := v.restore(), v.Image.Loss()
+	if !restore.AwaitsReview() {
+		return Result{}
+	}
+	r := review{epoch: restore.Epoch, sawLoss: isAnyAhead(loss, shown), keepsLeaders: MayKeepLeaders(loss, shown)}
 	return reviewRestoreFrom(v, r, image.Place{})
 }
 
@@ -66,6 +69,8 @@ func MayKeepLeaders(loss *image.Loss, shown []report.ShownLog) bool {
 
 // review is what all steps of ReviewRestore share.
 type review struct {
+	// epoch is that of the restore under review.
+	epoch int32
 	// sawLoss says that a broker, registered or not, has records that the log lacks.
 	sawLoss bool
 	// keepsLeaders says that a partition may keep its leader.
@@ -75,8 +80,8 @@ type review struct {
 // reviewRestoreFrom plans the step of ReviewRestore that begins at a place.
 func reviewRestoreFrom(v *View, r review, from image.Place) Result {
 	restore := v.restore()
-	if !restore.AwaitsReview() {
-		return Result{}
+	if !restore.AwaitsReview() || restore.Epoch != r.epoch {
+		return Result{} // A loss that has begun between the steps needs its own review, also of the earlier partitions.
 	}
 
 	var result Result

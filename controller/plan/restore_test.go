@@ -114,6 +114,22 @@ func TestRestoreKeepsOnlyALeaderThatNoOtherCanHaveReplaced(t *testing.T) {
 	}
 }
 
+func TestReviewEndsIfAnotherLossBeginsBetweenItsSteps(t *testing.T) {
+	s := withOrders(t, inSyncOnThree(), inSyncOnThree())
+	s.settings.StepRecords = 2
+	s.loseRecords(restoreTime)
+	firstStep := s.do(reviewWith(true))
+	s.do(func(v *View) Result { return BeginLoss(v, report.RevealedLoss{}) })
+	s.doAll(noEvidence, firstStep.Rest)
+
+	s.doAll(noEvidence, reviewWith(true))
+	for id := range int32(2) {
+		if p := s.orders(id); !s.image.Restore().AwaitsLogs(p) {
+			t.Errorf("partition %d is %s, expected it to await the logs", id, partitionText(p))
+		}
+	}
+}
+
 func TestElectionAfterARestoreEndsAMoveToItsWinner(t *testing.T) {
 	s := awaitingLogs(t, records.Partition{
 		Replicas: idList(2, 1), AddingReplicas: idList(2), RemovingReplicas: idList(1), ISR: idList(1), Leader: 1,
