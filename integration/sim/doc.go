@@ -235,7 +235,7 @@
 //
 //   - restores-lose-nothing: The first leader afterwards has each acknowledged record that a surviving replica has. The exceptions
 //     are unclean elections, an operator's election, and records that only new replicas have after a move that no log shows.
-//   - partitions-in-doubt-stay: Until then, only the directories of a partition change.
+//   - partitions-in-doubt-stay: Until then, only the directories of a partition change. The election may end a reassignment.
 //   - restore-waits-end, restore-waits-name-their-step: Once all brokers are back, a partition waits only if a log is empty or
 //     hides its epochs, and the status names the command that ends that.
 //

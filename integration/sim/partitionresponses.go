@@ -216,9 +216,11 @@ func (o *oracle) checkDirectory(
 // checkDeferred checks that an assignment had to wait.
 func (o *oracle) checkDeferred(k *call, broker int32, partition findPartition) {
 	o.w.count("assignments deferred")
-	o.checkClaim(k, "a partition with other replicas is offline, and the broker lacks its directory", func(s state) bool {
+	o.checkClaim(k, "the broker lacks its directory in an offline partition that may have other replicas", func(s state) bool {
 		p, ok := partition(s)
-		return ok && !p.HasLeader() && len(p.Replicas) > 1 && lacksDirectory(s.Image, &p, broker)
+		// The lost records may have moved even a sole replica to another broker.
+		mayHaveOthers := len(p.Replicas) > 1 || s.Restore().Doubts(&p)
+		return ok && !p.HasLeader() && mayHaveOthers && lacksDirectory(s.Image, &p, broker)
 	})
 }
 
@@ -308,7 +310,10 @@ func (o *oracle) checkElection(k *call, unclean bool, partition findPartition, c
 			spared := p.HasLeader() && (!o.w.faultsOver || o.w.now < o.w.recovery.began+2*o.w.pace.session)
 			// Without ELR, the last member of an ISR leads again after a crash only once the logs are compared.
 			awaitsLogs := !p.HasLeader() && hasCrashedMember(s.Image, &p) || s.Restore().Doubts(&p)
-			return ok && p.Leader != p.Preferred() && (!eligible || spared || awaitsLogs)
+			// A demoted broker replaces only a leader that is demoted too.
+			demoted := report.Demoted(s.Image)
+			yields := p.HasLeader() && demoted[p.Preferred()] && !demoted[p.Leader]
+			return ok && p.Leader != p.Preferred() && (!eligible || spared || awaitsLogs || yields)
 		})
 	case kerr.EligibleLeadersNotAvailable.Code:
 		o.checkClaim(k, "no replica can lead", func(s state) bool {

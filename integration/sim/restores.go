@@ -332,7 +332,7 @@ func (o *oracle) checkElectionAfterRaise(now *image.Image, r *records.PartitionC
 		return false
 	}
 	t, _ := now.Topic(r.TopicID)
-	c := &changeCheck{o: o, record: r, topic: t, offset: offset, api: by.API, before: *o.raised}
+	c := &changeCheck{o: o, record: r, topic: t, offset: offset, api: by.API, client: by.Client, before: *o.raised}
 	o.raised = nil
 	if r.Leader < 0 {
 		c.fail("partitions-in-doubt-stay", "an election after the raise of the epochs")
@@ -345,7 +345,7 @@ func (o *oracle) checkElectionAfterRaise(now *image.Image, r *records.PartitionC
 func (c *changeCheck) checkChangeInDoubt(now *image.Image, by author) {
 	r := c.record
 	elects := r.Leader >= 0 && now.Restore().AwaitsLogs(&c.before)
-	keepsReplicas := r.Replicas == nil || (elects && c.before.Reassigning() && slices.Equal(r.Replicas, []int32{r.Leader}))
+	keepsReplicas := r.Replicas == nil || (elects && c.electionEndsReassignment())
 	if !elects && (r.Leader != records.LeaderUnchanged || r.ISR != nil) || !keepsReplicas {
 		c.fail("partitions-in-doubt-stay", "no change but an election after the review")
 	}
@@ -353,6 +353,19 @@ func (c *changeCheck) checkChangeInDoubt(now *image.Image, by author) {
 		c.o.w.count("elections after a restore")
 		c.o.w.checkLeaderAfterRestore(c.key(), &c.before, r.Leader, by)
 	}
+}
+
+// electionEndsReassignment reports whether the first election after a restore rightly leaves a partition the target of its
+// reassignment. The winner must be the whole target. An operator's unclean election follows the rule of any other time
+// instead: the winner is in the target, no other replica has to catch up, and the factor does not fall.
+func (c *changeCheck) electionEndsReassignment() bool {
+	p, winner := &c.before, c.record.Leader
+	target := without(p.Replicas, p.Removing)
+	if !p.Reassigning() || !slices.Equal(c.record.Replicas, target) || !slices.Contains(target, winner) {
+		return false
+	}
+	awaitsOnlyWinner := slices.Equal(p.Adding, []int32{winner}) && len(p.Removing) == 1
+	return len(target) == 1 || c.uncleanRequested() && awaitsOnlyWinner
 }
 
 // checkLeaderAfterRestore checks the first leader that the restored controllers give a partition. Each acknowledged record

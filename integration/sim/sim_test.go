@@ -48,6 +48,7 @@ func TestPinnedSeedAtTheNormalPace(t *testing.T) {
 	tier.Gate(t)
 	for _, seed := range []uint64{
 		9975806,    // In an operator's unclean election, a better log displaces that of the last known leader.
+		62909337,   // An operator's unclean election ends both the wait after a restore and a reassignment.
 		404143382,  // A broker crashes in its shutdown, and registers again while an empty replica could be elected uncleanly.
 		1058367654, // A broker that knows lost records is told to shut down only after a majority has confirmed the leader.
 	} {
@@ -66,7 +67,7 @@ func TestGoals(t *testing.T) {
 	runAll(t, withGoals, []string{
 		"goals set", "goals undone", "goals reached", "moves started during faults", "moves cancelled",
 	})
-	runPinned(t, withGoals, 62909349, 62909361, 249779778, 1058368096)
+	runPinned(t, withGoals, 62909342, 62909349, 62909361, 249779778, 1058368096)
 }
 
 // TestOutages checks the order of deaths where brokers store records.
@@ -159,7 +160,7 @@ func seeds() (first uint64, count int) {
 
 // pinnedSeeds have failed before.
 var pinnedSeeds = map[Scenario][]uint64{
-	Chaos:      {127, 130589177, 777001231},
+	Chaos:      {127, 62909448, 62909517, 130589177, 777001231},
 	Disks:      {249779505, 777001030, 777001262},
 	Judgements: {1825, 1970, 2162, 249779437, 404143728, 922884500},
 	DiskDrains: {108, 224, 20270623},
