@@ -135,16 +135,17 @@ func (r Restoration) Batches(offset int64, epoch, node int32) ([]Batch, error) {
 	return series.closed, nil
 }
 
-// SkipProducerIDs returns the record after which producer ids come from the new epoch's own range, and are far above
-// oldNextID in any case.
+// SkipProducerIDs returns the record after which producer ids come from the new epoch's own range. If that is not far above
+// oldNextID, they come from the range of an epoch that is some steps higher. A fixed distance from oldNextID would give two
+// attempts to continue one log the same ids.
 func SkipProducerIDs(oldNextID int64, epoch int32) *ProducerIDs {
-	startOfEpochRange := int64(epoch) * producerIDsPerEpoch
-	beyondLostIDs := oldNextID + minSkippedProducerIDs
-	return &ProducerIDs{
-		BrokerID:       noBroker,
-		BrokerEpoch:    noBroker,
-		NextProducerID: max(startOfEpochRange, beyondLostIDs),
+	const idsPerStep = epochStep * producerIDsPerEpoch
+	next := int64(epoch) * producerIDsPerEpoch
+	if missing := oldNextID + minSkippedProducerIDs - next; missing > 0 {
+		steps := (missing-1)/idsPerStep + 1
+		next += steps * idsPerStep
 	}
+	return &ProducerIDs{BrokerID: noBroker, BrokerEpoch: noBroker, NextProducerID: next}
 }
 
 // batchSeries builds consecutive batches that have the same epoch and timestamp.

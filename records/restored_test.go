@@ -47,9 +47,10 @@ func TestContinuationsSurviveInLogAndCheckpoint(t *testing.T) {
 	}
 }
 
-// TestTwoContinuationsShareNoProducerID continues the same log twice, a second apart.
+// TestTwoContinuationsShareNoProducerID continues the same log twice, a second apart. After an observed loss, its ids may be
+// above the range of the new epoch.
 func TestTwoContinuationsShareNoProducerID(t *testing.T) {
-	for _, old := range []int64{0, 5000, 1 << 40, 30_000_000 * producerIDsPerEpoch} {
+	for _, old := range []int64{0, 5000, 1 << 40, 30_000_000 * producerIDsPerEpoch, 41_000_000 * producerIDsPerEpoch, 62_000_000 * producerIDsPerEpoch} {
 		last := old
 		for epoch := int32(41_000_000); epoch < 41_000_002; epoch++ {
 			batches, err := Restoration{NextProducerID: &old}.Batches(100, epoch, 1)
