@@ -196,6 +196,9 @@ func (r *rewinds) checkRecord(w *world, now *image.Image, record records.Record,
 		}
 	case *records.Partition:
 		key := partitionKey{record.TopicID, record.PartitionID}
+		if _, before := (image.PartitionKey{Topic: key.topic, ID: key.id}).Lookup(now); before == nil && r.deleted[key.topic] {
+			w.giveUpDeletedRecords(key)
+		}
 		if by.API != restoreAPI && record.Leader >= 0 {
 			r.checkLeaderEpoch(w, key, record.LeaderEpoch, by)
 		}
@@ -308,6 +311,18 @@ func (w *world) giveUpStrayRecords(b *broker, log *replica) {
 		if log.has(a) && !explained[a] && (hasVanished || !slices.ContainsFunc(p.Replicas, hasRecord)) {
 			w.count("records given up with consent")
 			explained[a] = true
+		}
+	}
+}
+
+// giveUpDeletedRecords is for a new partition of a topic that an operator has deleted in a lost history. It excuses the records
+// of that history's partition with the same number, if no log has them any more.
+func (w *world) giveUpDeletedRecords(key partitionKey) {
+	for _, a := range w.ledger[key] {
+		hasRecord := func(b *broker) bool { r := b.storage.replica(key); return r != nil && r.has(a) }
+		if !slices.ContainsFunc(w.brokers, hasRecord) {
+			w.count("records deleted with their topic in a lost history")
+			w.pastOf(key).explained[a] = true
 		}
 	}
 }
