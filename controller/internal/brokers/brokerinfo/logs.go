@@ -9,6 +9,7 @@ package brokerinfo
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -175,6 +176,7 @@ func (q *inquiry) askEnds() error {
 
 	q.answers = answers
 	q.open = make([]*openLog, len(ends))
+	restore := q.Image.Restore()
 	for i, end := range ends {
 		l := &logs[i]
 		q.open[i] = l
@@ -185,9 +187,14 @@ func (q *inquiry) askEnds() error {
 		case end.Offset == 0:
 			l.close(LogAnswer{Log: bestlog.Log{MinEpoch: bestlog.NoEpoch, MaxEpoch: bestlog.NoEpoch}})
 		default:
-			l.answer.Log = bestlog.Log{End: end.Offset, MinEpoch: bestlog.NoEpoch, MaxEpoch: l.lastLedEpoch}
+			highest := l.lastLedEpoch
+			if _, p := l.at.Lookup(q.Image); p != nil && restore.AwaitsLogs(p) {
+				// The lost history may have had higher epochs than the restore has skipped. A leader below them could not write.
+				highest = math.MaxInt32
+			}
+			l.answer.Log = bestlog.Log{End: end.Offset, MinEpoch: bestlog.NoEpoch, MaxEpoch: highest}
 			l.answer.TailStart = end.Offset - 1
-			l.search.ceiling = l.lastLedEpoch
+			l.search.ceiling = highest
 		}
 	}
 	q.reportClosed()

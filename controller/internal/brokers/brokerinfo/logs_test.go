@@ -50,6 +50,8 @@ type logBroker struct {
 	lookupErr error
 	// signsOfLife counts the calls of LogsQuery.Responded.
 	signsOfLife int
+	// restored makes the partitions await the logs after a restore.
+	restored bool
 }
 
 func (*logBroker) Context() context.Context { return context.Background() }
@@ -143,6 +145,9 @@ func (b *logBroker) metadata() (*image.Image, []image.PartitionKey) {
 		edit.Replay(p, int64(2+id))
 		partitions = append(partitions, image.PartitionKey{Topic: topic, ID: id})
 	}
+	if b.restored {
+		edit.Replay((&image.Restore{Epoch: offlineEpoch, Reviewed: true}).Record(), int64(2+len(b.logs)))
+	}
 	return edit.Image(), partitions
 }
 
@@ -170,6 +175,17 @@ func (b *logBroker) describe(t *testing.T) []LogAnswer {
 		}
 	}
 	return answers
+}
+
+// A second loss in the lost history can have raised the epochs further than the restore has.
+func TestSearchAfterARestoreFindsEpochsAboveThePartitions(t *testing.T) {
+	for _, epoch := range []int32{3, offlineEpoch, 52_000_000} {
+		b := &logBroker{restored: true, logs: []storedLog{{epochs: []int32{1, epoch}, latestEpoch: epoch}}}
+		want := bestlog.Log{End: 2, MinEpoch: epoch, MaxEpoch: epoch}
+		if got := b.describe(t)[0]; got.Err != nil || got.Log != want {
+			t.Errorf("a log that %v is taken for one that %v, with the error %v", want, got.Log, got.Err)
+		}
+	}
 }
 
 func randomLogs(random *rand.Rand) []storedLog {
