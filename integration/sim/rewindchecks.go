@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,10 +32,17 @@ type rewindFacts struct {
 	vanished map[partitionKey]bool
 	// highestEpochs has the highest leader epoch that any log of a partition has had.
 	highestEpochs map[partitionKey]int32
+	// unseenAbove is the epoch of the latest restore if no broker has shown its metadata log after it, and otherwise 0.
+	unseenAbove int32
+	// hiddenLogs has the lost metadata logs, by broker, whose positions the quorum had used again before a witness came.
+	hiddenLogs map[int32][]records.Batch
 }
 
 func newRewindFacts() rewindFacts {
-	return rewindFacts{deleted: map[records.UUID]bool{}, vanished: map[partitionKey]bool{}, highestEpochs: map[partitionKey]int32{}}
+	return rewindFacts{
+		deleted: map[records.UUID]bool{}, vanished: map[partitionKey]bool{},
+		highestEpochs: map[partitionKey]int32{}, hiddenLogs: map[int32][]records.Batch{},
+	}
 }
 
 // beyondLimit is the value of the panic that ends a run in which no position has revealed a snapshot in time. It says how.
@@ -73,7 +81,7 @@ func (r *rewinds) recordRewind(w *world, how stranding) {
 	if r.isUnrevealed && !slices.ContainsFunc(w.brokers, func(b *broker) bool { return isWitness(b) && !b.isCounted() }) {
 		panic(beyondLimit("an observed loss in the snapshot lists all witnesses"))
 	}
-	r.revealedAt, r.misleadsFrom, r.idleSteps = records.SnapshotID{}, 0, 0
+	r.revealedAt, r.misleadsFrom, r.idleSteps, r.unseenAbove = records.SnapshotID{}, 0, 0, 0
 
 	for _, b := range w.brokers {
 		for _, log := range b.storage.replicas {
@@ -122,9 +130,12 @@ func (b *broker) checkFetchAfterRewind(n *node, resp *kmsg.FetchResponse) {
 }
 
 // hidesLostLog reports whether the nodes have started on a snapshot, and had reached the broker's position again before any
-// broker showed them another history.
+// broker showed them another history. That lasts through later losses, as long as the log keeps that position.
 func (b *broker) hidesLostLog(n *node) bool {
 	f := &b.follower
+	if hidden := b.w.rewinds.hiddenLogs[b.id]; len(hidden) == len(f.log) && beginsWith(f.log, hidden) && f.seemsPartOf(n) {
+		return true
+	}
 	if f.stranded != strandedWithoutTrace || !f.seemsPartOf(n) {
 		return false
 	}
@@ -244,8 +255,14 @@ func (r *rewinds) checkLoss(w *world, now *image.Image, record *records.Config, 
 	case by.API == beginLossAPI:
 		r.isOnSnapshot, r.isUnrevealed, r.misleadsFrom = false, false, 0
 		r.revealedAt = records.SnapshotID{EndOffset: now.EndOffset(), Epoch: now.Epoch()}
-		if n := w.nodes[w.leaders[now.Epoch()]-1]; n.witnessed.term == now.Epoch() {
+		n := w.nodes[w.leaders[now.Epoch()]-1]
+		if n.witnessed.term == now.Epoch() {
 			r.revealedAt = n.witnessed.at
+		}
+		for _, b := range w.brokers {
+			if b.hasLostLog() && b.hidesLostLog(n) {
+				r.hiddenLogs[b.id] = b.follower.log
+			}
 		}
 	case after.Accepted && !before.Accepted:
 		if by.Client != acceptCommand {
@@ -284,12 +301,25 @@ func (r *rewinds) checkLeaderEpoch(w *world, key partitionKey, leaderEpoch int32
 	}
 }
 
+// forgetUnknowableEpochs is for a restore after which the brokers discard their metadata logs unseen. Only the logs of the restored
+// replicas can then tell of epochs above those that the restore skips. The brokers set all other logs aside.
+func (r *rewinds) forgetUnknowableEpochs(w *world) {
+	if restore := w.oracle.head.Restore(); restore != nil {
+		r.unseenAbove = restore.Epoch
+		maps.DeleteFunc(r.highestEpochs, func(_ partitionKey, epoch int32) bool { return epoch > restore.Epoch })
+	}
+}
+
 // watchLogs follows the logs of the brokers after each round.
 func (w *world) watchLogs() {
 	r := w.rewinds
 	for _, b := range w.brokers {
 		for _, log := range b.storage.replicas {
-			r.highestEpochs[log.key] = max(r.highestEpochs[log.key], log.lastEpoch())
+			p := w.partition(log.key)
+			isUnknowable := r.unseenAbove > 0 && log.lastEpoch() > r.unseenAbove && (p == nil || !p.HasReplica(b.id))
+			if !isUnknowable {
+				r.highestEpochs[log.key] = max(r.highestEpochs[log.key], log.lastEpoch())
+			}
 			if b.lossAccepted {
 				w.giveUpStrayRecords(b, log)
 			}

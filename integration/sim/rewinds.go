@@ -228,6 +228,7 @@ func (w *world) rewind() {
 		if allCrash && w.plot.IntN(2) == 0 {
 			w.count("resets before any position was shown")
 			w.resetBrokers(without(w.brokers, []*broker{r.away}))
+			r.forgetUnknowableEpochs(w)
 		}
 	} else {
 		w.count("snapshots restored")
@@ -262,8 +263,10 @@ func (w *world) followStatus(preferred reaction) {
 }
 
 // takeNextStep does one thing about the brokers that wait, and returns what the operator prefers from then on. A broker that
-// has its own log without a lost record gets no help.
+// has its own log without a lost record gets no help, unless its registration is lost.
 func (w *world) takeNextStep(preferred reaction) reaction {
+	w.restartBrokersWithLostRegistration()
+
 	var stranded, empty []*broker
 	for _, b := range w.brokers {
 		switch {
@@ -299,6 +302,20 @@ func (w *world) takeNextStep(preferred reaction) reaction {
 		w.resetBrokers(stranded)
 	}
 	return preferred
+}
+
+// restartBrokersWithLostRegistration restarts the admitted brokers whose processes have registered in a lost history, because only
+// a new process registers again. A real node asks for that with BROKER_REFUSED; the simulated ones do not record refusals.
+func (w *world) restartBrokersWithLostRegistration() {
+	head := w.oracle.head
+	for _, b := range w.brokers {
+		followsLog := b.state == brokerRunning && b.follower.stranded == 0 && !head.Loss().Lists(b.id)
+		if registered, found := head.Broker(b.id); followsLog && found && registered.Epoch != b.epoch {
+			w.tell("broker %d restarts, because its registration is lost", b.id)
+			w.count("restarts for a lost registration")
+			b.stop(false, w.pace.heartbeat)
+		}
+	}
 }
 
 // checkStatusOfLoss checks that the status fails while a loss is open, and names the commands that end it.
