@@ -110,6 +110,19 @@ func (b *copyingBroker) producerIDs() (first int64, _ error) {
 	return block.ProducerIDStart, kerr.ErrorForCode(block.ErrorCode)
 }
 
+// shrinkISR asks for an ISR with only this broker, which leads the partition, as an Apache broker does.
+func (b *copyingBroker) shrinkISR(topic records.UUID, p image.Partition) error {
+	wanted := kmsg.AlterPartitionRequestTopicPartition{LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, NewISR: []int32{b.id}}
+	req := &kmsg.AlterPartitionRequest{Version: 2, BrokerID: b.id, BrokerEpoch: b.epoch, Topics: []kmsg.AlterPartitionRequestTopic{
+		{TopicID: topic, Partitions: []kmsg.AlterPartitionRequestTopicPartition{wanted}},
+	}}
+	resp, err := b.c.Handle(b.t.Context(), access.Caller{ClientID: strconv.Itoa(int(b.id))}, req)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return kerr.ErrorForCode(resp.(*kmsg.AlterPartitionResponse).ErrorCode)
+}
+
 // addBroker returns a running broker that no controller has registered.
 func (s *lossSite) addBroker(id int32) *copyingBroker {
 	b := &copyingBroker{brokerProcess: s.newBroker(id, "")}

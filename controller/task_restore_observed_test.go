@@ -58,6 +58,32 @@ func TestBrokerThatIsAheadRevealsOlderVolumes(t *testing.T) {
 	}
 }
 
+func TestLeaderShrinksNoISRWhileOlderVolumesMayBeUnrevealed(t *testing.T) {
+	for name, test := range map[string]struct {
+		fetchFirst []int // indexes of brokers; the first one leads, and has no lost record
+		want       error
+	}{
+		"before its own Fetch":    {nil, kerr.NotController},
+		"after a witness's Fetch": {[]int{0, 1}, kerr.NotController},
+		"with no sign of a loss":  {[]int{0}, nil},
+	} {
+		inLossSite(t, func(s *lossSite) {
+			leader := s.brokers[0]
+			leader.down = true
+			s.startOn(s.loseTopic())
+			for _, i := range test.fetchFirst {
+				s.brokers[i].copyLog()
+			}
+
+			topic, _ := s.c.Image().TopicByName("orders")
+			err := leader.shrinkISR(topic.ID, s.partition())
+			if isr := s.partition().ISR; err != test.want || (len(isr) == 1) != (test.want == nil) {
+				s.t.Errorf("%s: the answer is %v, want %v; the ISR is %v", name, err, test.want, isr)
+			}
+		})
+	}
+}
+
 func TestWitnessCountsAlthoughItDiscardsItsLogAtOnce(t *testing.T) {
 	inLossSite(t, func(s *lossSite) {
 		s.startOn(s.loseTopic())

@@ -217,12 +217,13 @@ func (s *Server) IsWaiting(id int32, now time.Time) bool {
 func (s *Server) FromWaitingBroker(from access.Caller, req kmsg.Request, now time.Time) bool {
 	switch req := req.(type) {
 	case *kmsg.AlterPartitionRequest:
-		return s.IsWaiting(req.BrokerID, now)
+		// A leader that the lost records have deposed could shrink its ISR, and acknowledge messages that its successor lacks.
+		return s.IsWaiting(req.BrokerID, now) || s.mayPrecedeLoss(req.BrokerID, from)
 	case *kmsg.AllocateProducerIDsRequest:
 		// Producer ids are safe once the log has a continuation or a loss, each with a range of its own.
 		at, waits := s.waiting.lookup(req.BrokerID, now)
 		isUnexplained := waits && !s.isExplained(req.BrokerID, at)
-		return isUnexplained || s.suspectsLoss(s.node.Image()) || s.mayRevealLoss(req.BrokerID, from)
+		return isUnexplained || s.mayPrecedeLoss(req.BrokerID, from)
 	case *kmsg.AssignReplicasToDirsRequest:
 		return s.GetsNoRecords(req.BrokerID, now)
 	}

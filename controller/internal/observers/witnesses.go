@@ -154,8 +154,13 @@ func (s *Server) RevealedLoss(img *image.Image, now time.Time) (_ report.Reveale
 	return report.RevealedLoss{Witness: w.log, Limit: w.limit, Served: s.ServedBrokers()}, true
 }
 
+// mayPrecedeLoss reports whether a broker's request comes just before this node may learn of a loss.
+func (s *Server) mayPrecedeLoss(id int32, from access.Caller) bool {
+	return s.suspectsLoss(s.node.Image()) || s.mayRevealLoss(id, from)
+}
+
 // mayRevealLoss reports whether a request is from an Apache broker that has run since before this term, and has yet to show its
-// log. Its request for producer ids can overtake its Fetch, and would get those of the lost records again.
+// log. Its other requests can overtake its Fetch, and would be decided on the older metadata.
 func (s *Server) mayRevealLoss(id int32, from access.Caller) bool {
 	b, registered := s.node.Image().Broker(id)
 	if !registered || from.ClientID != strconv.Itoa(int(id)) || s.HasShownLog(id) {
