@@ -157,6 +157,7 @@ func (b *broker) start() {
 	b.caughtUp, b.fenced, b.stopping, b.busy, b.silentUntil = false, true, false, false, 0
 	b.heartbeats = newConn(w, fmt.Sprintf("broker-%d.%d", b.id, b.incarnation))
 	b.changes = newConn(w, fmt.Sprintf("changes-%d.%d", b.id, b.incarnation))
+	b.changes.clientID = fmt.Sprint(b.id) // The controller knows an Apache broker by this, and lets it show its log first.
 	b.heartbeats.delay, b.changes.delay = &b.delay, &b.delay
 	if b.follower.stranded != 0 {
 		b.changes.history--

@@ -15,6 +15,7 @@ import (
 type conn struct {
 	w           *world
 	name        string
+	clientID    string
 	lastArrival time.Duration
 	delay       *time.Duration // of the client's network, or nil
 	sent        int
@@ -30,7 +31,7 @@ type processKey struct {
 }
 
 func newConn(w *world, name string) *conn {
-	return &conn{w: w, name: name, history: w.replaced, lastAnswered: map[processKey]int{}}
+	return &conn{w: w, name: name, clientID: name, history: w.replaced, lastAnswered: map[processKey]int{}}
 }
 
 // call is a request to one process, and its response.
@@ -92,7 +93,7 @@ func (k *call) submit() {
 		w.histories.begin(k)
 	}
 	name := k.conn.name
-	caller := access.Caller{Principal: "User:" + name, ClientID: name, Host: "127.0.0.1", Listener: "CONTROLLER"}
+	caller := access.Caller{Principal: "User:" + name, ClientID: k.conn.clientID, Host: "127.0.0.1", Listener: "CONTROLLER"}
 	incarnation := n.incarnation
 	verifyingBefore := n.verifying
 	k.submitting = true
