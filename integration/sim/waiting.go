@@ -82,13 +82,15 @@ func (n *node) reportWaiting(id int32) {
 	if b.follower.stranded == 0 && n.answersOtherProcess {
 		return // The report is true of the sender.
 	}
-	if b.follower.stranded == 0 && b.isBeyondLimit(n) {
+	if b.follower.stranded == 0 && (b.isBeyondLimit(n) || b.passesForLeftover(n)) {
 		w.count("served brokers taken for lost ones")
 		b.follower.stranded = strandedWithoutTrace
 	}
 	if b.follower.stranded == 0 { // it has heard of a later term before this leader
 		if b.follower.leader.epoch <= n.term {
-			violate("only-lost-records-make-wait", "node %d reports that broker %d knows lost records", n.id, id)
+			offset, epoch := b.follower.position()
+			violate("only-lost-records-make-wait", "node %d reports that broker %d knows lost records at %d, epoch %d, with the loss %+v",
+				n.id, id, offset, epoch, n.ctl.Image().Loss())
 		}
 		w.count("healthy brokers reported")
 		return
@@ -122,6 +124,13 @@ func (b *broker) isBeyondLimit(n *node) bool {
 	}
 	offset, last := b.follower.position()
 	return offset > loss.Limit.EndOffset || last > loss.Limit.Epoch
+}
+
+// passesForLeftover reports whether a restore has gone back to a time at which the broker still had the log of an earlier loss.
+// The record that it has discarded that log since is lost, and its position cannot show it.
+func (b *broker) passesForLeftover(n *node) bool {
+	loss := n.ctl.Image().Loss()
+	return loss != nil && slices.Contains(loss.Leftovers, b.id)
 }
 
 // turnsAway reports whether a response refuses the first registration of a broker that waits. It comes at once, and changes nothing.
