@@ -126,13 +126,16 @@ func admitBroker(c *Controller, op writer.Operation) {
 	c.submit(op, c.shareOf(op.Request))
 }
 
-// admitBrokerRegistration is admitRegistration for a broker. It refuses a new one whose metadata log is ahead. That broker
-// cannot start anyway, and once it is registered it would pass for the witness of a loss.
+// admitBrokerRegistration is admitRegistration for a broker. It refuses a new one whose metadata log is ahead, because that
+// broker cannot start anyway.
 func admitBrokerRegistration(c *Controller, op writer.Operation) {
 	id := op.Request.(*kmsg.BrokerRegistrationRequest).BrokerID
-	if _, registered := c.Image().Broker(id); !registered && c.Active() && c.observers.IsWaiting(id, op.Arrived) {
-		op.Done(writer.Outcome{Err: errNotAvailable})
-		return
+	if _, registered := c.Image().Broker(id); !registered && c.Active() {
+		if c.observers.IsWaiting(id, op.Arrived) {
+			op.Done(writer.Outcome{Err: errNotAvailable})
+			return
+		}
+		c.observers.RecordNewBroker(id)
 	}
 	admitRegistration(c, op)
 }

@@ -239,6 +239,13 @@ func TestOnlyAWitnessBeginsALoss(t *testing.T) {
 			}
 			stray.copyLog()
 		},
+		"an unknown broker that registers before it fetches": func(s *lossSite) {
+			stray := farAhead(s, 200)
+			if err := stray.register(); err != nil {
+				s.t.Fatal(err)
+			}
+			stray.copyLog()
+		},
 		"a broker that was away for long": func(s *lossSite) {
 			s.brokers[2].down = true
 			s.loseTopic()

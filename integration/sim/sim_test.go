@@ -49,6 +49,7 @@ func TestPinnedSeedAtTheNormalPace(t *testing.T) {
 	for _, seed := range []uint64{
 		9975806,    // In an operator's unclean election, a better log displaces that of the last known leader.
 		62909337,   // An operator's unclean election ends both the wait after a restore and a reassignment.
+		62909445,   // A broker that was ahead is unregistered, and registers again at a new leader before it fetches.
 		404143382,  // A broker crashes in its shutdown, and registers again while an empty replica could be elected uncleanly.
 		1058367654, // A broker that knows lost records is told to shut down only after a majority has confirmed the leader.
 	} {

@@ -28,7 +28,7 @@ type quorumRun struct {
 	mu sync.Mutex
 	// served has the registered brokers that have got records.
 	served map[int32]bool
-	// counted has the brokers that have fetched while a stored loss listed them. Each reveals a loss only once.
+	// counted has the brokers that can reveal no further loss: those that have fetched while a stored loss listed them, and new ones.
 	counted map[int32]bool
 	// witnesses has the first log of each other broker that was ahead. It stays if the broker stops, or discards that log.
 	witnesses map[int32]witness
@@ -66,6 +66,16 @@ func (s *Server) RecordServed(ids ...int32) {
 			s.run.served[id] = true
 			delete(s.run.witnesses, id)
 		}
+	}
+}
+
+// RecordNewBroker records that a broker asks to register with an id that the log lacks. Its registration can overtake its first Fetch,
+// and any log that it brings along would then pass for that of a witness.
+func (s *Server) RecordNewBroker(id int32) {
+	s.run.mu.Lock()
+	defer s.run.mu.Unlock()
+	if len(s.run.counted) < maxObservers { // A client can send any id.
+		s.run.counted[id] = true
 	}
 }
 
