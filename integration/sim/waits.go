@@ -159,7 +159,7 @@ func (c *changeCheck) checkStartingBrokersAreAwaited(now *image.Image) {
 	lost := w.broker(c.record.Leader).unexplainedLosses(key, c.before.LeaderEpoch)
 	for _, id := range c.before.Replicas {
 		b := w.broker(id)
-		if !b.recoversWithHeartbeats(now) {
+		if !b.recoversWithHeartbeats(now) || b.lockout() == noListener { // Without a listener, no wait could bring an answer.
 			continue
 		}
 		if saved := without(lost, b.unexplainedLosses(key, c.before.LeaderEpoch)); len(saved) > 0 {
