@@ -264,7 +264,7 @@ func TestDrainIsShownEverywhere(t *testing.T) {
 	second.ends(false, "yakt goals --resume")
 	c.serves("/v1/health", "GOALS_PAUSED")
 	c.start(&Goals{Flags: c.Flags, Resume: true, Wait: true, Limits: Limits{Rate: 1 << 20}}).
-		endsByCopying("All goals are reached", "These goals stay")
+		endsByCopying("All goals are reached", "keeps enforcing these goals")
 	if slices.Contains(slices.Concat(c.replicas()...), 103) {
 		t.Errorf("the replicas are %v", c.replicas())
 	}
