@@ -134,8 +134,8 @@ func main() {
 		return
 	}
 
-	parser := newParser()
 	args := os.Args[1:]
+	parser := newParser(args...)
 
 	// The script of `yakt completion` calls the program in this way, with the words that the user has typed.
 	if len(args) > 0 && args[0] == completion.Request {
@@ -182,14 +182,11 @@ func exitOnError(command string, err error) {
 	os.Exit(exitCode(err))
 }
 
-// newParser returns the parser of the command line.
-func newParser() *kong.Kong {
-	line := commandLine{
-		Server: server{Flags: config.NewFlags()},
-		Config: settings.Command{Flags: config.NewFlags()},
-		Probe:  probe.Command{Flags: config.NewFlags()},
-	}
+// newParser returns the parser for some arguments. Without any, it has all commands.
+func newParser(args ...string) *kong.Kong {
+	line, skipOtherCommands := grammarFor(args)
 	options := append(numberMappers(),
+		skipOtherCommands,
 		kong.Name("yakt"),
 		kong.Description(description),
 		kong.ShortUsageOnError(),
@@ -198,7 +195,7 @@ func newParser() *kong.Kong {
 		kong.Vars{"server_help": "Addresses of running controllers; one is enough (default: $YAKT_SERVER, or 127.0.0.1:5010)."},
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
 	)
-	return kong.Must(&line, options...)
+	return kong.Must(line, options...)
 }
 
 // parseAndCheck is parse with a check of the addresses. Each of its errors has the exit code exitUsage.
