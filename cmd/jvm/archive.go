@@ -4,6 +4,7 @@ package jvm
 // those in an archive. A first run records which classes it loads, and a further JVM then writes the archive.
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -113,7 +114,7 @@ func (a Archive) Write(lists []string, run func(*exec.Cmd) error) error {
 	if err := os.WriteFile(list, []byte(classes), 0o600); err != nil {
 		return err
 	}
-	dump := exec.Command(a.java.Path, "-Xshare:dump", "-XX:SharedClassListFile="+list, "-XX:SharedArchiveFile="+part,
+	dump := a.java.Command(context.Background(), "-Xshare:dump", "-XX:SharedClassListFile="+list, "-XX:SharedArchiveFile="+part,
 		"-Xmx1g", "-cp", a.release.ClassPath())
 	if err := run(dump); err != nil {
 		return err

@@ -91,6 +91,7 @@ func TestJavaMustRunAndBeRecent(t *testing.T) {
 	}
 
 	t.Setenv("PATH", t.TempDir())
+	t.Setenv("HOMEBREW_PREFIX", t.TempDir())
 	for home, want := range map[string]string{"": "no java on the PATH; install Java 17", t.TempDir(): "has no bin/java"} {
 		t.Setenv("JAVA_HOME", home)
 		if _, err := FindJava(t.Context()); err == nil || !strings.Contains(err.Error(), want) {

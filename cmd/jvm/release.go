@@ -30,6 +30,9 @@ var (
 	confluentBuild = regexp.MustCompile(`-(ccs|ce)[.-]`)
 	// confluentServer matches that of its commercial broker, which needs Confluent's own controller.
 	confluentServer = regexp.MustCompile(`-ce[.-]`)
+	// breaksClassPath matches what keeps Java from reading the jars in a folder: the separator of a class path, that of a URL
+	// into a jar, and characters beyond 16 bits, such as emoji.
+	breaksClassPath = regexp.MustCompile(string(filepath.ListSeparator) + `|![/\\]|[^\x00-\x{FFFF}]`)
 )
 
 // kafkaInConfluent has the major version of Kafka for one of Confluent Platform. Their minor versions agree.
@@ -40,6 +43,8 @@ var jarFolders = []string{"libs", ".", "libexec/libs", "share/java/kafka"}
 
 // A Release is an unpacked release of Kafka.
 type Release struct {
+	// Home is the absolute path of its folder.
+	Home string
 	// Version is a text such as 4.4.0.
 	Version string
 	// MetadataVersion is the newest one that both the release and YAKt support.
@@ -64,8 +69,8 @@ func FindRelease(home string) (Release, error) {
 	if err != nil {
 		return Release{}, err
 	}
-	if strings.ContainsRune(absolute, filepath.ListSeparator) {
-		return Release{}, fmt.Errorf("a class path cannot contain %s, because of the %q; rename the folder", absolute, filepath.ListSeparator)
+	if obstacle := breaksClassPath.FindString(absolute + string(filepath.Separator)); obstacle != "" {
+		return Release{}, fmt.Errorf("a class path cannot contain %s, because of the %q; rename the folder", absolute, obstacle)
 	}
 
 	for _, folder := range jarFolders {
@@ -76,7 +81,7 @@ func FindRelease(home string) (Release, error) {
 			return Release{}, fmt.Errorf("%s mixes several releases of Kafka (%s); unpack each into its own folder", dir, strings.Join(servers, ", "))
 		}
 		if len(servers) == 1 {
-			return newRelease(dir, servers[0], jars)
+			return newRelease(absolute, dir, servers[0], jars)
 		}
 	}
 	return Release{}, fmt.Errorf("%s contains no Kafka: neither it nor its folder libs has a jar like kafka_2.13-4.4.0.jar; %s", home, downloadRemedy)
@@ -93,8 +98,8 @@ func jarsIn(dir string) (names []string) {
 	return names
 }
 
-func newRelease(dir, server string, jars []string) (Release, error) {
-	release := Release{Version: serverJar.FindStringSubmatch(server)[1]}
+func newRelease(home, dir, server string, jars []string) (Release, error) {
+	release := Release{Home: home, Version: serverJar.FindStringSubmatch(server)[1]}
 	level, isKnown := MetadataVersionOf(server)
 	oldest, _ := records.ParseMetadataVersion(oldestRelease)
 	if !isKnown || level < oldest || confluentServer.MatchString(server) {

@@ -7,8 +7,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -41,7 +41,7 @@ func (c *controller) start() error {
 	cmd.Stderr = c.log
 
 	// The system closes this pipe if the test's process dies without its cleanup, as after a timeout. The controller then exits.
-	cmd.Env = append(slices.DeleteFunc(os.Environ(), configuresAController), "YAKT_EXIT_WITH_STDIN=1")
+	cmd.Env = append(slices.DeleteFunc(os.Environ(), controllerVariable.MatchString), "YAKT_EXIT_WITH_STDIN=1")
 	stdin, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -72,9 +72,9 @@ func (c *controller) start() error {
 	}
 }
 
-// configuresAController reports whether an environment variable is meant for YAKt. A developer's shell may have such
-// variables for a real cluster, which a test's controllers must not join or take over.
-func configuresAController(variable string) bool { return strings.HasPrefix(variable, "YAKT_") }
+// controllerVariable matches the environment variables that configure a controller. A developer's shell may have them for a
+// real cluster, which a test's controllers must not join or take over, or for other Java programs.
+var controllerVariable = regexp.MustCompile(`^(YAKT_\w*|KAFKA_\w*OPTS|\w*JAVA_\w*OPTIONS)=`)
 
 // kill ends the process, if there is one, and waits until it has released its port and its files.
 func (c *controller) kill() {

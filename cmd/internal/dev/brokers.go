@@ -6,6 +6,7 @@
 //	faults.go       kills, stops, freezes and wipes one of them
 //	properties.go   their settings, and security.go those for logins
 //	ready.go        waits until clients can use them
+//	environment.go  keeps the shell's settings from them
 //	classes.go      saves their classes for the next start
 //	ports.go        reserves the ports
 //	process*.go     runs a process that cannot outlive this one
@@ -18,7 +19,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 
@@ -93,6 +93,10 @@ func Open(ctx context.Context, options Options, report func(line string)) (*Brok
 	release, releaseErr := jvm.FindRelease(options.Kafka)
 	java, javaErr := jvm.FindJava(ctx)
 	if err := errors.Join(releaseErr, javaErr); err != nil {
+		return nil, err
+	}
+
+	if err := checkJava(java, release, options.Dir, report); err != nil {
 		return nil, err
 	}
 
@@ -214,7 +218,7 @@ func (bs *Brokers) launch(b *broker, classOptions []string) error {
 	}
 
 	server := []string{"-cp", bs.release.ClassPath(), "kafka.Kafka", filepath.Join(b.dir, propertiesFile)}
-	cmd := exec.Command(bs.java.Path, slices.Concat(jvmOptions, logOptions, classOptions, server)...)
+	cmd := bs.java.Command(context.Background(), slices.Concat(jvmOptions, logOptions, classOptions, server)...)
 	cmd.Dir = b.dir
 	var err error
 	b.process, err = startProcess(fmt.Sprintf("broker %d", b.id), filepath.Join(b.dir, logFile), cmd)

@@ -57,14 +57,13 @@ func (c *classCache) options() []string {
 	return c.archive.Use()
 }
 
-// optionsForFirstStart is options for a broker that can record its classes in a folder, if there is no archive yet.
+// optionsForFirstStart is options for a broker that can record its classes in its folder, if there is no archive yet.
 func (c *classCache) optionsForFirstStart(dir string) []string {
 	if options := c.options(); options != nil || c.archive == nil {
 		return options
 	}
-	list := filepath.Join(dir, classListFile)
-	c.lists = append(c.lists, list)
-	return []string{jvm.RecordClasses(list)}
+	c.lists = append(c.lists, filepath.Join(dir, classListFile))
+	return []string{jvm.RecordClasses(classListFile)} // In a whole path, the JVM would replace %p and %t.
 }
 
 // saveSoon writes the archive in the background, if the brokers are recording. The writer's output goes to a log.

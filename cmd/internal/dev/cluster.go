@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -152,6 +153,8 @@ func stopAll(ctx context.Context, processes []*process, report func(string)) {
 		stops.Go(func() { failures[i] = p.stop(ctx) })
 	}
 	stops.Wait()
+	// Windows has no signal for a controlled shutdown, so a kill is the normal end there.
+	failures = slices.DeleteFunc(failures, func(err error) bool { return errors.Is(err, errors.ErrUnsupported) })
 	if err := errors.Join(failures...); err != nil {
 		report(err.Error())
 	}

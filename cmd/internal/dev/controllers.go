@@ -48,8 +48,7 @@ func (c *controllers) start(ctx context.Context, dir string, args []string, repo
 			own = append(own, "--peers", peers)
 		}
 		cmd := exec.Command(program, append(own, args...)...)
-		// A shell may have variables for a real cluster, which these controllers must not join or take over.
-		cmd.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "YAKT_") })
+		cmd.Env = slices.DeleteFunc(os.Environ(), controllerVariable.MatchString)
 
 		log := filepath.Join(folder, "controller.log")
 		if err := os.MkdirAll(folder, 0o700); err != nil {

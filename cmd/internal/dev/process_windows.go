@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"sync"
+	"syscall"
 	"unsafe"
 
 	"golang.org/x/sys/windows"
@@ -16,6 +17,8 @@ func startWithoutOrphans(cmd *exec.Cmd) (release func(), err error) {
 	if err := joinJob(); err != nil {
 		return nil, fmt.Errorf("its job object: %w", err)
 	}
+	// A group of its own keeps Ctrl-C from the child, whose exit would be reported as a failure.
+	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
 	return func() {}, cmd.Start()
 }
 
@@ -36,7 +39,7 @@ var joinJob = sync.OnceValue(func() error {
 	return windows.AssignProcessToJobObject(job, windows.CurrentProcess())
 })
 
-var errNoSignals = errors.New("there are no signals on Windows to stop, freeze or thaw a process")
+var errNoSignals = fmt.Errorf("%w: Windows has no signals to stop, freeze or thaw a process", errors.ErrUnsupported)
 
 func terminate(*os.Process) error { return errNoSignals }
 
