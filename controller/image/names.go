@@ -25,6 +25,9 @@ func InternalTopic(name string) bool {
 	return strings.HasPrefix(name, "__") && slices.Contains(InternalTopics(), name)
 }
 
+// BrokersOwnTopic reports whether brokers create the topic for themselves, even if Kafka does not flag it as internal.
+func BrokersOwnTopic(name string) bool { return InternalTopic(name) || name == RemoteLogTopic }
+
 // InternalTopics returns the names of the topics that Kafka uses itself.
 func InternalTopics() []string {
 	return []string{OffsetsTopic, TransactionsTopic, ShareGroupsTopic}

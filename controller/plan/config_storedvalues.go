@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/report"
 )
 
 // storedValue returns the text to store for a config of a resource type, such as image.ConfigTopic. It has the meaning
@@ -24,7 +25,7 @@ func storedValue(kind int8, key, requested string) string {
 			return configs.Trim(requested)
 		}
 	case image.ConfigTopic:
-		if isThrottledReplicasConfig(key) {
+		if report.IsThrottle(key) {
 			return storedReplicas(requested)
 		}
 	case image.ConfigBroker:
@@ -33,11 +34,6 @@ func storedValue(kind int8, key, requested string) string {
 		}
 	}
 	return requested
-}
-
-// isThrottledReplicasConfig reports whether a topic config lists the replicas to which a throttle applies.
-func isThrottledReplicasConfig(key string) bool {
-	return key == "leader.replication.throttled.replicas" || key == "follower.replication.throttled.replicas"
 }
 
 // isThrottleRateConfig reports whether a broker config is the rate of a throttle.

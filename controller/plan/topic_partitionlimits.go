@@ -20,12 +20,9 @@ import (
 	"yakt/records/text/shell"
 )
 
-// remoteLogMetadataTopic holds the state of tiered storage (KIP-405). Kafka does not flag it as internal.
-const remoteLogMetadataTopic = "__remote_log_metadata"
-
 // brokersOwnTopics are the topics that brokers create for themselves. No limit applies to them: without
 // them no group or transaction starts, and a broker with tiered storage shuts down.
-var brokersOwnTopics = append(image.InternalTopics(), remoteLogMetadataTopic)
+var brokersOwnTopics = append(image.InternalTopics(), image.RemoteLogTopic)
 
 // partitionLimits checks the new partitions of one request against the policies. Nil allows everything, and the methods
 // that plans call accept nil. A limit of 0 is off.
@@ -83,7 +80,7 @@ func (v *View) newPartitionLimits() *partitionLimits {
 
 // forTopic returns the limits that apply to a topic: these, or nil if the topic is exempt.
 func (l *partitionLimits) forTopic(topic string) *partitionLimits {
-	if slices.Contains(brokersOwnTopics, topic) {
+	if image.BrokersOwnTopic(topic) {
 		return nil
 	}
 	return l
