@@ -105,7 +105,7 @@ var libraries = map[string][]string{
 
 	"net/http": {
 		"cmd/internal/connect/client", "cmd/internal/cli/probe", "cmd/internal/observe/metrics", "httpapi", "integration", "wire/sasl",
-		"cmd/internal/cli/status", "cmd/internal/cli/events", "cmd/internal/config/source", "cmd/internal/cmdtest",
+		"cmd/internal/cli/status", "cmd/internal/cli/events", "cmd/internal/config/source", "cmd/internal/cmdtest", "cmd/internal/download",
 	},
 
 	"github.com/anishathalye/porcupine":    {"integration"},

@@ -16,10 +16,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"yakt/raftlog/store"
 )
 
 const (
@@ -86,25 +82,17 @@ func RecordClasses(list string) string { return "-XX:DumpLoadedClassList=" + lis
 // Write creates the archive with the classes in some lists, whose JVMs may still be running. It takes some seconds, and calls
 // run for its one JVM. It does nothing if the archive exists, or if another process is writing to the cache.
 func (a Archive) Write(lists []string, run func(*exec.Cmd) error) error {
-	cache := filepath.Dir(a.path)
-	lock, err := store.LockFile(vfs.Default, filepath.Join(cache, "lock"))
-	if _, isSystemErr := errors.AsType[*os.PathError](err); isSystemErr {
-		return err
-	}
-	if err != nil {
+	err := WriteCache(filepath.Dir(a.path), func(work string) error { return a.writeIn(work, lists, run) })
+	if errors.Is(err, ErrCacheInUse) {
 		return nil
 	}
-	defer lock.Close()
+	return err
+}
+
+func (a Archive) writeIn(work string, lists []string, run func(*exec.Cmd) error) error {
 	if a.Use() != nil {
 		return nil
 	}
-
-	// The lock protects this directory. A writer that was killed has left it behind.
-	work := filepath.Join(cache, "unfinished")
-	if err := errors.Join(os.RemoveAll(work), os.Mkdir(work, 0o700)); err != nil {
-		return err
-	}
-	defer os.RemoveAll(work)
 
 	classes, err := mergeLists(lists)
 	if err != nil {
@@ -127,7 +115,7 @@ func (a Archive) Write(lists []string, run func(*exec.Cmd) error) error {
 	if err := os.Rename(part, a.path); err != nil {
 		return err
 	}
-	prune(cache)
+	prune(filepath.Dir(a.path))
 	return nil
 }
 

@@ -4,6 +4,7 @@
 //	java.go         finds Java
 //	environment.go  runs it without the shell's locale and options
 //	release.go      finds Kafka's jars, and the metadata.version that they support
+//	cache.go        finds the releases that were downloaded
 //	format.go       formats a log directory without a JVM
 //	properties.go   writes a properties file
 //	archive.go      caches Kafka's classes in a form that a JVM maps instead of loading them

@@ -18,7 +18,7 @@ const (
 	// oldestRelease is the oldest release of Kafka whose brokers work with YAKt.
 	oldestRelease = "3.9"
 	// downloadRemedy ends each error about a missing or unsupported release.
-	downloadRemedy = "unpack a binary release of Kafka 3.9 or 4 from https://kafka.apache.org/downloads, and name its folder"
+	downloadRemedy = "unpack a binary release of Kafka 3.9 or 4 and name its folder, or download one with `yakt get-kafka` and name its version"
 )
 
 var (

@@ -59,6 +59,8 @@ type commandLine struct {
 	Probe  probe.Command    `cmd:"" group:"run" help:"Check that the controller on this machine is ready."`
 	Idle   idle             `cmd:"" group:"run" help:"Keep a container running without a controller, to repair its volume."`
 
+	GetKafka dev.GetKafka `cmd:"" group:"run" help:"Download Apache Kafka for yakt dev and yakttest."`
+
 	Topics  resources.Topics    `cmd:"" group:"resources" help:"List, describe, create, alter or delete topics."`
 	Brokers resources.Brokers   `cmd:"" group:"resources" help:"List the registered brokers, or show or change their configs."`
 	Disks   resources.ListDisks `cmd:"" group:"resources" help:"List the log directories of the brokers, with their state, space and replicas."`

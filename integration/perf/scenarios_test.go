@@ -298,6 +298,7 @@ var withoutRow = map[string]string{
 	"yakt shadow follow":     "it runs until it is stopped; LargeCluster in cmd/internal/shadow measures it",
 	"yakt shadow report":     "it needs a shadow",
 	"yakt config":            "it uses no cluster",
+	"yakt get-kafka":         "it uses no cluster",
 	"yakt completion":        "it uses no cluster",
 	"yakt man":               "it uses no cluster",
 	"yakt dump":              "it works on files",

@@ -123,7 +123,7 @@ func TestDevNamesEachMistake(t *testing.T) {
 	env := fakeKafka(t, "echo 'ERROR no room for the heap'; exit 3")
 
 	for want, c := range map[string]struct{ env, args []string }{
-		"name its folder with --kafka or KAFKA_HOME":   {env: []string{"KAFKA_HOME="}},
+		"download it with `yakt get-kafka`":            {env: []string{"KAFKA_HOME="}},
 		"contains no Kafka":                            {args: []string{"--kafka", t.TempDir()}},
 		"has no bin/java; install Java 17":             {env: []string{"JAVA_HOME=" + t.TempDir()}},
 		"port " + port + " is in use.* with --port":    {args: []string{"--port", port, "--brokers", "1"}},

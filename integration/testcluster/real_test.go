@@ -197,7 +197,7 @@ func TestMistakesWithRealBrokersEndTheTestWithTheirRemedy(t *testing.T) {
 		return yakttest.Start(t, options)
 	}
 	for want, mistake := range map[string]func(testing.TB){
-		"set KAFKA_HOME or Options.Kafka":   func(t testing.TB) { start(t, yakttest.Options{RealBrokers: true}) },
+		"run `yakt get-kafka 1.0.0`":        func(t testing.TB) { start(t, yakttest.Options{RealBrokers: true, Kafka: "1.0.0"}) },
 		"contains no Kafka":                 func(t testing.TB) { start(t, yakttest.Options{RealBrokers: true, Kafka: t.TempDir()}) },
 		"cannot run 21 brokers":             func(t testing.TB) { start(t, yakttest.Options{RealBrokers: true, Kafka: ".", Brokers: 21}) },
 		"set Options.RealBrokers":           func(t testing.TB) { start(t, yakttest.Options{Kafka: "."}) },

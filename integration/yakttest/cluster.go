@@ -30,9 +30,10 @@ type Options struct {
 	// Use at most six dummies in a test that kills a controller without calling Refresh.
 	Brokers int
 
-	// RealBrokers starts Apache's brokers instead of dummies. They need Java 17 or later, and an unpacked release of Kafka.
+	// RealBrokers starts Apache's brokers instead of dummies. They need Java 17 or later, and Kafka, which `yakt get-kafka` downloads.
 	RealBrokers bool
-	// Kafka is the folder of that release, or of its jars. The default is the environment variable KAFKA_HOME.
+	// Kafka is the version of a downloaded release, or the folder of another one or of its jars. The default is the
+	// environment variable KAFKA_HOME, or else the newest downloaded release.
 	Kafka string
 	// BrokerProperties are further properties of each real broker, such as "auto.create.topics.enable": "false". The
 	// controllers get those that they apply, such as num.partitions and min.insync.replicas.

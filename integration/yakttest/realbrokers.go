@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -46,11 +45,6 @@ type agentResponse struct {
 
 // openRealBrokers checks Java and Kafka, and reserves the brokers' ports. password is that of ownUser, or empty.
 func openRealBrokers(binary, dir, password string, options Options) (*realBrokers, error) {
-	kafka := cmp.Or(options.Kafka, os.Getenv("KAFKA_HOME"))
-	if kafka == "" {
-		return nil, errors.New("real brokers need Apache Kafka; unpack a binary release from https://kafka.apache.org/downloads, " +
-			"and set KAFKA_HOME or Options.Kafka to its folder")
-	}
 	var security fields
 	if password != "" {
 		security = fields{"user": ownUser, "password": password, "superUsers": options.allSuperUsers()}
@@ -69,7 +63,7 @@ func openRealBrokers(binary, dir, password string, options Options) (*realBroker
 	r.requests, r.responses = requests, json.NewDecoder(responses)
 
 	opened, err := r.call(fields{"op": "open", "options": fields{
-		"kafka":      kafka,
+		"kafka":      options.Kafka,
 		"dir":        dir,
 		"brokers":    cmp.Or(options.Brokers, defaultBrokers),
 		"properties": options.BrokerProperties,

@@ -37,7 +37,7 @@ const (
 
 // Options describe the brokers of a cluster. yakttest sends them as JSON.
 type Options struct {
-	// Kafka is the folder of a release.
+	// Kafka is the folder or the version of a release, or empty for the default.
 	Kafka string `json:"kafka"`
 	// Dir gets a folder for each broker. Brokers that it has already keep their data.
 	Dir     string `json:"dir"`
@@ -90,7 +90,7 @@ func Open(ctx context.Context, options Options, report func(line string)) (*Brok
 	if err := checkOverrides(options.Properties); err != nil {
 		return nil, err
 	}
-	release, releaseErr := jvm.FindRelease(options.Kafka)
+	release, releaseErr := jvm.ChooseRelease(options.Kafka)
 	java, javaErr := jvm.FindJava(ctx)
 	if err := errors.Join(releaseErr, javaErr); err != nil {
 		return nil, err

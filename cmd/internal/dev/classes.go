@@ -6,7 +6,6 @@ package dev
 import (
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"time"
@@ -38,9 +37,9 @@ type classCache struct {
 func (c *classCache) open(java jvm.Java, release jvm.Release, report func(line string)) {
 	c.report = report
 	var archive jvm.Archive
-	cache, err := os.UserCacheDir()
+	cache, err := jvm.CacheDir("classes")
 	if err == nil {
-		archive, err = jvm.FindArchive(filepath.Join(cache, "yakt", "classes"), java, release)
+		archive, err = jvm.FindArchive(cache, java, release)
 	}
 	if err != nil {
 		report(fmt.Sprintf("The brokers start more slowly, because there is no safe cache for their classes: %v.", err))

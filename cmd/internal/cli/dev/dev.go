@@ -28,7 +28,7 @@ const repeatedSignalPeriod = 500 * time.Millisecond
 type Command struct {
 	cli.OwnFormat
 
-	Kafka          string   `placeholder:"DIR" help:"An unpacked release of Apache Kafka, or a folder with its jars (default: $KAFKA_HOME)."`
+	Kafka          string   `placeholder:"DIR|VERSION" help:"The folder of a Kafka release, or a downloaded version (default: $KAFKA_HOME, or the newest download)."`
 	DataDir        string   `short:"d" default:"yakt-data/dev" placeholder:"DIR" help:"Directory for the data and the logs of all nodes (default: yakt-data/dev)."`
 	Brokers        int      `default:"3" placeholder:"COUNT" help:"Number of brokers. Their ids start at 101 (default: 3)."`
 	Controllers    int      `default:"1" placeholder:"COUNT" help:"Number of controllers: 1, 3 or 5 (default: 1)."`
@@ -73,18 +73,13 @@ func checkPorts(flag string, first, count int) error {
 
 // Run implements cli.Command.
 func (c *Command) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	kafka := cmp.Or(c.Kafka, os.Getenv("KAFKA_HOME"))
-	if kafka == "" {
-		return nil, errors.New("real brokers need Apache Kafka; unpack a binary release from https://kafka.apache.org/downloads, " +
-			"and name its folder with --kafka or KAFKA_HOME")
-	}
 	properties := map[string]string{}
 	for _, override := range c.Override {
 		key, value, _ := strings.Cut(override, "=")
 		properties[strings.TrimSpace(key)] = value
 	}
 	cluster := dev.Cluster{
-		Options:        dev.Options{Kafka: kafka, Dir: c.DataDir, Brokers: c.Brokers, Port: c.Port, Properties: properties},
+		Options:        dev.Options{Kafka: c.Kafka, Dir: c.DataDir, Brokers: c.Brokers, Port: c.Port, Properties: properties},
 		Controllers:    c.Controllers,
 		ControllerPort: c.ControllerPort,
 	}

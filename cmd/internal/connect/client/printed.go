@@ -47,7 +47,7 @@ var (
 
 	// needsNoServer matches the commands that have no --server, or for which that flag does not just name the cluster.
 	// The web page has the same pattern.
-	needsNoServer = regexp.MustCompile(`^yakt (-|(server|dev|yakttest-brokers|config|probe|idle|restore|dump|export|signpost|completion|man|help|version|` +
+	needsNoServer = regexp.MustCompile(`^yakt (-|(server|dev|get-kafka|yakttest-brokers|config|probe|idle|restore|dump|export|signpost|completion|man|help|version|` +
 		`quorum recover|migrate (in|out|seal|take-over|broker))( |$)|shadow($| -| follow)|backup .*--dir[ =])`)
 )
 

@@ -66,7 +66,7 @@ export const visible = (text) =>
   text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (c) => `\\u{${c.codePointAt(0).toString(16)}}`);
 
 // needsNoServer matches the commands that have no --server. The program's commands have the same pattern.
-const needsNoServer = /^yakt (-|(server|dev|yakttest-brokers|config|probe|idle|restore|dump|export|signpost|completion|man|help|version|quorum recover|migrate (in|out|seal|take-over|broker))( |$)|shadow($| -| follow)|backup .*--dir[ =])/;
+const needsNoServer = /^yakt (-|(server|dev|get-kafka|yakttest-brokers|config|probe|idle|restore|dump|export|signpost|completion|man|help|version|quorum recover|migrate (in|out|seal|take-over|broker))( |$)|shadow($| -| follow)|backup .*--dir[ =])/;
 
 // withServer makes a command reach the cluster of this page, and not the default of the reader's shell. Behind a proxy's path,
 // the page's origin may be another cluster, so the reader has to fill in the address.
