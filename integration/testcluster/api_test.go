@@ -13,7 +13,7 @@ var (
 
 	_ func(yakttest.Options) (*yakttest.SharedCluster, error) = yakttest.StartShared
 
-	_ = yakttest.Options{Controllers: int(1), Brokers: int(1), Args: []string{}, Binary: string("")}
+	_ = yakttest.Options{Controllers: int(1), Brokers: int(1), Args: []string{}, Binary: string(""), LogDir: string("")}
 	_ = yakttest.Options{RealBrokers: true, Kafka: string(""), BrokerProperties: map[string]string{}}
 	_ = yakttest.Options{Users: map[string]string{}, SuperUsers: []string{}, ACLs: []yakttest.ACL{
 		{Principal: "", Operation: "", ResourceType: "", ResourceName: "", PatternType: "", PermissionType: "", Host: ""},

@@ -134,18 +134,25 @@ func TestRealBrokersGoThroughEachFault(t *testing.T) {
 
 	log := &logRecorder{isFailed: true}
 	t.Run("a test that fails and leaves a mess", func(t *testing.T) {
+		var cluster *yakttest.Cluster
+		message := fatalMessage(t, func(t testing.TB) {
+			log.TB = t
+			cluster = shared.Use(log)
+			cluster.Kill(101)
+			cluster.SetProperties(102, map[string]string{"num.io.threads": "many"})
+			cluster.Restart(102)
+		})
 		log.TB = t
-		cluster := shared.Use(log)
-		cluster.Kill(101)
-		cluster.SetProperties(102, map[string]string{"num.io.threads": "many"})
-		message := fatalMessage(t, func(t testing.TB) { shared.Use(t).Restart(102) })
 		if !strings.Contains(message, "broker 102 has exited") || !strings.Contains(message, "num.io.threads") {
 			t.Errorf("a broker that cannot start ends the test with %q", message)
 		}
+		if message := fatalMessage(t, func(t testing.TB) { shared.Use(t) }); !strings.Contains(message, "before this test: broker 102") {
+			t.Errorf("the next test ends with %q", message)
+		}
 		cluster.Kill(cluster.Leader())
 	})
-	if printed := strings.Join(log.lines, "\n"); strings.Count(printed, "ends with:") != 6 {
-		t.Errorf("the failed test has printed this, want the logs of six nodes:\n%s", printed)
+	if printed := strings.Join(log.lines, "\n"); !strings.Contains(printed, "log of broker 102") || !strings.Contains(printed, "num.io.threads") {
+		t.Errorf("the failed test has printed this, want the cause of the broker's exit:\n%s", printed)
 	}
 	expectISR(t, cluster, 3)
 

@@ -43,15 +43,8 @@ func TestEachTestGetsTheWholeSharedCluster(t *testing.T) {
 		}
 	})
 
-	log := &logRecorder{isFailed: true}
-	t.Run("a test that fails", func(t *testing.T) {
-		log.TB = t
-		if got, want := listTopics(t, shared.Use(log)).Names(), []string{"first", "parallel-0", "parallel-1"}; !slices.Equal(got, want) {
-			t.Errorf("the topics are %q, want %q", got, want)
-		}
-	})
-	if len(log.lines) != 3 {
-		t.Errorf("the failed test has printed %q, want the log of each controller", log.lines)
+	if got, want := listTopics(t, shared.Use(t)).Names(), []string{"first", "parallel-0", "parallel-1"}; !slices.Equal(got, want) {
+		t.Errorf("the topics are %q, want %q", got, want)
 	}
 
 	shared.Stop()

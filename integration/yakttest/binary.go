@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"runtime"
 	"strings"
 	"sync"
@@ -25,17 +26,30 @@ func findBinary(chosen string) (string, error) {
 		}
 		return filepath.Abs(path) // A test may change its directory before a restart.
 	}
-	if path, err := exec.LookPath("yakt"); err == nil {
+	// A module that imports this package has pinned a release, which need not be the one on the PATH.
+	if path, err := exec.LookPath("yakt"); err == nil && !isImportedWithSource() {
 		return path, nil
 	}
 
 	path, err := buildOnce()
+	if err != nil && isImportedWithSource() {
+		return "", fmt.Errorf("cannot build the program yakt; set YAKT_BINARY to the path of one: %w", err)
+	}
 	if err != nil {
 		return "", fmt.Errorf("the program yakt is not on the PATH; install it, or set YAKT_BINARY to its path\n"+
 			"It cannot be built from source either: %w", err)
 	}
 	return path, nil
 }
+
+// isImportedWithSource reports whether this package is part of the module yakt, and the rest of that module is available.
+var isImportedWithSource = sync.OnceValue(func() bool {
+	if reflect.TypeFor[Options]().PkgPath() != "yakt/integration/yakttest" {
+		return false
+	}
+	_, err := sourceDir()
+	return err == nil
+})
 
 var buildOnce = sync.OnceValues(build)
 

@@ -43,8 +43,12 @@ type Options struct {
 	// the HTTP API, so they must not turn it off, or demand TLS or a login. Use Users for logins.
 	Args []string
 	// Binary is the path of the yakt program. By default, Start uses the program that the environment variable
-	// YAKT_BINARY names, or else the one on the PATH. Otherwise it builds the program, if your module requires the module yakt.
+	// YAKT_BINARY names. Without that, a copy of this package uses the one on the PATH. If you import it from the module
+	// yakt instead, it builds the program of that version.
 	Binary string
+	// LogDir keeps the full logs of the nodes, in a new folder for each cluster. The default is the environment variable
+	// YAKTTEST_LOG_DIR. Without either, the logs are deleted with the cluster.
+	LogDir string
 
 	// Users has the password of each user by name. If there are any, clients must log in with SCRAM-SHA-256 or
 	// SCRAM-SHA-512, without TLS. The HTTP API takes the same passwords by Basic authentication.
@@ -63,6 +67,10 @@ type Cluster struct {
 	down map[int32]bool
 	// reconfigured has the ids of the brokers whose properties it has set.
 	reconfigured map[int32]bool
+	// logStart is where the lines of this test begin.
+	logStart logPosition
+	// err is the error of the last operation that has ended the test.
+	err error
 }
 
 func newCluster(t testing.TB, n *nodes) *Cluster {
@@ -71,7 +79,7 @@ func newCluster(t testing.TB, n *nodes) *Cluster {
 
 // Start starts a cluster on free ports of 127.0.0.1, and returns when it accepts changes. With real brokers, producers,
 // groups and transactions work by then. When the test ends, the processes are killed and their files are deleted. If the test
-// has failed, the ends of their logs are printed.
+// has failed, the last lines that the nodes have logged during it are printed.
 func Start(t testing.TB, options Options) *Cluster {
 	t.Helper()
 	c := newCluster(t, newNodes())
@@ -79,9 +87,14 @@ func Start(t testing.TB, options Options) *Cluster {
 
 	// Cleanups run in reverse: the processes end, their complete logs are printed, and the directory is deleted.
 	t.Cleanup(c.printLogsIfFailed)
-	t.Cleanup(c.nodes.stop)
+	t.Cleanup(func() {
+		c.nodes.stop()
+		c.nodes.keepLogs(t.Logf)
+	})
 
+	c.do(func() error { return c.nodes.prepareLogDir(options, t.Name()) })
 	c.do(func() error { return c.nodes.start(options, dir, t.Logf) })
+	c.logStart = c.nodes.logEnd()
 	return c
 }
 
@@ -128,6 +141,7 @@ func (c *Cluster) AwaitISRs() {
 // A dummy broker is fenced: it leaves the ISRs, and other brokers take over its partitions.
 func (c *Cluster) Kill(id int32) {
 	c.t.Helper()
+	c.disturb(id)
 	c.do(func() error { return c.nodes.kill(id, c.t.Logf) })
 	c.down[id] = true
 }
@@ -139,6 +153,7 @@ func (c *Cluster) Kill(id int32) {
 // A real broker keeps its address and its data. Restart returns when it serves clients, and AwaitISRs when it has caught up.
 func (c *Cluster) Restart(id int32) {
 	c.t.Helper()
+	c.disturb(id)
 	c.do(func() error { return c.nodes.restart(id, c.t.Logf) })
 	c.down[id] = false
 }
@@ -193,8 +208,17 @@ func (c *Cluster) applyToRealBroker(method string, id int32) {
 		if err := c.nodes.checkRealBroker(method, id); err != nil {
 			return err
 		}
+		c.disturb(id)
 		return c.nodes.real.apply(strings.ToLower(method), id)
 	})
+}
+
+// disturb counts a node with a process as down, before an operation that may fail after it has ended that process.
+func (c *Cluster) disturb(id int32) {
+	isRealBroker := c.nodes.real != nil && id >= firstBrokerID && int(id-firstBrokerID) < len(c.nodes.real.addrs)
+	if isRealBroker || c.nodes.controller(id) != nil {
+		c.down[id] = true
+	}
 }
 
 // Refresh gives a client the present addresses of the dummy brokers, which move after Kill and Restart. It waits until they
@@ -235,6 +259,7 @@ func (c *Cluster) do(operation func() error) {
 	c.nodes.mu.Lock()
 	defer c.nodes.mu.Unlock()
 	if err := operation(); err != nil {
+		c.err = err
 		c.t.Fatalf("yakttest: %v", err)
 	}
 }
@@ -260,6 +285,6 @@ func (c *Cluster) restore() {
 func (c *Cluster) printLogsIfFailed() {
 	c.t.Helper()
 	if c.t.Failed() {
-		c.nodes.printLogs(c.t.Logf)
+		c.nodes.printLogs(c.logStart, c.t.Logf)
 	}
 }

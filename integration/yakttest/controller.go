@@ -19,8 +19,9 @@ type controller struct {
 	args   []string
 	// addr has port 0 until the first process has chosen a free port.
 	addr string
-	// log is the output of its processes.
-	log *processLog
+	// log watches the output of its processes, and the file at logPath gets all of it.
+	log     *processLog
+	logPath string
 
 	// process is nil while the controller is killed. exited is closed when that process has ended.
 	process *os.Process
@@ -30,15 +31,22 @@ type controller struct {
 
 func newController(id int32, binary, dataDir string, moreArgs []string) *controller {
 	args := []string{"server", "--node-id", fmt.Sprint(id), "--data-dir", dataDir, "--log-format", "json"}
-	return &controller{id: id, binary: binary, args: append(args, moreArgs...), addr: "127.0.0.1:0", log: new(processLog)}
+	return &controller{
+		id: id, binary: binary, args: append(args, moreArgs...), addr: "127.0.0.1:0",
+		log: new(processLog), logPath: dataDir + ".log",
+	}
 }
 
 // start starts a process, and returns when it listens.
 func (c *controller) start() error {
+	file, err := os.OpenFile(c.logPath, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
 	address := c.log.nextAddress()
 	cmd := exec.Command(c.binary, slices.Concat(c.args, []string{"--addr", c.addr})...)
-	cmd.Stdout = c.log
-	cmd.Stderr = c.log
+	cmd.Stdout = io.MultiWriter(c.log, file)
+	cmd.Stderr = cmd.Stdout
 
 	// The system closes this pipe if the test's process dies without its cleanup, as after a timeout. The controller then exits.
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), controllerVariable.MatchString), "YAKT_EXIT_WITH_STDIN=1")
@@ -47,12 +55,14 @@ func (c *controller) start() error {
 		err = cmd.Start()
 	}
 	if err != nil {
+		file.Close()
 		return fmt.Errorf("cannot start controller %d: %w", c.id, err)
 	}
 
 	exited := make(chan struct{})
 	go func() {
 		cmd.Wait() // The log says why it has ended.
+		file.Close()
 		close(exited)
 	}()
 	c.process = cmd.Process

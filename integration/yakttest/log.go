@@ -1,30 +1,21 @@
 package yakttest
 
-// This file reads the log of a controller's process.
+// This file finds the address and the last words of a controller in the output of its process.
 
 import (
+	"cmp"
 	"encoding/json"
-	"slices"
 	"strings"
 	"sync"
 )
 
-const (
-	// keptLines is how much of a log a failed test prints.
-	keptLines = 30
-	// dummyRefusal begins the message with which a controller explains that a request needs a real broker.
-	dummyRefusal = "a dummy broker has refused"
-)
-
-// A processLog receives the output of a controller's processes, one after another. It keeps the last lines, and finds the
-// address in them.
+// A processLog receives the output of a controller's processes, one after another.
 type processLog struct {
 	mu sync.Mutex
 	// address delivers the address on which the latest process listens.
 	address chan string
-	lines   []string
-	// refusals has the explanations of dummies. They are kept apart, because later lines would push them out.
-	refusals []string
+	// last is the last complete line that is not empty.
+	last string
 	// unfinished is the text after the last line break.
 	unfinished string
 }
@@ -55,19 +46,10 @@ func (l *processLog) Write(output []byte) (int, error) {
 }
 
 func (l *processLog) add(line string) {
-	l.lines = append(l.lines, line)
-	if len(l.lines) > keptLines {
-		l.lines = l.lines[1:]
-	}
+	l.last = cmp.Or(strings.TrimSpace(line), l.last)
 
-	var entry struct{ Msg, Address, Request, Advice string }
-	if json.Unmarshal([]byte(line), &entry) != nil {
-		return
-	}
-	if strings.HasPrefix(entry.Msg, dummyRefusal) {
-		l.refusals = append(l.refusals, entry.Request+": "+entry.Msg+"; "+entry.Advice)
-	}
-	if entry.Msg == "listening" {
+	var entry struct{ Msg, Address string }
+	if json.Unmarshal([]byte(line), &entry) == nil && entry.Msg == "listening" {
 		select {
 		case l.address <- entry.Address:
 		default: // The first address has not been read yet, and only that one matters.
@@ -75,19 +57,8 @@ func (l *processLog) add(line string) {
 	}
 }
 
-func (l *processLog) dummyRefusals() []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.Clone(l.refusals)
-}
-
-func (l *processLog) tail() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.TrimSpace(strings.Join(l.lines, "\n") + "\n" + l.unfinished)
-}
-
 func (l *processLog) lastLine() string {
-	tail := l.tail()
-	return tail[strings.LastIndex(tail, "\n")+1:]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return cmp.Or(strings.TrimSpace(l.unfinished), l.last)
 }

@@ -17,6 +17,7 @@ import (
 
 const (
 	defaultBrokers = 3
+	firstBrokerID  = 101
 	// dummyCatchUp is how long a replica on a dummy broker takes to join the ISR.
 	dummyCatchUp = "50ms"
 )
@@ -29,7 +30,9 @@ type nodes struct {
 	controllers []*controller
 	// real is nil in a cluster with dummy brokers.
 	real *realBrokers
-	http *http.Client
+	// keptLogs is the folder that gets the full logs, or empty.
+	keptLogs string
+	http     *http.Client
 	// password is that of ownUser. It is empty if the cluster has no users.
 	password string
 }
@@ -210,20 +213,15 @@ func (n *nodes) controllerAddrs() (addrs []string) {
 	return addrs
 }
 
-// printLogs prints the end of each node's log. The refusals of dummies come last, because a client shows only
-// "Policy violation" for them.
-func (n *nodes) printLogs(logf logFunc) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+// checkProcesses returns an error if the process of a node has ended, although no test has ended it.
+func (n *nodes) checkProcesses() error {
 	for _, controller := range n.controllers {
-		logf("yakttest: the log of controller %d ends with:\n%s", controller.id, controller.log.tail())
-	}
-	if n.real != nil {
-		n.real.printLogs(logf)
-	}
-	for _, controller := range n.controllers {
-		for _, refusal := range controller.log.dummyRefusals() {
-			logf("yakttest: %s", refusal)
+		if err := controller.unexpectedExit(); err != nil && !controller.killed() {
+			return err
 		}
 	}
+	if n.real != nil {
+		return n.real.checkProcesses()
+	}
+	return nil
 }

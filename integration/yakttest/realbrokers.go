@@ -9,9 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os/exec"
-	"slices"
 	"strings"
 )
 
@@ -22,8 +20,8 @@ type realBrokers struct {
 	controllerArgs []string
 	// down has the ids of the brokers that are killed, stopped or frozen.
 	down map[int32]bool
-	// logs is the last response with the ends of the logs. It outlives the process.
-	logs agentResponse
+	// status is the last response with the progress and the paths of the logs. It outlives the process.
+	status agentResponse
 
 	// cmd is nil after close.
 	cmd       *exec.Cmd
@@ -39,7 +37,7 @@ type agentResponse struct {
 	Error          string           `json:"error"`
 	Addrs          []string         `json:"addrs"`
 	ControllerArgs []string         `json:"controllerArgs"`
-	Logs           map[int32]string `json:"logs"`
+	LogFiles       map[int32]string `json:"logFiles"`
 	Progress       []string         `json:"progress"`
 }
 
@@ -122,26 +120,23 @@ func (r *realBrokers) awaitISRs() error {
 	return err
 }
 
-// fetchLogs updates the field logs, if the process still runs.
-func (r *realBrokers) fetchLogs() {
-	if response, err := r.call(fields{"op": "logs"}); err == nil {
-		r.logs = response
-	}
+// checkProcesses returns an error if a broker has exited by itself, or the process that runs them.
+func (r *realBrokers) checkProcesses() error {
+	_, err := r.call(fields{"op": "check-processes"})
+	return err
 }
 
-func (r *realBrokers) printLogs(logf logFunc) {
-	r.fetchLogs()
-	if len(r.logs.Progress) > 0 {
-		logf("yakttest: yakt has reported:\n%s", strings.Join(r.logs.Progress, "\n"))
+// fetchStatus returns the field status, which it updates if the process still runs.
+func (r *realBrokers) fetchStatus() agentResponse {
+	if response, err := r.call(fields{"op": "logs"}); err == nil {
+		r.status = response
 	}
-	for _, id := range slices.Sorted(maps.Keys(r.logs.Logs)) {
-		logf("yakttest: the log of broker %d ends with:\n%s", id, r.logs.Logs[id])
-	}
+	return r.status
 }
 
 // close kills the brokers, and returns when they have ended.
 func (r *realBrokers) close() {
-	r.fetchLogs()
+	r.fetchStatus()
 	r.call(fields{"op": "close"}) // After an error, the end of the input has the same effect.
 	if r.cmd != nil {
 		r.endProcess()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"path/filepath"
 	"testing"
 )
 
@@ -15,6 +16,8 @@ type SharedCluster struct {
 	nodes *nodes
 	// dir has the nodes' data.
 	dir string
+	// restoreErr says why a test has left the cluster incomplete. It is protected by nodes.mu.
+	restoreErr error
 }
 
 // StartShared is Start for a TestMain, which calls Stop after the tests. After an error, nothing is left running.
@@ -25,9 +28,14 @@ func StartShared(options Options) (*SharedCluster, error) {
 	}
 
 	s := &SharedCluster{nodes: newNodes(), dir: dir}
-	if err := s.nodes.start(options, dir, log.Printf); err != nil {
+	err = s.nodes.prepareLogDir(options, filepath.Base(packageDir))
+	if err == nil {
+		err = s.nodes.start(options, dir, log.Printf)
+	}
+	if err != nil {
+		s.nodes.stop()
+		s.nodes.printLogs(logPosition{}, log.Printf)
 		s.Stop()
-		s.nodes.printLogs(log.Printf)
 		return nil, fmt.Errorf("yakttest: %w", err)
 	}
 	return s, nil
@@ -39,18 +47,52 @@ func (s *SharedCluster) Addrs() []string { return s.nodes.addrs() }
 // ControllerAddrs is Cluster.ControllerAddrs.
 func (s *SharedCluster) ControllerAddrs() []string { return s.nodes.controllerAddrs() }
 
-// Use returns the cluster for one test. If the test fails, the ends of the nodes' logs are printed. When it ends, the
-// nodes that it has left down or with other properties are restarted, so that the next test gets a whole cluster.
+// Use returns the cluster for one test. If the test fails, the last lines that the nodes have logged during it are printed.
+// When it ends, the nodes that it has left down or with other properties are restarted, so that the next test gets a whole
+// cluster. If that has failed, or if a node has exited by itself, Use ends the test with the cause.
 func (s *SharedCluster) Use(t testing.TB) *Cluster {
+	t.Helper()
 	c := newCluster(t, s.nodes)
-	t.Cleanup(c.printLogsIfFailed)
-	t.Cleanup(c.restore)
+	c.do(s.checkWhole)
+	c.logStart = s.nodes.logEnd()
+	t.Cleanup(func() { s.release(c) })
 	return c
+}
+
+// checkWhole keeps a test from failing, or from passing, because of a node that it does not know to be down.
+func (s *SharedCluster) checkWhole() error {
+	if s.restoreErr != nil {
+		return s.restoreErr
+	}
+	if err := s.nodes.checkProcesses(); err != nil {
+		return fmt.Errorf("the shared cluster has lost a node before this test: %w", err)
+	}
+	return nil
+}
+
+// release ends a test's use of the cluster.
+func (s *SharedCluster) release(c *Cluster) {
+	c.t.Helper()
+	if c.t.Failed() {
+		s.nodes.keepLogs(c.t.Logf) // After a panic, Stop is not called.
+	}
+	c.printLogsIfFailed() // The lines of the restarts would push out those of the test.
+
+	c.err = nil
+	defer func() { // A failed restart ends this goroutine.
+		s.nodes.mu.Lock()
+		defer s.nodes.mu.Unlock()
+		if c.err != nil {
+			s.restoreErr = fmt.Errorf("the shared cluster could not be restored after %s: %w", c.t.Name(), c.err)
+		}
+	}()
+	c.restore()
 }
 
 // Stop kills the processes, and deletes their files.
 func (s *SharedCluster) Stop() {
 	s.nodes.stop()
+	s.nodes.keepLogs(log.Printf)
 	if err := os.RemoveAll(s.dir); err != nil {
 		log.Printf("yakttest: %v", err)
 	}

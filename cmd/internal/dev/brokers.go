@@ -225,12 +225,12 @@ func (bs *Brokers) launch(b *broker, classOptions []string) error {
 	return err
 }
 
-// Logs returns the end of each broker's log, by id.
-func (bs *Brokers) Logs() map[int32]string {
+// LogFiles returns the path of the log of each broker that has been started, by id.
+func (bs *Brokers) LogFiles() map[int32]string {
 	logs := map[int32]string{}
 	for _, b := range bs.brokers {
 		if log := filepath.Join(b.dir, logFile); exists(log) {
-			logs[b.id] = tail(log)
+			logs[b.id] = log
 		}
 	}
 	return logs

@@ -32,6 +32,16 @@ func (bs *Brokers) runningBroker(id int32) (*broker, error) {
 	return b, nil
 }
 
+// CheckProcesses returns an error if a broker has exited by itself.
+func (bs *Brokers) CheckProcesses() error {
+	for _, b := range bs.brokers {
+		if b.process != nil && b.process.hasExited() {
+			return b.process.exitError()
+		}
+	}
+	return nil
+}
+
 func (b *broker) kill() {
 	if b.process != nil {
 		b.process.kill()

@@ -39,8 +39,8 @@ type response struct {
 	Error          string           `json:"error,omitempty"`
 	Addrs          []string         `json:"addrs,omitempty"`
 	ControllerArgs []string         `json:"controllerArgs,omitempty"`
-	Logs           map[int32]string `json:"logs,omitempty"`
-	// Progress has all that `yakt dev` would have printed so far. It comes with the Logs.
+	LogFiles       map[int32]string `json:"logFiles,omitempty"`
+	// Progress has all that `yakt dev` would have printed so far. It comes with the LogFiles.
 	Progress []string `json:"progress,omitempty"`
 }
 
@@ -132,10 +132,12 @@ func (s *session) handle(ctx context.Context, r request, result *response) (err 
 		return s.brokers.SetProperties(r.Broker, r.Properties)
 	case "await-isrs":
 		return s.brokers.AwaitISRs(ctx)
+	case "check-processes":
+		return s.brokers.CheckProcesses()
 	case "logs":
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		result.Logs, result.Progress = s.brokers.Logs(), s.progress
+		result.LogFiles, result.Progress = s.brokers.LogFiles(), s.progress
 		return nil
 	case "close":
 		s.close(ctx)
