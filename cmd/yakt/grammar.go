@@ -6,40 +6,34 @@ package main
 import (
 	"reflect"
 	"slices"
-	"strings"
 	"unicode"
-
-	"github.com/alecthomas/kong"
 
 	"yakt/cmd/internal/cli/manpage"
 	"yakt/cmd/internal/config"
 )
 
-// grammarFor returns the fields for kong to fill, and the option with which it skips the commands that args do not need.
-func grammarFor(args []string) (*commandLine, kong.Option) {
-	line := new(commandLine)
-	isNeeded := neededCommands(helpAndVersionAsFlags(args))
+// grammarFor returns a struct for kong to fill. It has the flags of commandLine, and the commands that args need.
+func grammarFor(args []string) any {
+	all := slices.Collect(reflect.TypeFor[commandLine]().Fields())
+	isNeeded := neededCommands(all, helpAndVersionAsFlags(args))
+	needed := slices.DeleteFunc(all, func(field reflect.StructField) bool { return isCommand(field) && !isNeeded(field) })
 
-	var skipped []string
-	for field, command := range reflect.ValueOf(line).Elem().Fields() {
-		switch {
-		case !isCommand(field):
-		case isNeeded(field):
+	line := reflect.New(reflect.StructOf(needed))
+	for field, command := range line.Elem().Fields() {
+		if isCommand(field) {
 			addNodeFlags(command)
-		default:
-			skipped = append(skipped, field.Name)
 		}
 	}
-	return line, kong.IgnoreFields(`^commandLine\.(` + strings.Join(skipped, "|") + `)$`)
+	return line.Interface()
 }
 
-// neededCommands returns a test for the fields of commandLine that the parser needs for some arguments. Unless they begin
-// with a command, it needs all: the help lists them, and a typo gets a suggestion from among them.
-func neededCommands(args []string) func(reflect.StructField) bool {
+// neededCommands returns a test for the commands that the parser needs for some arguments. Unless they begin with a command,
+// it needs all: the help lists them, and a typo gets a suggestion from among them.
+func neededCommands(fields []reflect.StructField, args []string) func(reflect.StructField) bool {
 	if slices.Equal(args, []string{"--version"}) {
 		return func(reflect.StructField) bool { return false }
 	}
-	for named := range reflect.TypeFor[commandLine]().Fields() {
+	for _, named := range fields {
 		isNamed := len(args) > 0 && isCommand(named) && commandWord(named) == args[0]
 		printsAll := named.Type == reflect.TypeFor[manpage.Command]()
 		if isNamed && !printsAll {

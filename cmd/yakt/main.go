@@ -186,9 +186,7 @@ func exitOnError(command string, err error) {
 
 // newParser returns the parser for some arguments. Without any, it has all commands.
 func newParser(args ...string) *kong.Kong {
-	line, skipOtherCommands := grammarFor(args)
 	options := append(numberMappers(),
-		skipOtherCommands,
 		kong.Name("yakt"),
 		kong.Description(description),
 		kong.ShortUsageOnError(),
@@ -197,7 +195,7 @@ func newParser(args ...string) *kong.Kong {
 		kong.Vars{"server_help": "Addresses of running controllers; one is enough (default: $YAKT_SERVER, or 127.0.0.1:5010)."},
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
 	)
-	return kong.Must(line, options...)
+	return kong.Must(grammarFor(args), options...)
 }
 
 // parseAndCheck is parse with a check of the addresses. Each of its errors has the exit code exitUsage.

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -165,9 +166,11 @@ func isOffsetReset(value any) bool {
 	// Each part is optional in isoDuration, but the letters P and T must each be followed by at least one part.
 	hasPartAfterP := len(duration) > 1
 	endsWithT := strings.HasSuffix(strings.ToUpper(duration), "T")
-	return hasPartAfterP && !endsWithT && isoDuration.MatchString(duration)
+	return hasPartAfterP && !endsWithT && isoDuration().MatchString(duration)
 }
 
 // isoDuration matches the durations that Java reads, except those with negative parts. They have days, hours,
 // minutes and seconds, as in P1DT2H3M4.5S.
-var isoDuration = regexp.MustCompile(`^(?i)P(\d{1,9}D)?(T(\d{1,9}H)?(\d{1,9}M)?(\d{1,9}([.,]\d{0,9})?S)?)?$`)
+var isoDuration = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?i)P(\d{1,9}D)?(T(\d{1,9}H)?(\d{1,9}M)?(\d{1,9}([.,]\d{0,9})?S)?)?$`)
+})

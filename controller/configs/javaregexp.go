@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 )
@@ -48,8 +49,10 @@ var (
 
 	// javaProperty matches the names in \p{…} other than Unicode's general categories. Go has no list of the scripts,
 	// blocks and methods that Java knows, so any name counts after their prefixes.
-	javaProperty = regexp.MustCompile(`^((Is|In|java|\w+=).+|Lower|Upper|ASCII|Alpha|Digit|Alnum|Punct|Graph|Print|` +
-		`Blank|Cntrl|XDigit|Space|LD|L1|all)$`)
+	javaProperty = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^((Is|In|java|\w+=).+|Lower|Upper|ASCII|Alpha|Digit|Alnum|Punct|Graph|Print|` +
+			`Blank|Cntrl|XDigit|Space|LD|L1|all)$`)
+	})
 )
 
 // javaParser reads a regular expression from left to right. Its parse methods consume one construct each, and report
@@ -289,7 +292,7 @@ func (p *javaParser) parseCharacter() (code rune, ok bool) {
 
 	if class := p.consumeToken(javaPredefinedClass); class != nil {
 		name := strings.Trim(class[2], "{}")
-		known := name == "" || unicode.Categories[name] != nil || javaProperty.MatchString(name)
+		known := name == "" || unicode.Categories[name] != nil || javaProperty().MatchString(name)
 		return noSingleCharacter, known
 	}
 

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // minSegmentBytes39 is the smallest segment in Kafka 3.9, which is the size of an empty record.
@@ -21,11 +22,13 @@ var topicConfigs39 = []Def{
 }
 
 // formatVersions has the values of Kafka 3.9's enum MetadataVersion, with and without the suffix.
-var formatVersions = regexp.MustCompile(`^(0\.8\.[012]|0\.9\.0` +
-	`|(0\.10\.2|1\.[01]|2\.[56]|3\.[12489])(-IV0)?` +
-	`|(0\.10\.0|2\.[02348]|3\.0)(-IV[01])?` +
-	`|(0\.10\.1|0\.11\.0|2\.[17]|3\.[56])(-IV[012])?` +
-	`|3\.3(-IV[0-3])?|3\.7(-IV[0-4])?)$`)
+var formatVersions = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(0\.8\.[012]|0\.9\.0` +
+		`|(0\.10\.2|1\.[01]|2\.[56]|3\.[12489])(-IV0)?` +
+		`|(0\.10\.0|2\.[02348]|3\.0)(-IV[01])?` +
+		`|(0\.10\.1|0\.11\.0|2\.[17]|3\.[56])(-IV[012])?` +
+		`|3\.3(-IV[0-3])?|3\.7(-IV[0-4])?)$`)
+})
 
 // formatVersion allows what Kafka 3.9 can parse. Any other value would keep its brokers from starting.
 var formatVersion = rule{
@@ -38,7 +41,7 @@ var formatVersion = rule{
 			significant = 3
 		}
 		version := strings.Join(parts[:min(significant, len(parts))], ".")
-		return formatVersions.MatchString(version)
+		return formatVersions().MatchString(version)
 	},
 }
 

@@ -15,6 +15,10 @@ import (
 // Text returns a text for one line of a terminal. Control characters, characters that
 // reorder or hide text, and invalid bytes become escapes such as \n and \x1b.
 func Text(text string) string {
+	if isPrintableASCII(text) {
+		return text
+	}
+
 	var safe strings.Builder
 	for len(text) > 0 {
 		r, size := utf8.DecodeRuneInString(text)
@@ -31,6 +35,16 @@ func Text(text string) string {
 		}
 	}
 	return safe.String()
+}
+
+// isPrintableASCII reports whether a text needs no escape, as most do, without decoding it.
+func isPrintableASCII(text string) bool {
+	for i := range len(text) {
+		if text[i] < ' ' || text[i] >= asciiDelete {
+			return false
+		}
+	}
+	return true
 }
 
 // Lines is Text for a text of several lines. It keeps the line breaks, so a value that must not begin a line of its

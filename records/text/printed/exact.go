@@ -8,6 +8,7 @@ import (
 	"math"
 	"regexp"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/xhit/go-str2duration/v2"
@@ -31,9 +32,13 @@ const (
 
 var (
 	// ratePattern matches a rate such as 1.5 GB/s. Its two groups are the number and the unit.
-	ratePattern = regexp.MustCompile(`^(\d{1,13}(?:\.\d+)?) ?([KMG]i?B|kB|B|)(?:/s)?$`)
+	ratePattern = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(\d{1,13}(?:\.\d+)?) ?([KMG]i?B|kB|B|)(?:/s)?$`)
+	})
 	// sizePattern matches a size such as 1.5GiB, with the same groups. Some configs are sizes a second.
-	sizePattern = regexp.MustCompile(`^(\d{1,13}(?:\.\d+)?) ?([KMGT]i?B|kB|B)(?:/s)?$`)
+	sizePattern = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(\d{1,13}(?:\.\d+)?) ?([KMGT]i?B|kB|B)(?:/s)?$`)
+	})
 	// byteUnits has the bytes of each unit that is more than one byte.
 	byteUnits = map[string]float64{
 		"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40, "kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12,
@@ -42,7 +47,7 @@ var (
 
 // ParseRate reads a rate from MinRate to MaxRate, and returns it in bytes a second.
 func ParseRate(text string) (int64, error) {
-	bytes, ok := scanBytes(ratePattern, text)
+	bytes, ok := scanBytes(ratePattern(), text)
 	if !ok || bytes < MinRate || bytes > MaxRate {
 		return 0, fmt.Errorf("%.40q is not a rate from 1KiB to 1024GiB a second; write it as 100MiB or 1.5GB", text)
 	}
@@ -52,7 +57,7 @@ func ParseRate(text string) (int64, error) {
 // ParseBytes reads a size with a unit, and rounds it to whole bytes.
 func ParseBytes(text string) (int64, error) {
 	const maxExact = 1 << 53 // A float64 has each whole number up to this one.
-	bytes, ok := scanBytes(sizePattern, text)
+	bytes, ok := scanBytes(sizePattern(), text)
 	isPartOfAByte := 0 < bytes && bytes < 1
 	if !ok || isPartOfAByte || bytes > maxExact {
 		return 0, fmt.Errorf("%.40q is not a size; give a number without a unit, or write it like 512KiB, 10MB or 1.5GiB, up to 8192TiB", text)

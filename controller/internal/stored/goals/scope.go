@@ -29,11 +29,14 @@ func Matches(patterns, topic string) bool {
 	})
 }
 
-// topicPattern has the characters and the length that Kafka allows for the name of a topic, and the two wildcards.
-var topicPattern = regexp.MustCompile(`^[\w.*?-]{1,249}$`)
+// topicPattern has the characters that Kafka allows in the name of a topic, and the two wildcards.
+var topicPattern = regexp.MustCompile(`^[\w.*?-]+$`)
+
+// maxPatternLength is the length that Kafka allows for that name. In topicPattern, it would slow each start of the program.
+const maxPatternLength = 249
 
 // IsPattern reports whether a text is the name of a topic, or a pattern.
-func IsPattern(text string) bool { return topicPattern.MatchString(text) }
+func IsPattern(text string) bool { return len(text) <= maxPatternLength && topicPattern.MatchString(text) }
 
 // MatchesAny reports whether a pattern is valid, and matches a topic of an image.
 func MatchesAny(img *image.Image, pattern string) bool {
