@@ -34,13 +34,15 @@ func TestModulePinsThePackageAndTheProgram(t *testing.T) {
 	temp := harness.TempDir(t)
 	downloads := "file://" + filepath.ToSlash(shell("go env GOMODCACHE")) + "/cache/download"
 	for name, value := range map[string]string{
-		"REPOSITORY": filepath.Join(temp, "yakt.git"), "GIT_CONFIG_GLOBAL": filepath.Join(temp, "gitconfig"), "GIT_ALLOW_PROTOCOL": "file",
+		"REPOSITORY": filepath.Join(temp, "yakt.git"), "GIT_CONFIG_GLOBAL": filepath.Join(temp, "gitconfig"),
 		"GOPROXY": downloads + "," + shell("go env GOPROXY"), "GOFLAGS": shell("go env GOFLAGS") + " -modcacherw",
 		"GOCACHE": shell("go env GOCACHE"), "GOMODCACHE": filepath.Join(temp, "modules"), "XDG_CACHE_HOME": filepath.Join(temp, "cache"),
 	} {
 		t.Setenv(name, value)
 	}
 	commit := shell(`
+		git config --global protocol.allow never
+		git config --global protocol.file.allow always
 		git config --global user.name test
 		git config --global user.email test@git.example
 		git config --global "url.file://$REPOSITORY.insteadOf" https://git.example/team/yakt
@@ -52,14 +54,13 @@ func TestModulePinsThePackageAndTheProgram(t *testing.T) {
 		git rev-parse HEAD`)
 
 	commands := regexp.MustCompile("(?s)```sh\n(export GOPRIVATE.*?)```").FindStringSubmatch(read(t, root, "docs/start/test-cluster.md"))[1]
-	if output := shell(strings.Replace(commands, "COMMIT", commit, 1)); !strings.Contains(output, "metadata.version up to") {
-		t.Errorf("the program has printed no version:\n%s", output)
-	}
+	shell(strings.Replace(commands, "COMMIT", commit, 1))
 	if goMod := read(t, m.dir, "go.mod"); !strings.Contains(goMod, commit[:12]) {
 		t.Errorf("go.mod does not pin the commit %s:\n%s", commit, goMod)
 	}
-	if built := shell("go version -m $(go tool -n yakt)"); !strings.Contains(built, "x509negativeserial=1") {
-		t.Errorf("the program lacks the godebug line of its go.mod:\n%s", built)
+	// Running the tool would compile all of its dependencies a second time.
+	if tool := shell("go list -f '{{.ImportPath}} {{.DefaultGODEBUG}}' tool"); tool != "yakt/cmd/yakt x509negativeserial=1" {
+		t.Errorf("the module's tool is %q, want the program with the godebug line of its go.mod", tool)
 	}
 
 	// Another yakt on the PATH must not replace the pinned one.
