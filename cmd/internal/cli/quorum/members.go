@@ -85,7 +85,7 @@ func (c *Add) run(ctx context.Context, cluster *client.Client) (cli.Result, erro
 // named, so that a mistyped address does not add the wrong node.
 func identify(ctx context.Context, cluster *client.Client, wantedID int32, addr string) (raftlog.Identity, error) {
 	var node raftlog.Identity
-	err := cluster.WithConnection(ctx, addr, func(conn net.Conn) (err error) {
+	err := cluster.ForNode(addr).WithConnection(ctx, addr, func(conn net.Conn) (err error) {
 		node, err = raftlog.Identify(conn)
 		return err
 	})

@@ -39,7 +39,7 @@ func (c *Readmit) run(ctx context.Context, cluster *client.Client) (cli.Result, 
 	if c.OrVariable().Server == "" {
 		cluster.DisableDetours()
 	}
-	err = cluster.WithConnection(ctx, node.Addr, func(conn net.Conn) error {
+	err = cluster.ForNode(node.Addr).WithConnection(ctx, node.Addr, func(conn net.Conn) error {
 		return raftlog.AskReadmit(conn, node.NodeID)
 	})
 	if err != nil {

@@ -51,6 +51,8 @@ type probe struct {
 	started time.Time
 	// accepted is set once the address has accepted a TCP connection.
 	accepted atomic.Bool
+	// reacted is closed once the address has sent a response, or the connection has failed. It is not hung then.
+	reacted chan struct{}
 
 	// done is closed when the probe ends. The fields below may be read after that.
 	done  chan struct{}
@@ -69,16 +71,18 @@ func (ps *probes) of(addr string, tls *ssl.TLS) *probe {
 	if p := ps.latest[addr]; p != nil && !p.expired() {
 		return p
 	}
-	p := &probe{started: time.Now(), done: make(chan struct{})}
+	p := &probe{started: time.Now(), reacted: make(chan struct{}), done: make(chan struct{})}
 	ps.latest[addr] = p
 	go p.run(addr, tls)
 	return p
 }
 
-// hasEnded reports whether done is closed.
-func (p *probe) hasEnded() bool {
+func (p *probe) hasReacted() bool { return isClosed(p.reacted) }
+func (p *probe) hasEnded() bool   { return isClosed(p.done) }
+
+func isClosed(signal <-chan struct{}) bool {
 	select {
-	case <-p.done:
+	case <-signal:
 		return true
 	default:
 		return false
@@ -128,7 +132,9 @@ func (p *probe) run(addr string, tls *ssl.TLS) {
 			startHTTP()
 			p.responded = <-httpResult
 		}
+		close(p.reacted)
 	case p.responded = <-httpResult:
+		close(p.reacted)
 		select {
 		case <-kafkaResult:
 		case <-time.After(skipAfter - httpProbeDelay):
@@ -162,12 +168,12 @@ func (c *Client) awaitReaction(ctx context.Context, addr string) error {
 	}
 
 	select {
-	case <-p.done:
+	case <-p.reacted:
 	case <-mayBeSkipped:
 	case <-ctx.Done():
 		return dialError(addr, ctx.Err())
 	}
-	if !p.hasEnded() {
+	if !p.hasReacted() {
 		return dialError(addr, ErrSkipped)
 	}
 	return nil
@@ -182,7 +188,7 @@ func (c *Client) Skips(addr string) bool {
 	defer c.routes.probes.mu.Unlock()
 
 	p := c.routes.probes.latest[addr]
-	return p != nil && !p.hasEnded() && time.Since(p.started) >= skipAfter
+	return p != nil && !p.hasReacted() && time.Since(p.started) >= skipAfter
 }
 
 // skipIfStarting is for Kafka's protocol, in which a node that is starting is as good as hung. It returns a failure to dial
@@ -193,12 +199,13 @@ func (c *Client) skipIfStarting(ctx context.Context, addr string) error {
 		return nil
 	}
 
-	isStarting := func(p *probe) bool { return p.hasEnded() && p.starting }
+	own := c.routes.probes.of(addr, c.TLS)
+	isStarting := own.hasReacted() && own.awaitResponse(ctx) && own.starting
 	serves := func(other string) bool {
 		p := c.routes.probes.of(other, c.TLS)
 		return p.hasEnded() && p.responded && !p.starting
 	}
-	if isStarting(c.routes.probes.of(addr, c.TLS)) && slices.ContainsFunc(others, serves) {
+	if isStarting && slices.ContainsFunc(others, serves) {
 		return dialError(addr, ErrSkipped)
 	}
 	return nil

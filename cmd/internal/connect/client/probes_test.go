@@ -89,6 +89,43 @@ func TestHungServerGetsOneProbeAndNoChange(t *testing.T) {
 	}
 }
 
+// A node that waits to be added answers HTTP, and keeps Kafka's requests waiting.
+func TestNodeThatAnswersOnlyHTTPIsNotTakenForHung(t *testing.T) {
+	tier.Gate(t)
+	t.Parallel()
+	waiting := listen(t, func(conn net.Conn) {
+		first := make([]byte, 4096)
+		if conn.Read(first); first[0] == 'G' {
+			fmt.Fprint(conn, "HTTP/1.0 200 OK\r\n\r\n")
+		}
+	})
+	_, healthy := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+
+	harness.Eventually(t, time.Minute, "the waiting node gets a connection", func() error {
+		c := clientOf(t, waiting, healthy)
+		return c.WithConnection(t.Context(), waiting, func(net.Conn) error { return nil })
+	})
+	if _, err := clientOf(t, waiting, healthy).Describe(t.Context()); err != nil {
+		t.Errorf("a Kafka request has not gone on to the healthy node: %v", err)
+	}
+}
+
+func TestNodeThatARequestNamesIsNeverSkipped(t *testing.T) {
+	tier.Gate(t)
+	t.Parallel()
+	slow := listen(t, func(net.Conn) {})
+	_, healthy := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	c := clientOf(t, healthy, slow)
+	use := func(net.Conn) error { return nil }
+
+	if err := c.WithConnection(t.Context(), slow, use); !errors.Is(err, client.ErrSkipped) {
+		t.Errorf("as one of several servers, it got %v", err)
+	}
+	if err := c.ForNode(slow).WithConnection(t.Context(), slow, use); err != nil {
+		t.Errorf("as the named node, it got %v", err)
+	}
+}
+
 func TestOnlyATimedOutChangeMayStillHappen(t *testing.T) {
 	c := clientOf(t, listen(t, func(net.Conn) {}))
 	c.Timeout = 200 * time.Millisecond

@@ -117,6 +117,16 @@ func (r *routes) recordFailure(addr string, err error) {
 // DisableDetours makes this client dial each address itself, and contact no other server for that.
 func (c *Client) DisableDetours() { c.routes = nil }
 
+// ForNode returns the client for a request that only the node at an address can answer. No other server can stand in for
+// that node, so it is never skipped, even if it is among the given servers.
+func (c *Client) ForNode(addr string) *Client {
+	forNode := *c
+	if c.routes != nil {
+		forNode.routes = newRoutes(c.routes.givenExcept(addr))
+	}
+	return &forNode
+}
+
 // Detoured reports whether this client has reached a controller that it could not dial. It then runs outside the
 // controllers' network, and an *UnreachableError is no sign that a controller is down.
 func (c *Client) Detoured() bool { return c.routes != nil && c.routes.detoured.Load() }
