@@ -191,9 +191,9 @@ type Progress struct {
 	State      GoalState       `json:"state" doc:"reached, planning, moving, blocked or paused. Without goals it is reached."`
 	Reason     string          `json:"reason,omitempty" doc:"Why the goals are paused, or why moves wait."`
 	Endless    string          `json:"endless,omitempty" doc:"Why a running move can never finish, if it goes to a dummy broker that does not catch up."`
-	Moves      int             `json:"moves" doc:"The total of replicas to copy when the goals last changed."`
+	Moves      int             `json:"moves" doc:"The total of replicas to copy, including those copied since the balancer last had no work."`
 	MovesLeft  int             `json:"movesLeft" doc:"The replicas that remain to be copied, including those that are being copied."`
-	Bytes      int64           `json:"bytes" doc:"The total of bytes to copy when the goals last changed."`
+	Bytes      int64           `json:"bytes" doc:"The total of bytes to copy, counted in the same way."`
 	BytesLeft  int64           `json:"bytesLeft" doc:"The bytes that remain to be copied."`
 	Sized      bool            `json:"sized" doc:"Whether all healthy brokers have reported their replicas' sizes. If not, the bytes may be too low."`
 	Rate       int64           `json:"rate" doc:"The replication throttle per receiving broker, in bytes/s."`

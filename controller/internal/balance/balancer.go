@@ -257,7 +257,8 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *brokerinfo.Coll
 	// A plan that waits has no tasks, which does not mean that they are done.
 	earlier := b.workLeft
 	if earlierTotals != s.Planned {
-		earlier = s.Planned
+		progress := progressOf(s, b.report.Load())
+		earlier = stored.Work{Moves: progress.MovesLeft, Bytes: progress.BytesLeft}
 	}
 	b.workLeft = workLeft(c, s, v.Sizes, b.plan, b.automatic)
 	if b.plan.WaitReason != "" || b.automatic.WaitReason != "" {

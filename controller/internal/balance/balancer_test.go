@@ -547,6 +547,34 @@ func TestPauseKeepsTheProgressAndTheGoalOfEachBroker(t *testing.T) {
 	w.finish()
 }
 
+func TestProgressContinuesWhileGoalsAreAddedAndUndone(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("orders", 100*mib, slices.Repeat([][]int32{{1, 2}}, 6)...)
+	w.topic("visits", 100*mib, slices.Repeat([][]int32{{1}}, 3)...)
+	w.store(add(drain(2)))
+	w.until("a third is done", func() bool { return w.progress().MovesLeft == 4 && len(w.progress().Running) == 2 })
+	check := func(done, total int) {
+		t.Helper()
+		for range 2 { // before a round has seen the change, and afterwards
+			p := w.progress()
+			if p.Moves != total || p.Moves-p.MovesLeft != done || p.Bytes-p.BytesLeft < int64(done)*100*mib {
+				t.Fatalf("the progress is %+v, want %d of %d", p, done, total)
+			}
+			w.step()
+		}
+	}
+
+	w.store(add(factor("visits", 2)))
+	check(2, 9)
+	w.store(undo(factor("visits", 2)))
+	check(2, 6)
+
+	// The drain stays stored, but its work is over.
+	w.finish()
+	w.store(add(factor("visits", 2)))
+	check(0, 3)
+}
+
 func TestEmptyPartitionsHaveNoBytesToCopy(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", 0, []int32{1, 2})

@@ -12,6 +12,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
 	"yakt/controller/internal/brokers/brokerinfo"
+	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
 	"yakt/controller/report"
 )
@@ -138,6 +139,11 @@ func progressOf(s goals.State, last *roundReport) report.Progress {
 		progress.BytesLeft = last.progress.BytesLeft
 		progress.Sized = last.progress.Sized
 		progress.Running = last.progress.Running
+	default:
+		// The totals of changed goals include what was done before the change.
+		done := workDone(last.state, last.progress)
+		progress.MovesLeft = max(s.Planned.Moves-done.Moves, 0)
+		progress.BytesLeft = max(s.Planned.Bytes-done.Bytes, 0)
 	}
 
 	// This must outlast goals that end by themselves, or the command that waits for them would miss it.
@@ -145,6 +151,15 @@ func progressOf(s goals.State, last *roundReport) report.Progress {
 		progress.BySteadyISR = last.progress.BySteadyISR
 	}
 	return progress
+}
+
+// workDone returns the finished part of a state's work, which still counts as progress after a change of the goals. Once nothing
+// is left, the next goal counts from zero.
+func workDone(s goals.State, progress report.Progress) stored.Work {
+	if progress.MovesLeft == 0 {
+		return stored.Work{}
+	}
+	return stored.Work{Moves: max(s.Planned.Moves-progress.MovesLeft, 0), Bytes: max(s.Planned.Bytes-progress.BytesLeft, 0)}
 }
 
 // Loads returns what each broker holds now, and once the goals are reached. It does not wait for the brokers' sizes.

@@ -126,11 +126,12 @@ func (b *Balancer) Propose(
 	// An undo leaves less work, so it renews the totals too, unless it lacks the sizes that they were made with.
 	lacksAgreedSizes := s.Planned.Sized && !preview.Sized
 	if agrees || (len(change.Undo) > 0 && !lacksAgreedSizes) {
-		s.Planned.Moves = preview.Moves + len(work.Blocked) + len(automatic.Blockers)
-		s.Planned.Bytes = preview.Bytes
+		done := workDone(before, progressOf(before, b.report.Load()))
+		s.Planned.Moves = done.Moves + preview.Moves + len(work.Blocked) + len(automatic.Blockers)
+		s.Planned.Bytes = done.Bytes + preview.Bytes
 	}
 
-	// A mere resumption continues the earlier work, so what is done of it still counts as progress.
+	// A mere resumption continues the earlier work, with its plan and its totals.
 	onlyResumes := resumes && !change.Adds() && len(change.Undo) == 0
 	if onlyResumes && s.Planned.Moves <= before.Planned.Moves && s.Planned.Sized == before.Planned.Sized {
 		s.Planned = before.Planned

@@ -288,7 +288,7 @@ func printBrokers(w io.Writer, brokers []report.BrokerLoad, hasSizes bool) {
 		leaders := formatChange(fmt.Sprint(b.Now.Leaders), fmt.Sprint(b.Goal.Leaders))
 		dataColumn := ""
 		if hasSizes {
-			dataColumn = "\t" + formatChange(printed.ComparedBytes(b.Now.Bytes, b.Goal.Bytes))
+			dataColumn = "\t" + formatChange(printed.Bytes(b.Now.Bytes), printed.Bytes(b.Goal.Bytes))
 		}
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s%s\n", b.Broker, rack, replicas, leaders, dataColumn)
 	}

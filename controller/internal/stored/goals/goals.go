@@ -92,7 +92,7 @@ type State struct {
 	AcceptStalls bool
 	// Confirmed is the leader epoch in which an operator last asked for the goals. With 0 they are paused.
 	Confirmed int32
-	// Planned is the work that the preview showed when the goals were last asked for.
+	// Planned is the work that the latest preview showed, plus the part of unfinished earlier work that was done by then.
 	Planned stored.Work
 
 	// Moves has the moves that the balancer has announced or started, and not yet cleaned up after.
