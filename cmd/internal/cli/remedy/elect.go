@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +18,6 @@ import (
 	"yakt/controller/image"
 	"yakt/httpapi/api"
 	"yakt/records/sleep"
-	"yakt/records/text/escape"
 	"yakt/records/text/printed"
 	"yakt/records/text/shell"
 )
@@ -181,26 +181,43 @@ func (e *elections) Text(w io.Writer) {
 	e.printTotals(w)
 }
 
-// printPartitions prints each outcome once, with the partitions that have it.
+// logsInDetail matches the sentence of a detail that has the ends of a partition's logs.
+var logsInDetail = regexp.MustCompile(`The logs: .*?\.( |$)`)
+
+// printPartitions prints each explanation once. Below it follows each pair of a leader and logs, with the partitions that have it.
 func (e *elections) printPartitions(w io.Writer) {
 	leads := "leads"
 	if e.DryRun {
 		leads = "would lead"
 	}
 
-	namesByOutcome := map[string][]string{}
+	byExplanation := map[string]map[string][]string{}
 	for _, p := range e.Partitions {
-		outcome := p.Detail
+		explanation := strings.TrimSpace(logsInDetail.ReplaceAllString(p.Detail, ""))
+		outcome := strings.TrimSpace(logsInDetail.FindString(p.Detail))
 		if p.Elected {
-			outcome = strings.TrimSpace(fmt.Sprintf("Broker %d %s. %s", p.Leader, leads, p.Detail))
+			outcome = strings.TrimSpace(fmt.Sprintf("Broker %d %s. %s", p.Leader, leads, outcome))
 		}
-		name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
-		namesByOutcome[outcome] = append(namesByOutcome[outcome], name)
+		if byExplanation[explanation] == nil {
+			byExplanation[explanation] = map[string][]string{}
+		}
+		names := byExplanation[explanation]
+		names[outcome] = append(names[outcome], fmt.Sprintf("%s-%d", p.Topic, p.Partition))
 	}
 
-	for _, outcome := range slices.Sorted(maps.Keys(namesByOutcome)) {
-		names := cli.List(namesByOutcome[outcome])
-		fmt.Fprintf(w, "%s\n    %s\n", escape.Text(outcome), escape.Text(names))
+	for _, explanation := range slices.Sorted(maps.Keys(byExplanation)) {
+		indent := ""
+		if explanation != "" {
+			cli.Line(w, "%s", explanation)
+			indent = "  "
+		}
+		names := byExplanation[explanation]
+		for _, outcome := range slices.Sorted(maps.Keys(names)) {
+			if outcome != "" {
+				cli.Line(w, "%s%s", indent, outcome)
+			}
+			cli.Line(w, "    %s", cli.List(names[outcome]))
+		}
 	}
 
 	unlisted := e.Elected + e.Failed - len(e.Partitions)
