@@ -241,7 +241,7 @@ func TestRestorePointsToTheRunbook(t *testing.T) {
 	if strings.Contains(text, "--config") || strings.Contains(text, "%!") {
 		t.Errorf("the output has --config or a formatting error:\n%s", text)
 	}
-	if strings.Index(text, "--allow-less-security") > strings.Index(text, "systemctl") {
-		t.Errorf("the rehearsal comes after the real start:\n%s", text)
-	}
+	beforeSteps, afterSteps, _ := strings.Cut(text, "1. Stop the other controllers")
+	checkHas(t, beforeSteps, "not for a rehearsal")
+	checkHas(t, afterSteps, "--allow-less-security")
 }

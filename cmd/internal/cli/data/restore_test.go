@@ -116,6 +116,25 @@ func TestRestoreTakesTheNewestSourceAndChangesNone(t *testing.T) {
 	checkHas(t, laterRefusal(t, inside), "outside the source in/c")
 }
 
+func TestPreviewWarnsOfALossUnlessItHasTheLogsOfAllBrokers(t *testing.T) {
+	t.Chdir(t.TempDir())
+	log := newTestLog(t)
+	older, newer, third := log.onBroker("older", 101), log.topic("second", 1).onBroker("newer", 102), log.onBroker("third", 103)
+	preview := func(choice string, sources ...string) string {
+		restore := restoreOf(sources...)
+		restore.Yes, restore.Choose = false, choice
+		var printed bytes.Buffer
+		if err := cmdtest.Execute(t, restore, &printed); err != nil {
+			t.Fatal(err)
+		}
+		return printed.String()
+	}
+
+	checkHas(t, preview("", older, newer, third), "this log has all their records")
+	checkHas(t, preview("", older, newer), "A restore loses")
+	checkHas(t, preview(older, older, newer, third), "A restore loses")
+}
+
 // laterRefusal is refusal after an earlier restore.
 func laterRefusal(t *testing.T, restore *Restore) string {
 	t.Helper()
