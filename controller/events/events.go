@@ -5,6 +5,7 @@
 //	query.go       History, with its queries and pages, and the filters that users write
 //	lookups.go     the last change of a partition or a broker
 //	goals.go       the events of the balancer and of policies
+//	minisr.go      the changes of min.insync.replicas that the controller makes by itself
 //	definition.go  what is left of a deleted topic
 //	risk.go        which changes may lose records
 //
@@ -32,7 +33,7 @@ type Event struct {
 	Topic  string `json:"topic,omitempty" doc:"The topic that has changed, if the event is about a single one."`
 	Broker *int32 `json:"broker,omitempty" doc:"The broker that has changed, or that has caused a change of partitions."`
 	Name   string `json:"name,omitempty" doc:"The name of any other object that has changed, such as a user or a feature."`
-	Cause  Cause  `json:"cause,omitempty" doc:"Why partitions have changed or a broker was fenced, such as session-expired."`
+	Cause  Cause  `json:"cause,omitempty" doc:"Why partitions have changed, a broker was fenced or the controller has set a config, such as session-expired."`
 
 	Count   int     `json:"count,omitempty" doc:"The number of partitions that were created, deleted or changed."`
 	Leaders int     `json:"leaders,omitempty" doc:"The number of those partitions that have got a new leader."`
@@ -143,7 +144,7 @@ const (
 	Gap Type = "gap"
 )
 
-// Cause is the reason for a change of partitions, or for the fencing of a broker.
+// Cause is the reason for a change of partitions, for the fencing of a broker, or for an automatic config.
 type Cause string
 
 // The causes that come with a broker, which Event.Broker names.
@@ -180,6 +181,16 @@ const (
 	ForGoal Cause = "goal"
 	// Demotion is the work of the policy demote.after.
 	Demotion Cause = "demotion"
+)
+
+// The causes of a min.insync.replicas that the controller has changed by itself.
+const (
+	// Hold says that the topic's value is lowered while replicas are being added.
+	Hold Cause = "hold"
+	// HoldEnded says that the topic's value is removed again.
+	HoldEnded Cause = "hold-ended"
+	// AutomaticDefault says that the value for all brokers is the controller's default, or follows their static configs.
+	AutomaticDefault Cause = "automatic-default"
 )
 
 // The causes of PartitionsUnclean. They say why the next leader may lack records.

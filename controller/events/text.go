@@ -31,7 +31,7 @@ func (e *Event) Sentence() string {
 	case TopicDeleted:
 		return fmt.Sprintf("Topic %s was deleted with its %s.", quoteIfUnusual(e.Topic), printed.LargeAmount(e.Count, "partition"))
 	case TopicConfigured:
-		return fmt.Sprintf("The configs of topic %s changed%s.", quoteIfUnusual(e.Topic), e.describeValues())
+		return e.topicConfiguredSentence()
 
 	case PartitionsAdded:
 		return fmt.Sprintf("Topic %s grew from %s to %s partitions.",
@@ -246,8 +246,23 @@ func (e *Event) brokerChangedSentence() string {
 	return e.brokerSentence(" changed" + e.describeValues())
 }
 
+// topicConfiguredSentence tells a hold from a user's change.
+func (e *Event) topicConfiguredSentence() string {
+	topic := quoteIfUnusual(e.Topic)
+	switch e.Cause {
+	case Hold:
+		return "The controller keeps topic " + topic + " writable while replicas are being added" + e.describeValues() + "."
+	case HoldEnded:
+		return "The controller restored the minimum of topic " + topic + " after its moves" + e.describeValues() + "."
+	}
+	return "The configs of topic " + topic + " changed" + e.describeValues() + "."
+}
+
 // brokerConfiguredSentence tells the configs of one broker from the defaults of all.
 func (e *Event) brokerConfiguredSentence() string {
+	if e.Cause == AutomaticDefault {
+		return "The controller set an automatic default for all brokers" + e.describeValues() + "."
+	}
 	if e.Broker == nil {
 		return "The default configs of all brokers changed" + e.describeValues() + "."
 	}

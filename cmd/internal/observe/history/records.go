@@ -103,6 +103,7 @@ func (op *operation) config(r *records.Config) {
 		before = &old
 	}
 	if e, known := configEvent(r); known {
+		e.Cause = events.CauseOfConfig(op.before(), r, later)
 		op.collect(r.ResourceName, e, configValue(r, before))
 	}
 }
