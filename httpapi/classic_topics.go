@@ -20,6 +20,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/controller/report"
 	"yakt/httpapi/api"
 	"yakt/httpapi/internal/rest"
 	"yakt/httpapi/risks"
@@ -201,12 +202,14 @@ func (s *Server) describeCreation(r *changeRequest, body createTopicBody, create
 	})
 
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
+	img := s.config.Controller.Image()
 	return api.CreatedTopic{
 		Name:              created.Topic,
 		TopicID:           created.TopicID,
 		NumPartitions:     created.NumPartitions,
 		ReplicationFactor: created.ReplicationFactor,
-		Offset:            s.config.Controller.Image().EndOffset(),
+		GrowsTo:           report.GrowsTo(img, created.TopicID),
+		Offset:            img.EndOffset(),
 		Validation:        judgement,
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/stored"
 	"yakt/controller/internal/stored/goals"
+	"yakt/records"
 )
 
 // maxWaitingTopics limits the topics that a WaitingTopics names.
@@ -37,6 +38,14 @@ func (w *WaitingTopics) Add(topic, reason string) {
 	if len(w.First) < maxWaitingTopics {
 		w.First = append(w.First, WaitingTopic{Topic: topic, Reason: reason})
 	}
+}
+
+// GrowsTo returns the replication factor that a topic which was just created will get by itself, or 0 if it keeps its own.
+func GrowsTo(img *image.Image, topic records.UUID) int {
+	if stored.AutoFactors.Of(topic).Exists(img) {
+		return goals.SafeFactor
+	}
+	return 0
 }
 
 // OnlyGrowthIsPaused reports whether an operator has paused the growth of topics, and no policy could start a move either.

@@ -97,6 +97,7 @@ type CreatedTopic struct {
 	TopicID           records.UUID `json:"topicId" doc:"The id of the topic. After a mere validation it is the zero id."`
 	NumPartitions     int32        `json:"numPartitions" doc:"-1 if the caller lacks DescribeConfigs, as in Kafka."`
 	ReplicationFactor int16        `json:"replicationFactor" doc:"-1 if the caller lacks DescribeConfigs, as in Kafka."`
+	GrowsTo           int          `json:"growsTo,omitempty" doc:"The replication factor that the topic gets automatically once the cluster has the brokers. Missing after a mere validation."`
 	Offset            int64        `json:"offset" doc:"Responses whose offset is at least this value include the change."`
 	Validation
 }

@@ -10,6 +10,8 @@ import (
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/config"
+	"yakt/integration/harness"
+	"yakt/integration/harness/tier"
 )
 
 // wantRisk runs a command that must print a risk and change nothing, and then confirms it.
@@ -107,8 +109,40 @@ func TestCreationCanBeValidatedAndRepeated(t *testing.T) {
 
 	c.wantRows("topics create orders")
 	c.wantRefusal("topics create orders", "exists")
-	c.wantRows("topics create orders returns --if-not-exists", "orders exists - -", "returns created 1 3")
+	c.wantRows("topics create orders returns --if-not-exists", "orders exists 1 3", "returns created 1 3")
 	c.wantRefusal("topics create a/b --if-not-exists", "topic a/b:")
+}
+
+func TestExistingTopicIsComparedWithTheRequest(t *testing.T) {
+	c := newCluster(t, config.Default())
+	c.wantRows("topics create orders -p 2 -r 1 -c retention.ms=1d")
+	warnings := func(flags string) []string {
+		var result createdTopics
+		c.decode("topics create orders --if-not-exists "+flags, &result)
+		return result.Kept[0].Warnings
+	}
+	if got := warnings("-p 2 -r 1 -c retention.ms=24h"); len(got) > 0 {
+		t.Errorf("the same request has the warnings %q", got)
+	}
+	if got := warnings("-p 4 -r 3 -c retention.ms=2d -c cleanup.policy=compact"); len(got) != 4 {
+		t.Errorf("a request with four differences has the warnings %q", got)
+	}
+	c.wantRows("topics create orders --if-not-exists -r 3", "orders exists 2 1",
+		"Warning: topic orders has partitions with 1 replica, not 3; preview the change with `yakt replicas orders 3`.")
+}
+
+func TestCreationSaysThatATopicWillGrow(t *testing.T) {
+	tier.Gate(t)
+	n, addr := cmdtest.RunNode(t, cmdtest.Settings(t, "", "-d", t.TempDir()))
+	harness.StartFakeBrokerOf(t, n.Log().ClusterID(), 101, addr)
+	c := &cluster{t: t, controller: n.Controller(), addr: addr, flags: []string{"--server", addr}}
+
+	c.wantRows("topics create orders", "orders created 1 1",
+		"Note: brokers are missing, so topic orders has fewer than 3 replicas. It gets the others automatically once those brokers run.")
+	var chosen createdTopics
+	if c.decode("topics create single -r 1", &chosen); chosen.Topics[0].fields.GrowsTo != 0 {
+		t.Errorf("a topic with a chosen factor is said to grow: %+v", chosen.Topics[0].fields)
+	}
 }
 
 func TestChangesNeverFollowFromAStandbyThatLags(t *testing.T) {

@@ -26,7 +26,7 @@ type CreateTopics struct {
 	Partitions  *int32   `short:"p" placeholder:"N" help:"The number of partitions (default: the controller's num.partitions)."`
 	Replicas    *int16   `short:"r" aliases:"replication-factor" placeholder:"N" help:"The replication factor (default: the controller's default.replication.factor, or else up to 3)."`
 	TopicConfig []string `short:"c" aliases:"config" sep:"none" placeholder:"KEY=VALUE" help:"A topic config, such as retention.ms=7d. Can be repeated."`
-	IfNotExists bool     `help:"Succeed if a topic exists already, and leave it as it is."`
+	IfNotExists bool     `help:"Succeed if a topic exists already, and leave it as it is. Its differences are printed."`
 	DryRun      bool     `help:"Have the controller check the topics, and create nothing."`
 }
 
@@ -36,7 +36,7 @@ func (c *CreateTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := c.HTTPClient()
+	cluster, err := clientForChange(c.Flags)
 	if err != nil {
 		return nil, err
 	}
@@ -62,6 +62,7 @@ func (c *CreateTopics) Run(ctx context.Context, _ io.Writer) (cli.Result, error)
 			found = risks.Distinct(found, itsRisks)
 		case c.IfNotExists && isRefusal && problem.Name == kerr.TopicAlreadyExists.Message:
 			result.Existing = append(result.Existing, name)
+			result.Kept = append(result.Kept, c.compareExisting(ctx, cluster, name, result))
 			return nil
 		}
 		return err
@@ -126,6 +127,8 @@ type createdTopics struct {
 	Topics []object[api.CreatedTopic] `json:"topics"`
 	// Existing has the topics that --if-not-exists has skipped.
 	Existing []string `json:"existing,omitempty"`
+	// Kept describes those topics.
+	Kept []keptTopic `json:"kept,omitempty"`
 	findings
 	dryRun bool
 	// configs has the requested configs of the new topics.
@@ -152,14 +155,23 @@ func (c createdTopics) Text(w io.Writer) {
 	for _, t := range c.Topics {
 		printRow(table, t.fields.Name, status, count(t.fields.NumPartitions), count(int32(t.fields.ReplicationFactor)))
 	}
-	for _, name := range c.Existing {
-		printRow(table, name, "exists", "", "")
+	for _, t := range c.Kept {
+		printRow(table, t.Name, "exists", count(t.NumPartitions), count(t.ReplicationFactor))
 	}
 	table.Flush()
 	if len(c.Topics) > 0 {
 		printTimesAndSizes(w, image.ConfigTopic, c.configs)
 	}
 	c.findings.print(w)
+	for _, t := range c.Kept {
+		findings{Warnings: t.Warnings}.print(w)
+	}
+	for _, t := range c.Topics {
+		if t.fields.GrowsTo > 0 {
+			cli.Line(w, "Note: brokers are missing, so topic %s has fewer than %d replicas. It gets the others automatically once "+
+				"those brokers run.", t.fields.Name, t.fields.GrowsTo)
+		}
+	}
 	if c.dryRun {
 		cli.Line(w, "This was a dry run, so nothing has changed.")
 	}

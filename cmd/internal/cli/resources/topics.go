@@ -209,6 +209,8 @@ func (d topicDescription) Text(w io.Writer) {
 	cli.Line(table, "STATE\t%s", orDash(string(t.State)))
 	if t.Guarantee != nil {
 		cli.Line(table, "GUARANTEE\t%s. %s", t.Guarantee.Status, t.Guarantee.Summary)
+	} else {
+		cli.Line(table, "GUARANTEE\tunknown. You need the permission DescribeConfigs on the topic.")
 	}
 	hasSizes := d.omitted.sizes == ""
 	if hasSizes {

@@ -218,7 +218,7 @@ func (c *CreateUser) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		return nil, err
 	}
 	if len(stored) > 0 {
-		return c.keepExisting()
+		return c.keepExisting(stored, wanted)
 	}
 
 	// With createOnly, a user that somebody else has created meanwhile keeps its password too.
@@ -226,15 +226,21 @@ func (c *CreateUser) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	ch.actions = []string{fmt.Sprintf("create user %q with %s", c.Name, wanted.names())}
 	result, err := c.carryOut(ch)
 	if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Name == kerr.DuplicateResource.Message {
-		return c.keepExisting()
+		return c.keepExisting(nil, nil)
 	}
 	return result, err
 }
 
-// keepExisting ends the command for a user that exists.
-func (c *CreateUser) keepExisting() (cli.Result, error) {
+// keepExisting ends the command for a user that exists. It warns of each wanted mechanism that the user lacks.
+func (c *CreateUser) keepExisting(stored, wanted iterationsByMechanism) (cli.Result, error) {
 	if c.IfNotExists {
-		return c.unchanged(nil), nil
+		result := c.unchanged(nil)
+		for _, mechanism := range slices.Sorted(maps.Keys(wanted)) {
+			if stored[mechanism] == 0 {
+				result.addWarnings([]string{fmt.Sprintf("user %q exists, but has no credential for %s", c.Name, mechanism)})
+			}
+		}
+		return result, nil
 	}
 	return nil, fmt.Errorf("user %q already exists, and keeps its password; to replace that, use `%s`",
 		c.Name, shell.Command("users update", []string{c.Name}))
