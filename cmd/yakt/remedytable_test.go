@@ -72,6 +72,9 @@ var remedyTests = []remedyTest{
 	{code: "NEXT_BROKER_FAILURE", variant: "minimum above the factor", flags: dummiesInSync, raise: func(s *remedyScene) {
 		s.run("yakt topics create orders -r 1 -c min.insync.replicas=2")
 	}},
+	{code: "NEXT_BROKER_FAILURE", variant: "minimum above all brokers", flags: dummiesInSync, raise: func(s *remedyScene) {
+		s.run("yakt topics create orders -r 3 -c min.insync.replicas=4")
+	}},
 	{code: "LEADERS_AWAY", flags: dummiesInSync + " --override=leader.imbalance.check.interval.seconds=3600", raise: func(s *remedyScene) {
 		s.run("yakt topics create orders -p 3 -r 3")
 		s.fence(101)

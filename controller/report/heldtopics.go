@@ -7,6 +7,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/minisr"
+	"yakt/controller/internal/stored"
 )
 
 // HoldsMinISRForMove reports whether the controller keeps a partition of a topic with some replicas writable while it gets more.
@@ -17,6 +18,9 @@ func HoldsMinISRForMove(img *image.Image, topic string, replicas int) bool {
 
 // IsHeld reports whether the controller has lowered the min.insync.replicas of a topic until its moves end.
 func IsHeld(img *image.Image, t *image.Topic) bool { return minisr.Held(img, t) > 0 }
+
+// MayHaveHeldTopics reports whether IsHeld can be true for any topic. It is much quicker than asking for each.
+func MayHaveHeldTopics(img *image.Image) bool { return stored.HeldMinISRs.Any(img) }
 
 // HeldTopics returns the sorted names of the topics whose min.insync.replicas the controller has lowered until their moves end.
 func HeldTopics(img *image.Image) (names []string) {

@@ -30,6 +30,9 @@ func Goals(img *image.Image) []Goal {
 	return all
 }
 
+// FactorGoal returns the replication factor that a stored goal gives a topic, or 0.
+func FactorGoal(img *image.Image, t *image.Topic) int { return stored.Factors.Of(t.ID).OrZero(img) }
+
 // GoalOf returns the goal that a record stores or removes, or nil. before is the image without the record.
 // own reports whether the record is part of the balancer's state, which is no config of any broker.
 func GoalOf(before *image.Image, r *records.Config) (_ *Goal, own bool) {

@@ -118,6 +118,7 @@ type Account struct {
 type Broker struct {
 	ID int32 `json:"id" doc:"The broker's node.id."`
 	Account
+	OutOfSync *int `json:"outOfSync,omitempty" doc:"The number of its replicas that are not in sync, except those that a reassignment adds."`
 }
 
 // Object is something that a check has found.

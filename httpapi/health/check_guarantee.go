@@ -73,7 +73,8 @@ func (f Facts) GuaranteeOutlook(img *image.Image) string {
 type guaranteeCensus struct {
 	sight   Sight
 	outside finding
-	unknown int
+	// unknown counts the topics without a verdict, and hidden those of them whose configs the caller may not describe.
+	unknown, hidden int
 	// byLacks counts the topics outside by the conditions that they lack, as the caller sees those.
 	byLacks map[guarantee.Conditions]int
 	repairs guaranteeRepairs
@@ -82,7 +83,11 @@ type guaranteeCensus struct {
 // add counts a topic.
 func (g *guaranteeCensus) add(topic *image.Topic, answer guarantee.Answer) {
 	switch status := answer.Status(); {
-	case !g.sight.seesGuarantee(topic.Name), status == guarantee.Unknown:
+	case !g.sight.seesGuarantee(topic.Name):
+		g.unknown++
+		g.hidden++
+		return
+	case status == guarantee.Unknown:
 		g.unknown++
 		return
 	case status == guarantee.Covered:
@@ -149,7 +154,7 @@ var topicsOutsideGuaranteeCheck = definition{
 
 		It prints a command that raises the minimum only while each affected partition has three replicas in sync, and all
 		unfenced brokers are healthy. A topic with two replicas and a minimum of 2 is covered too, but rejects writes with
-		{acks=all} whenever one of its brokers restarts.
+		{acks=all} whenever one of its brokers restarts. While replicas are being added to a topic, the remedy is only to wait.
 
 		If an ACL keeps the controllers from reading a topic's logs, the remedy grants them Read on a pattern that has ACLs already.
 		An ACL for all topics would lock out the users who rely on {allow.everyone.if.no.acl.found}.`,
@@ -163,8 +168,11 @@ func (c *cluster) checkGuarantee(checks *checkList, census *guaranteeCensus) {
 	}
 
 	summary := census.describe(c.img.NumTopics(), c.facts.Shadow)
-	if census.unknown > 0 && !c.facts.Shadow {
-		summary += fmt.Sprintf(" For %d more, not all conditions could be checked.", census.unknown)
+	if unchecked := census.unknown - census.hidden; unchecked > 0 && !c.facts.Shadow {
+		summary += fmt.Sprintf(" For %d more, not all conditions could be checked.", unchecked)
+	}
+	if census.hidden > 0 {
+		summary += fmt.Sprintf(" For %d more, you lack the permission DescribeConfigs.", census.hidden)
 	}
 	checks.add(topicsOutsideGuaranteeCheck, census.outside, summary, c.guaranteeRemedy(census))
 }

@@ -290,7 +290,7 @@ var brokerDiskFailedCheck = definition{
 	code: "BROKER_DISK_FAILED", severity: Warning, except: exception{Failure, "if a leader's replica is or may be on that disk"},
 	meaning: `A broker's log directory has failed, and its replicas are offline. The broker's other directories still work.
 		The check shows the directory's path, or its {directory.id} from {meta.properties} if the controller cannot ask the broker.`,
-	action: `Repair or replace the disk, and restart the broker. If
+	action: `Repair the disk and restart the broker, or [replace and format it](operate/disks.md#a-disk-has-failed). If
 		{PARTITIONS_OFFLINE} is also raised, try to save the disk first: it may hold the only complete replicas, and
 		[those partitions stay offline](recover/offline-partitions.md#when-a-broker-returns-with-a-new-disk) with a new disk.
 

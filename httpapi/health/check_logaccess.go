@@ -181,6 +181,8 @@ func (c *cluster) addStepsToGrantRead(fix *remedy, topics []namedAnswer) {
 			}
 			if pattern != nil && client.Principal != "" && !decision.Allowed {
 				fix.addCommand(GrantRead, grantCommand(client, pattern))
+			} else {
+				fix.addObstacle(GrantRead, "for topic %s, because the controller does not know which ACL the brokers miss", topic.Name)
 			}
 		}
 	}
@@ -190,6 +192,7 @@ func (c *cluster) addStepsToGrantRead(fix *remedy, topics []namedAnswer) {
 // may be open to everybody once it has no ACL.
 func (c *cluster) addCommandsToRemoveDenial(fix *remedy, client report.BrokerClient, denial *records.AccessControlEntry) {
 	if denial.Principal != client.Principal || client.Principal == access.Anonymous {
+		fix.addObstacle(RemoveDenial, "for an ACL that also denies other users")
 		return
 	}
 	fix.addCommand(RemoveDenial, grantCommand(client, denial))

@@ -139,12 +139,15 @@ func (c *cluster) checkNextBrokerFailure(checks *checkList, next *nextFailure) {
 		found.addNode(kindBroker, id, "without it, "+describeRisk(*next.risks.at(id)))
 	}
 
-	fix := newRemedy(AddReplicas, noNode).withHint("Until then, the cluster is suitable only for development.")
+	var fix remedy
 	replicasAreMissing := next.remedy.tasks != nil
 	if replicasAreMissing {
 		fix = next.remedy
 	} else if found.total > 0 {
-		c.addReplicasCommands(&fix, next.mostReplicas)
+		c.addStepsToSpareReplicas(&fix, next.mostReplicas)
+		if fix.has(func(t task) bool { return t.action == AddReplicas }) {
+			fix.hint = "Until then, the cluster is suitable only for development."
+		}
 	}
 	summary := fmt.Sprintf("If %s fails, partitions will go offline or reject writes.", nameAny(kindBroker, found.ids))
 	checks.add(nextBrokerFailureCheck.exceptIf(!replicasAreMissing), found, summary, fix)

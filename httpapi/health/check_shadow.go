@@ -182,7 +182,10 @@ var kafkaSentences = map[Action]string{
 	SetMinISR: "Make the value N that the brokers already use (by default 1) the dynamic cluster default: `kafka-configs.sh " +
 		"--bootstrap-server BROKER --alter --entity-type brokers --entity-default --add-config min.insync.replicas=N`.",
 	RepairDisk: "Repair the failed disk of NODES, and restart the process. " +
-		"Replace it with an empty one only after each of its partitions has a leader on another broker.",
+		"Replace it with an empty one only after each of its partitions has a leader on another broker, and format that with " +
+		"`kafka-storage.sh format --ignore-formatted " + clusterIDFlag + " --config FILE`.",
+	ReplicateTopics: "Give each topic at least three replicas, and add brokers first if there are too few. If min.insync.replicas is " +
+		"above the replication factor, first lower it to that factor, or writes with acks=all would stop during the move.",
 }
 
 // forKafkasTools returns a shadow's remedy in words that its operator can follow. kafkaHint replaces its hint, if set.

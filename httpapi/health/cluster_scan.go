@@ -15,6 +15,8 @@ import (
 type scanResult struct {
 	// groups has the partitions that are not well, by state.
 	groups stateGroups
+	// outOfSync counts for each broker the replicas that should be in the ISR, and are not.
+	outOfSync brokerTable[int]
 	// nextFailure says what the failure of one more broker would do.
 	nextFailure nextFailure
 	// needs says which brokers have to return for the partitions that fail.
@@ -50,6 +52,11 @@ func (c *cluster) addToScan(result *scanResult, topic *image.Topic, id int32, st
 	if p.state != Well {
 		c.addToGroup(result.groups.of(p.state), &p, count)
 		c.recordFailedDisks(&p)
+		for _, broker := range p.Replicas {
+			if isOutOfSync(stored, broker) {
+				*result.outOfSync.at(broker) += count
+			}
+		}
 	}
 	if p.state.severity() == Failure {
 		c.addNeeds(&result.needs, &p, count)

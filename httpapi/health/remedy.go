@@ -5,10 +5,12 @@ package health
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"yakt/controller/image"
+	"yakt/records/collections"
 )
 
 // Action is something that an operator does. Its value is stable, because scripts rely on it.
@@ -94,6 +96,8 @@ const (
 	AddControllers   Action = "add-controllers"
 	AddBroker        Action = "add-broker"
 	AddReplicas      Action = "add-replicas"
+	AwaitReplicas    Action = "await-replicas"
+	LowerMinISR      Action = "lower-min-isr"
 	SetMinISR        Action = "set-min-isr"
 	ApplyMinISR      Action = "apply-min-isr"
 	ApplyConfigs     Action = "apply-configs"
@@ -259,7 +263,8 @@ var sentences = []struct {
 	{Start, "Start NODES with the same data, or repair the network if the process is running."},
 	{Reconnect, "Check the process and the log of NODES, and the network path to the controllers."},
 	{AskReadiness, "Wait for NODES to start; /readyz shows what is still missing."},
-	{RepairDisk, "Repair or replace the failed disk of NODES, and restart the process."},
+	{RepairDisk, "Repair or replace the failed disk of NODES. Format a new disk with " +
+		"`kafka-storage.sh format --ignore-formatted " + clusterIDFlag + " --config FILE`. Then restart the process."},
 	{FreeDisk, "Free some disk space on NODES, but never delete files in the data directory."},
 	{FixTask, "Fix the reported error on NODES. The task is retried automatically; see TASK_FAILING in docs/health.md."},
 	{MakeRoom, "Free disk space on NODES: grow the disk, shorten the retention of large topics, or move replicas away. " +
@@ -297,16 +302,18 @@ var sentences = []struct {
 		"request, and report the stack trace as a bug."},
 	{AddControllers, "Add controllers until the quorum has three or five voters."},
 	{AddBroker, "Start a broker with this cluster's id and the controllers in controller.quorum.bootstrap.servers."},
-	{AddReplicas, "Give each topic more replicas than its min.insync.replicas, with `yakt replicas TOPIC N --yes`. " +
-		"If the cluster has fewer brokers than that, add brokers first."},
+	{AddReplicas, "Give each topic more replicas than its min.insync.replicas, with `yakt replicas TOPIC N --yes`."},
+	{AwaitReplicas, "Where replicas are being added, wait until they are in sync. " +
+		"If the controller has lowered min.insync.replicas for that move, it then restores the value by itself."},
+	{LowerMinISR, "The cluster has too few brokers to give some topics more replicas than their min.insync.replicas. " +
+		"Unless you add brokers, lower that config to below the replication factor."},
 	{SetMinISR, "Make the value N that the brokers already use (by default 1) the dynamic cluster default: " +
 		"`yakt brokers alter --all --set min.insync.replicas=N --yes`."},
 	{ApplyMinISR, "In the properties file of NODES, set min.insync.replicas to the dynamic cluster default, " +
 		"and restart one broker at a time."},
 	{ApplyConfigs, "Look in the log of NODES for a config that is rejected, and correct it, or remove it with " +
 		"`yakt brokers alter ID --delete KEY`. If there is none, restart one broker at a time."},
-	{ReplicateTopics, "Give each topic at least three replicas, and add brokers first if there are too few. If somebody has set " +
-		"min.insync.replicas above its replication factor, first lower it to that factor, or writes with acks=all would stop during the move."},
+	{ReplicateTopics, "Give each topic at least three replicas, and more than its min.insync.replicas."},
 	{RestoreMinISR, "The lower min.insync.replicas keeps writes going during the move. Once the new replicas are in sync, " +
 		"raise it again, but keep it below the replication factor."},
 	{RaiseMinISR, "Raise min.insync.replicas to 2, but only for topics whose partitions all have three replicas in sync. " +
@@ -364,7 +371,11 @@ type remedy struct {
 	// commands has the commands of some actions, one for each topic. They replace the command with placeholders in the
 	// action's sentence, or follow a sentence without one.
 	commands map[Action][]string
-	// lastTopic is the topic for which addReplicasCommand has run last, and numTopics counts those topics.
+	// obstacles says for some actions why a command is missing. The first reason stands for all.
+	obstacles map[Action]string
+	// clusterID completes the commands that need it. It may be empty.
+	clusterID string
+	// lastTopic is the topic for which addStepsToSpareReplica has run last, and numTopics counts those topics.
 	lastTopic *image.Topic
 	numTopics int
 }
@@ -407,6 +418,13 @@ func (r *remedy) addCommand(action Action, command string) {
 	}
 }
 
+// addObstacle says why an action lacks a command, in words that follow "There is no command".
+func (r *remedy) addObstacle(action Action, format string, args ...any) {
+	if r.obstacles[action] == "" {
+		collections.Put(&r.obstacles, action, " There is no command "+fmt.Sprintf(format, args...)+".")
+	}
+}
+
 // withHint returns the remedy with a hint, which replaces any earlier one.
 func (r remedy) withHint(hint string) remedy {
 	r.hint = hint
@@ -441,13 +459,14 @@ func (r remedy) stepsAndText() (steps []Step, text string) {
 			continue
 		}
 		words := withCommands(cmp.Or(r.ownSentences[sentence.action], sentence.text), r.commands[sentence.action])
+		words = withClusterID(words, r.clusterID)
 		for _, kind := range []string{kindController, kindBroker, noNode} {
 			step, needed := r.step(sentence.action, kind)
 			if !needed {
 				continue
 			}
 			steps = append(steps, step)
-			parts = append(parts, fillIn(words, step))
+			parts = append(parts, fillIn(words, step)+r.obstacles[sentence.action])
 		}
 	}
 

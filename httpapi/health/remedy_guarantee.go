@@ -25,9 +25,10 @@ const (
 
 // guaranteeRepairs has the first topics that need each kind of command.
 type guaranteeRepairs struct {
-	// needsReplicas says that some topic has too few replicas for the guarantee, or for a restart once it is covered.
-	needsReplicas bool
-	toReplicate   []namedAnswer
+	// toReplicate has topics with too few replicas for the guarantee, or for a restart once they are covered.
+	toReplicate []namedAnswer
+	// uneven has such topics whose partitions differ in their number of replicas, or are changing it.
+	uneven []namedAnswer
 	// toRaise has topics whose min.insync.replicas can rise now.
 	toRaise []namedAnswer
 	// defaultIsTooLow says that some topic inherits a minimum of 1, and defaultMustWait that one of those has no spare replica.
@@ -56,10 +57,11 @@ func (r *guaranteeRepairs) add(topic string, a *guarantee.Answer) {
 	lacksMinISR := a.Lacks.Has(guarantee.MinISR)
 
 	if a.Lacks.Has(guarantee.Replicas) || (lacksMinISR && placement.FewestReplicas < restartProofReplicas) {
-		r.needsReplicas = true
 		// With different factors in one topic, or a running change of them, one number for all could remove replicas.
 		if placement.FewestReplicas == placement.MostReplicas {
 			keep(&r.toReplicate, maxReplicatedTopics)
+		} else {
+			keep(&r.uneven, maxCommands)
 		}
 	}
 
@@ -95,8 +97,9 @@ func (c *cluster) guaranteeRemedy(census *guaranteeCensus) remedy {
 	}
 
 	var fix remedy
-	if census.repairs.needsReplicas {
-		c.addStepsToReplicate(&fix, census.repairs.toReplicate)
+	c.addStepsToReplicate(&fix, &census.repairs)
+	if lacking.Has(guarantee.MinISRHeld) {
+		fix.add(AwaitReplicas, noNode)
 	}
 	if lacking.Has(guarantee.MinISR) {
 		c.addStepsToRaiseMinISR(&fix, &census.repairs)
@@ -122,21 +125,26 @@ func (c *cluster) guaranteeRemedy(census *guaranteeCensus) remedy {
 	return fix.withHint("Check again afterwards for further steps; see TOPICS_OUTSIDE_GUARANTEE in docs/health.md.")
 }
 
-func (c *cluster) addStepsToReplicate(fix *remedy, topics []namedAnswer) {
-	fix.add(ReplicateTopics, noNode)
-	if _, serving := c.countReplicaTargets(); c.facts.Shadow || serving < restartProofReplicas {
-		return
-	}
-
-	for _, t := range topics {
+func (c *cluster) addStepsToReplicate(fix *remedy, repairs *guaranteeRepairs) {
+	for _, t := range slices.Concat(repairs.toReplicate, repairs.uneven) {
 		topic, _ := c.img.TopicByName(t.topic)
-		c.addCommandsToReplicate(fix, ReplicateTopics, topic, t.MinISR)
+		switch {
+		case c.facts.Shadow:
+			fix.add(ReplicateTopics, noNode)
+		case t.Placement.FewestReplicas == t.Placement.MostReplicas || c.isGettingReplicas(topic):
+			c.addStepsToReplicateTopic(fix, ReplicateTopics, topic, t.MinISR)
+		default:
+			fix.add(ReplicateTopics, noNode)
+			fix.addObstacle(ReplicateTopics, "for topic %s: its partitions have from %d to %d replicas, so choose the number yourself",
+				t.topic, t.Placement.FewestReplicas, t.Placement.MostReplicas)
+		}
 	}
 }
 
 func (c *cluster) addStepsToRaiseMinISR(fix *remedy, repairs *guaranteeRepairs) {
 	fix.add(RaiseMinISR, noNode)
 	if !c.isrsAreReliable() {
+		fix.addObstacle(RaiseMinISR, "until each unfenced broker is known to be healthy, because the ISRs may be out of date")
 		return
 	}
 
@@ -144,6 +152,9 @@ func (c *cluster) addStepsToRaiseMinISR(fix *remedy, repairs *guaranteeRepairs) 
 	if repairs.defaultIsTooLow && !repairs.defaultMustWait && c.seesAllConfigs() {
 		fix.addCommand(RaiseMinISR, c.storeMinISRCommand(fmt.Sprint(guarantee.LowestMinISR)))
 		return
+	}
+	if len(repairs.toRaise) == 0 {
+		fix.addObstacle(RaiseMinISR, "until a topic has those replicas")
 	}
 	for _, t := range repairs.toRaise {
 		fix.addCommand(RaiseMinISR, c.setConfigsCommand(t.topic, []string{fmt.Sprint(configs.MinISR, "=", guarantee.LowestMinISR)}))

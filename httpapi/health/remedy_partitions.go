@@ -149,8 +149,7 @@ func (c *cluster) addStepsToFree(fix *remedy, p *partition, stopping []int32) {
 		// The partition can spare a replica, but not that many.
 		fix.add(StopFewer, noNode)
 	default:
-		fix.add(AddReplicas, noNode)
-		c.addReplicasCommand(fix, p)
+		c.addStepsToSpareReplica(fix, p)
 	}
 }
 

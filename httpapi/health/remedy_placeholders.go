@@ -7,7 +7,12 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"yakt/records/text/shell"
 )
+
+// clusterIDFlag is the flag of kafka-storage.sh that withClusterID completes.
+const clusterIDFlag = "--cluster-id=CLUSTER_ID"
 
 var (
 	// commandWithID matches a command whose only argument is ID. Its group is the name of the command.
@@ -24,6 +29,14 @@ func fillIn(sentence string, step Step) string {
 		sentence = commandWithID.ReplaceAllStringFunc(sentence, func(command string) string { return withIDs(command, step.IDs) })
 	}
 	return strings.Replace(sentence, "NODES", nameAll(step.Kind, step.IDs), 1)
+}
+
+// withClusterID puts the id of the cluster into a sentence, if that is known.
+func withClusterID(sentence, id string) string {
+	if id == "" {
+		return sentence
+	}
+	return strings.Replace(sentence, clusterIDFlag, "--cluster-id="+shell.Word(id), 1)
 }
 
 // withIDs returns a match of commandWithID for some nodes: as one command if that takes several, or else as one for each.

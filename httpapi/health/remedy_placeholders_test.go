@@ -107,7 +107,7 @@ func TestRemedyLeavesAHeldTopicToItsMove(t *testing.T) {
 		ResourceType: image.ConfigBroker, ResourceName: "2147483647",
 		Name: "yakt.balance.policy.minisr.held." + topicID.String(), Value: new("1"),
 	})
-	if got := remedy(); !strings.Contains(got, "`yakt replicas TOPIC N --yes`") {
+	if got := remedy(); strings.Contains(got, "`") || !strings.Contains(got, "replicas are being added") {
 		t.Errorf("with a held minimum: got %q, want no command for the topic", got)
 	}
 }

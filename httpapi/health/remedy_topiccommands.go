@@ -42,13 +42,9 @@ func kafkaConfigsCommand(topic, flag string, entries []string) string {
 		" " + flag + " " + strings.Join(entries, ",")
 }
 
-// addReplicasCommands adds the commands for the first topics that have no spare replica by design. None of those has more
+// addStepsToSpareReplicas adds the steps for the first topics that have no spare replica by design. None of those has more
 // than mostReplicas. The scan cannot collect them, because it judges one partition for those of many topics.
-func (c *cluster) addReplicasCommands(fix *remedy, mostReplicas int) {
-	if c.facts.Shadow {
-		return
-	}
-
+func (c *cluster) addStepsToSpareReplicas(fix *remedy, mostReplicas int) {
 	// Of the partitions of a topic with the same replication factor, one is enough.
 	var judgedTopic *image.Topic
 	var judgedFactor int
@@ -60,57 +56,83 @@ func (c *cluster) addReplicasCommands(fix *remedy, mostReplicas int) {
 		judgedTopic, judgedFactor = topic, factor
 
 		if p := c.classify(topic, id, stored); factor <= p.replicasNeeded() {
-			c.addReplicasCommand(fix, &p)
+			c.addStepsToSpareReplica(fix, &p)
 		}
-		return fix.takesMoreTopics()
+		return fix.takesMoreTopics() && !c.facts.Shadow
 	})
+	if len(fix.tasks) == 0 {
+		fix.add(AddReplicas, noNode)
+	}
 }
 
-// addReplicasCommand adds the command that gives the topic of a partition a spare replica. The command reveals
-// min.insync.replicas, so the caller must be allowed to read the topic's configs.
-func (c *cluster) addReplicasCommand(fix *remedy, p *partition) {
-	if p.topic == fix.lastTopic || !fix.takesMoreTopics() {
+// addStepsToSpareReplica adds the steps that give the topic of a partition a spare replica. Their commands reveal
+// min.insync.replicas, so those need the permission to read the topic's configs.
+func (c *cluster) addStepsToSpareReplica(fix *remedy, p *partition) {
+	if p.topic == fix.lastTopic {
 		return
 	}
 	fix.lastTopic = p.topic
-	if c.facts.Shadow || !c.visible(p.topic) || !c.sight.Configs(p.topic.Name) {
-		return
-	}
-	fix.numTopics++
 
-	// A held minimum is lower than the real one, and a command by it would cut short the move that is adding replicas.
-	if report.IsHeld(c.img, p.topic) {
-		return
+	switch {
+	case c.facts.Shadow || !fix.takesMoreTopics():
+		fix.add(AddReplicas, noNode)
+	case !c.visible(p.topic) || !c.sight.Configs(p.topic.Name):
+		fix.add(AddReplicas, noNode)
+		fix.addObstacle(AddReplicas, "for the topics whose configs you may not describe")
+	default:
+		fix.numTopics++
+		c.addStepsToReplicateTopic(fix, AddReplicas, p.topic, max(c.configuredMinISR(p), p.replicasNeeded()))
 	}
-
-	c.addCommandsToReplicate(fix, AddReplicas, p.topic, max(c.configuredMinISR(p), p.replicasNeeded()))
 }
 
-// takesMoreTopics reports whether addReplicasCommand should look at another topic. With too few brokers none gets a command,
+// takesMoreTopics reports whether addStepsToSpareReplica should look at another topic. With too few brokers none gets a command,
 // and the search must still end early.
 func (r *remedy) takesMoreTopics() bool {
 	return len(r.commands[AddReplicas]) <= maxCommands && r.numTopics < MaxListed
 }
 
-// addCommandsToReplicate adds the commands that give a topic enough replicas for both a broker's failure and the guarantee. All
-// checks use it, so that no operator moves the same data twice. It adds nothing if the balancer would refuse that.
-func (c *cluster) addCommandsToReplicate(fix *remedy, action Action, topic *image.Topic, minISR int) {
+// addStepsToReplicateTopic adds the steps that give a topic enough replicas for both a broker's failure and the guarantee. All
+// checks use it, so that no operator moves the same data twice. If the balancer would refuse the command, it adds the reason instead.
+func (c *cluster) addStepsToReplicateTopic(fix *remedy, action Action, topic *image.Topic, minISR int) {
+	// A command would cut short the move that is adding replicas, and a held minimum is lower than the real one.
+	if c.isGettingReplicas(topic) {
+		fix.add(AwaitReplicas, noNode)
+		return
+	}
+
 	fewest, most := math.MaxInt, 0
 	for _, p := range topic.Partitions() {
 		replicas := len(p.Replicas) - len(p.Adding)
 		fewest, most = min(fewest, replicas), max(most, replicas)
 	}
 
+	registered, serving := c.countReplicaTargets()
+	if fewest >= restartProofReplicas && minISR >= registered {
+		fix.add(LowerMinISR, noNode)
+		fix.addCommand(LowerMinISR, c.setConfigsCommand(topic.Name, []string{fmt.Sprint(configs.MinISR, "=", fewest-1)}))
+		return
+	}
+
 	// Brokers lower the minimum to the number of replicas. A new replica would raise it again before it is in sync.
 	lowersMinISR := minISR > fewest && !report.HoldsMinISRForMove(c.img, topic.Name, fewest)
 
 	// The command sets the factor of all partitions, and must not take a replica from any of them.
-	registered, serving := c.countReplicaTargets()
-	factor := max(min(restartProofReplicas, registered), most)
+	factor := max(min(restartProofReplicas, registered), most, fewest+1)
+	if action == ReplicateTopics {
+		factor = max(factor, restartProofReplicas)
+	}
 	if !lowersMinISR || minISR < registered {
 		factor = max(factor, minISR+1)
 	}
-	if factor > serving || factor == fewest {
+
+	fix.add(action, noNode)
+	const lacksBrokers = "for topic %s yet: %d replicas need as many brokers, and "
+	switch {
+	case factor > registered:
+		fix.addObstacle(action, lacksBrokers+"only %d can take replicas, so add brokers first", topic.Name, factor, registered)
+		return
+	case factor > serving:
+		fix.addObstacle(action, lacksBrokers+"only %d of %d are healthy", topic.Name, factor, serving, registered)
 		return
 	}
 
@@ -119,6 +141,17 @@ func (c *cluster) addCommandsToReplicate(fix *remedy, action Action, topic *imag
 		fix.add(RestoreMinISR, noNode)
 	}
 	fix.addCommand(action, shell.Command("replicas", []string{topic.Name, fmt.Sprint(factor)}, "--yes"))
+}
+
+// isGettingReplicas reports whether a topic is held for a move, or whether a goal or a reassignment raises its replication factor.
+func (c *cluster) isGettingReplicas(topic *image.Topic) bool {
+	goal := report.FactorGoal(c.img, topic)
+	for _, p := range topic.Partitions() {
+		if len(p.Adding) > len(p.Removing) || len(p.Replicas) < goal {
+			return true
+		}
+	}
+	return report.IsHeld(c.img, topic)
 }
 
 // countReplicaTargets counts the brokers that may get new replicas, and those of them that could take one now.

@@ -54,6 +54,7 @@ func (c *cluster) completeRemedy(fix remedy, kafkaHint string, alsoNamed ...int3
 		fix.add(ReturnDisk, kindBroker, c.findLastCopies().unelected...)
 	}
 	fix.prerequisites = c.unmetPrerequisites()
+	fix.clusterID = c.facts.ClusterID
 	return c.forKafkasTools(fix, kafkaHint)
 }
 

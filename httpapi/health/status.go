@@ -23,7 +23,7 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 		Features:    maps.Collect(img.Features()),
 		Source:      c.facts.Source,
 		Controllers: c.listControllers(),
-		Brokers:     c.listBrokers(),
+		Brokers:     c.listBrokers(partitions),
 		Disks:       c.listDisks(),
 		Counts:      Counts{Brokers: img.NumBrokers(), Topics: img.NumTopics(), Partitions: img.NumPartitions()},
 	}
@@ -125,10 +125,10 @@ func (c *cluster) listControllers() []Controller {
 }
 
 // listBrokers returns the registered brokers, each with whether it serves.
-func (c *cluster) listBrokers() []Broker {
+func (c *cluster) listBrokers(partitions *scanResult) []Broker {
 	brokers := []Broker{}
 	for b := range c.img.Brokers() {
-		brokers = append(brokers, Broker{ID: b.ID, Account: c.brokerAccount(b.ID)})
+		brokers = append(brokers, Broker{ID: b.ID, Account: c.brokerAccount(b.ID), OutOfSync: partitions.outOfSync.at(b.ID)})
 	}
 	return brokers
 }

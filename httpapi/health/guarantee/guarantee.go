@@ -24,6 +24,8 @@ const (
 	ELR Conditions = 1 << iota
 	CleanElections
 	MinISR
+	// MinISRHeld stands in for MinISR while the controller itself has lowered that config for a move.
+	MinISRHeld
 	Replicas
 	MinISRApplied
 	BrokerQueries
@@ -50,6 +52,8 @@ var descriptions = []description{
 	{ELR, "elr", "eligible leader replicas (ELR) are off", "eligible leader replicas (ELR) are on"},
 	{CleanElections, "clean-elections", "unclean leader elections are enabled", "unclean leader elections are disabled"},
 	{MinISR, "min-isr", "min.insync.replicas is 1", "min.insync.replicas is at least 2"},
+	{MinISRHeld, "min-isr", "replicas are being added, and min.insync.replicas is 1 until they are in sync",
+		"no move lowers min.insync.replicas"},
 	{Replicas, "replicas", "a partition has only one replica, or fewer than min.insync.replicas", "each partition has enough replicas"},
 	{MinISRApplied, "min-isr-applied", "a broker does not apply the stored min.insync.replicas",
 		"the brokers apply the stored min.insync.replicas"},

@@ -54,6 +54,8 @@ type Judge struct {
 	// onlyDummies says that there are brokers, and that none has a process. The topics of such a test cluster are judged as if
 	// the brokers were real, so that it gives the same warnings as the cluster that it stands for.
 	onlyDummies bool
+	// mayHaveHolds spares most clusters the search for each topic's hold.
+	mayHaveHolds bool
 	// ofAll has the findings that concern each topic.
 	ofAll Verdict
 	// ofDefaultElections has those for a topic that does not set UncleanKey.
@@ -76,6 +78,7 @@ type brokerVerdict struct {
 // NewJudge prepares the verdicts. Its cost depends only on the number of nodes.
 func NewJudge(img *image.Image, facts Facts) *Judge {
 	j := &Judge{img: img, onlyDummies: hasOnlyDummies(img), ofBrokers: map[int32]Verdict{}}
+	j.mayHaveHolds = report.MayHaveHeldTopics(img)
 	j.ofAll = facts.judgeRecovery()
 	j.ofDefaultElections = facts.judgeDefaultElections(img)
 
@@ -202,11 +205,13 @@ func (j *Judge) HasFindingsOnBrokers() bool { return len(j.ofBrokers) > 0 }
 // Configs has the values that a topic sets itself. An empty one is not set.
 type Configs struct {
 	MinISR, Unclean string
+	// Held says that the controller has set MinISR for the time of a move.
+	Held bool
 }
 
-// configsOf reads them from an image.
-func configsOf(img *image.Image, topic string) (own Configs) {
-	for key, value := range img.Configs(image.ConfigTopic, topic) {
+// configsOf reads them from the image.
+func (j *Judge) configsOf(t *image.Topic) (own Configs) {
+	for key, value := range j.img.Configs(image.ConfigTopic, t.Name) {
 		switch key {
 		case configs.MinISR:
 			own.MinISR = value
@@ -214,6 +219,7 @@ func configsOf(img *image.Image, topic string) (own Configs) {
 			own.Unclean = value
 		}
 	}
+	own.Held = j.mayHaveHolds && own.MinISR != "" && report.IsHeld(j.img, t)
 	return own
 }
 
@@ -305,7 +311,7 @@ func (j *Judge) Topic(t *image.Topic) Answer {
 	for _, p := range t.Partitions() {
 		placement.add(j.PlacementOf(&p))
 	}
-	return j.decide(configsOf(j.img, t.Name), placement)
+	return j.decide(j.configsOf(t), placement)
 }
 
 // decide is the one place where a verdict is made, for existing topics and for the results of changes.
@@ -323,9 +329,12 @@ func (j *Judge) decide(own Configs, placement Placement) Answer {
 		minISR = positiveNumber(own.MinISR)
 		v = v.without(MinISRApplied) // Those findings are about the brokers' default.
 	}
-	if minISR == 0 {
+	switch {
+	case minISR == 0:
 		v.Doubts |= MinISR
-	} else if minISR < LowestMinISR {
+	case minISR < LowestMinISR && own.Held:
+		v.Lacks |= MinISRHeld
+	case minISR < LowestMinISR:
 		v.Lacks |= MinISR
 	}
 

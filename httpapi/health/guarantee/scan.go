@@ -31,7 +31,7 @@ func (s *Scan) Enter(topic *image.Topic) Configs {
 func (s *Scan) moveTo(topic *image.Topic) {
 	s.End()
 	s.topic = topic
-	s.configs = configsOf(s.img, topic.Name)
+	s.configs = s.configsOf(topic)
 	s.placement = s.emptyPlacement(topic)
 }
 
