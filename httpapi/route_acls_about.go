@@ -14,11 +14,22 @@ import (
 	"yakt/records"
 )
 
+// These prefixes say what a name stands for.
+const userPrefix, resourcePrefix = "User:", "Resource:"
+
+// withoutUserPrefix returns the name in a principal such as User:alice. Any other text stays as it is.
+func withoutUserPrefix(text string) string {
+	if len(text) > len(userPrefix) && strings.EqualFold(text[:len(userPrefix)], userPrefix) {
+		return text[len(userPrefix):]
+	}
+	return text
+}
+
 func aboutParameter() param {
 	return param{
 		name: "about",
 		description: "Only ACLs that apply to a user or a resource of this name, or have it in their resourceName or principal. " +
-			"The notes say what the name was taken for.",
+			"The notes say what the name was taken for. User: or Resource: before it decides that.",
 		schema: rest.StringSchema(),
 	}
 }
@@ -33,20 +44,26 @@ type aclSubject struct {
 	// isSuperUser says that no ACL applies to that principal.
 	isSuperUser bool
 	isResource  bool
+	// isUnknown says that the name was only presumed to be a user.
+	isUnknown bool
 }
 
-// aclSubjectOf takes a name for a user or a resource if an ACL or super.users knows it as one, and otherwise for both. It does
-// not look at the topics, because the caller may be allowed to list ACLs but not topics.
+// aclSubjectOf takes a name for a user, a resource or both, by what the cluster knows it as. An unknown name is a user, because the
+// ACLs of other users for all resources would pass for its own. A topic only counts if the caller may see it.
 func (v viewer) aclSubjectOf(name string) aclSubject {
 	if name == "" {
 		return aclSubject{}
 	}
-	const userType = "User:"
-	principal := userType + strings.TrimPrefix(name, userType)
+	if resource, isNamed := strings.CutPrefix(name, resourcePrefix); isNamed && resource != "" {
+		return aclSubject{name: resource, text: pageRequest{search: strings.ToLower(resource)}, isResource: true}
+	}
+	user := withoutUserPrefix(name)
+	principal := userPrefix + user
 	isSuperUser := v.authorizer != nil && v.authorizer.Trusts(access.Caller{Principal: principal})
 
-	isPrincipal := isSuperUser || principal == name
-	isResource := false
+	isPrincipal := isSuperUser || user != name || len(credentialsOf(v.image, user)) > 0
+	_, isTopic := v.image.TopicByName(name)
+	isResource := isTopic && v.seesTopic(name)
 	for acl := range v.image.ACLs() {
 		if acl.Principal == name {
 			principal = name // It may have another type than User.
@@ -55,7 +72,7 @@ func (v viewer) aclSubjectOf(name string) aclSubject {
 		isResource = isResource || (acl.ResourceName != "*" && coversName(acl, name))
 	}
 
-	subject := aclSubject{name: name, isSuperUser: isSuperUser, isResource: isResource || !isPrincipal}
+	subject := aclSubject{name: name, isSuperUser: isSuperUser, isResource: isResource, isUnknown: !isResource && !isPrincipal}
 	subject.text.search = strings.ToLower(name)
 	if isPrincipal || !isResource {
 		subject.principal = principal
@@ -97,7 +114,10 @@ func (s aclSubject) notes(v viewer) (notes []string) {
 			"Without any, allow.everyone.if.no.acl.found decides.", rest.Quoted(s.name)))
 	}
 	if s.isResource && s.principal == "" {
-		notes = append(notes, "To search for a user of that name, put User: before it.")
+		notes = append(notes, "To search for a user of that name, put "+userPrefix+" before it.")
+	}
+	if s.isUnknown {
+		notes = append(notes, "To search for a group or another resource of that name, put "+resourcePrefix+" before it.")
 	}
 	return notes
 }

@@ -37,8 +37,9 @@ func TestSearchFindsTheACLsThatApplyToAName(t *testing.T) {
 		"Group:audit": {"* shop.cards", `applies to "Group:audit"`},
 		"shop.orders": {"* shop.", `resource named "shop.orders"`},
 		"shop.cards":  {"* shop. shop.cards", `resource named "shop.cards"`},
-		"unheard":     {"* shop.cards", `applies to "User:unheard"`},
-		"ALI":         {"* shop. shop.cards", `resource named "ALI"`},
+		"carol":       {"shop.cards", `applies to "User:carol"`},
+		"Resource:x":  {"*", `resource named "x"`},
+		"ALI":         {"shop. shop.cards", "put Resource: before it"},
 		"root":        {"", "super.users"},
 	} {
 		page := read[api.ACLPage](t, s, "/v1/acls?about="+url.QueryEscape(name))

@@ -40,7 +40,7 @@ func (s *Server) quotaRoutes() []route {
 		summary: "List client quotas",
 		description: "The list has each entity with the parts that the parameters name, so `user` also finds that " +
 			"user's pairs with client ids. It needs the permission DescribeConfigs on the cluster.",
-		parameters: append(quotaEntityParameters(), paging...),
+		parameters: slices.Concat(quotaEntityParameters(), []param{quotaAboutParameter()}, paging),
 		read:       s.listQuotas,
 		responses:  jsonOf[api.QuotaPage](),
 	}, {
@@ -148,12 +148,13 @@ func (s *Server) listQuotas(w http.ResponseWriter, r *http.Request) error {
 		return rest.BadRequest("An ip cannot be combined with a user or client-id; send two requests.")
 	}
 
+	subject := quotaSubjectOf(r.URL.Query().Get("about"))
 	isSearched := func(part records.QuotaEntity) bool { return asked.matches(valueOr(part.Name, "")) }
 	list := listing[image.Quota]{
 		image:      s.config.Controller.Image(),
 		candidates: (*image.Image).Quotas,
 		matches: func(q *image.Quota) bool {
-			return hasParts(q.Entity, parts) && slices.ContainsFunc(q.Entity, isSearched)
+			return hasParts(q.Entity, parts) && slices.ContainsFunc(q.Entity, isSearched) && subject.selects(q.Entity)
 		},
 		fieldsOf: func(q *image.Quota) []string {
 			e := toEntity(q.Entity)
@@ -166,7 +167,7 @@ func (s *Server) listQuotas(w http.ResponseWriter, r *http.Request) error {
 	}
 	quotas, position := s.quotaLists.page(r, list, asked)
 
-	page := api.QuotaPage{Page: position, Entities: []api.EntityQuotas{}}
+	page := api.QuotaPage{Page: position, Entities: []api.EntityQuotas{}, Notes: subject.notes()}
 	for _, q := range quotas {
 		page.Entities = append(page.Entities, api.EntityQuotas{Entity: toEntity(q.Entity), Quotas: quotasByKey(q)})
 	}

@@ -38,7 +38,7 @@ func (s *Server) userRoutes() []route {
 		method:        "GET",
 		pattern:       "/v1/users",
 		summary:       "List SCRAM users",
-		parameters:    pageParameters("Only users with this text in their name.", rest.StringSchema()),
+		parameters:    pageParameters("Only users with this text in their name. It may begin with User:.", rest.StringSchema()),
 		needsDescribe: true,
 		read:          s.listUsers,
 		responses:     jsonOf[api.UserPage](),
@@ -105,6 +105,8 @@ func (s *Server) listUsers(w http.ResponseWriter, r *http.Request) error {
 	if p != nil {
 		return p
 	}
+
+	asked.search = withoutUserPrefix(asked.search)
 
 	img := s.config.Controller.Image()
 	list := listing[image.ScramCredential]{

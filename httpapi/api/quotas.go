@@ -20,6 +20,7 @@ type EntityQuotas struct {
 type QuotaPage struct {
 	Page
 	Entities []EntityQuotas `json:"entities" doc:"The entities of this page, each with its quotas."`
+	Notes    []string       `json:"notes,omitempty" doc:"With the parameter about: which entities were included, and which of them decides."`
 }
 
 // PatchQuotasRequest is the body of PATCH /v1/quotas.

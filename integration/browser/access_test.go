@@ -158,12 +158,13 @@ func TestPageShowsWhatEachPermissionAllows(t *testing.T) {
 	// A link that sorts by size still gives the list.
 	const denied, noSizes = "You are not authorized to see this", "You need DESCRIBE on the cluster to see sizes."
 	c.open(t, "https://"+y.Addr+"/?sort=-size")
-	c.waitText(t, "#topics", "orders", noSizes, "Unknown")
+	c.waitText(t, "#topics", "orders", noSizes, "Unknown", "if you lack DESCRIBE_CONFIGS")
 	c.waitText(t, "#verdict", "Signed in as User:alice")
 	c.waitText(t, "#access", denied)
 	c.checkLayout(t, "no-permission", "#topics")
 	c.click(t, "#topics", "orders")
-	c.waitText(t, "#topic", "Partitions", noSizes, "not authorized to describe the configs", "cluster to see ACLs")
+	c.waitText(t, "#topic", "Partitions", noSizes, "not authorized to describe the configs", "cluster to see ACLs",
+		"You need DESCRIBE_CONFIGS on the topic to see whether")
 
 	// The configs of a topic need no permission on the cluster.
 	createACL(t, y, "ALLOW", "User:alice", "DESCRIBE_CONFIGS", "TOPIC", "LITERAL", "orders")
@@ -177,4 +178,8 @@ func TestPageShowsWhatEachPermissionAllows(t *testing.T) {
 	c.waitText(t, "#access", "admin", "SCRAM-SHA-")
 	c.click(t, "#access", "Quotas")
 	c.waitText(t, "#access", denied)
+
+	// No refusal precedes this load.
+	c.open(t, "https://"+y.Addr+"/")
+	c.waitText(t, "#verdict", "Signed in as User:alice")
 }

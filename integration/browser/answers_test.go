@@ -107,6 +107,17 @@ func TestSearchOfAccessShowsWhatApplies(t *testing.T) {
 	c.waitText(t, "#access", "1 found", "Topics with the prefix shop.", "User:alice")
 	c.choose(t, "#access-search", "ANONYMOUS")
 	c.waitText(t, "#access", "super.users, so it may do everything")
+
+	createACL(t, y, "ALLOW", "User:bob", "READ", "TOPIC", "LITERAL", "*")
+	c.choose(t, "#access-search", "carol")
+	c.waitText(t, "#access", "1 found", "User:*", `applies to "User:carol"`)
+	y.Send(t, "PATCH", "/v1/quotas?user=alice", `{"quotas":{"producer_byte_rate":2048}}`)
+	y.Send(t, "PATCH", "/v1/quotas?defaultUser=true", `{"quotas":{"consumer_byte_rate":1024}}`)
+	c.click(t, "#access", "Quotas")
+	c.waitText(t, "#access", "1 found", "Default user")
+	c.choose(t, "#access-search", "User:alice")
+	c.waitText(t, "#access", "2 found", "User alice", "Default user")
+	c.checkLayout(t, "quota-search", "#access")
 }
 
 func TestSearchWithoutANodeShowsNoOldList(t *testing.T) {

@@ -44,6 +44,20 @@ func (c *chromium) click(t testing.TB, selector, text string) {
 	c.waitFor(t, fmt.Sprintf(script, selector+" :is(a, button, summary)", text), "true")
 }
 
+// tap sends a click to the middle of an element. Unlike click, it hits whatever covers that element.
+func (c *chromium) tap(t testing.TB, selector string) {
+	t.Helper()
+	const middle = "(r => [r.x + r.width / 2, r.y + r.height / 2].join(' '))(document.querySelector(%q).getBoundingClientRect())"
+	position, err := c.evaluate(fmt.Sprintf(middle, selector))
+	check(t, err)
+	var x, y float64
+	_, err = fmt.Sscan(position, &x, &y)
+	check(t, err)
+	for _, kind := range []string{"mousePressed", "mouseReleased"} {
+		c.do(t, "Input.dispatchMouseEvent", object{"type": kind, "x": x, "y": y, "button": "left", "clickCount": 1})
+	}
+}
+
 // waitRows waits until the tables inside an element have the rows with some keys, which commas separate.
 func (c *chromium) waitRows(t testing.TB, selector, keys string) {
 	t.Helper()

@@ -10,12 +10,12 @@ import { capitalized, count, empty, exactBytes, exactNumber, literal, notice, nu
 // the text for an empty one.
 const tabs = {
   acls: { searchBy: 'about', entries: 'acls', table: aclTable, noun: 'ACL', none: 'There are no ACLs.' },
-  quotas: { searchBy: 'search', entries: 'entities', table: quotaTable, noun: 'quota', none: 'There are no client quotas.' },
+  quotas: { searchBy: 'about', entries: 'entities', table: quotaTable, noun: 'quota', none: 'There are no client quotas.' },
   users: {
     searchBy: 'search',
     entries: 'users',
     table: userTable,
-    noun: 'user',
+    noun: 'SCRAM user',
     none: 'There are no SCRAM users. Users of PLAIN, OAuth and client certificates are not stored in the cluster.',
   },
 };

@@ -2,11 +2,11 @@
 
 import { link, topicLink } from './address.js';
 import { byId, h, show } from './dom.js';
-import { badge, capitalized, count, heading, number, plain, prose, sentence } from './parts.js';
+import { badge, capitalized, count, heading, number, plain, remedy, sentence } from './parts.js';
 
 // arrangedChecks returns the checks with the causes first, and each remedy only once.
 export const arrangedChecks = (report) =>
-  report?.overview.sections.map(({ check, remedy }) => ({ ...report.checks[check], remedy })) ?? [];
+  report?.overview.sections.map((section) => ({ ...report.checks[section.check], remedy: section.remedy })) ?? [];
 
 export function showChecks(report) {
   const checks = arrangedChecks(report);
@@ -20,7 +20,7 @@ export const checkRows = (checks) => h('ul.rows.checks', null, checks.map((check
     h('details', null,
       h('summary', null, h('span.title', null, sentence(summaryOf(check))), h('span.code', null, check.code)),
       objects(check)),
-    check.remedy && h('p', null, prose(check.remedy))))));
+    check.remedy && remedy(check.remedy)))));
 
 // summaryOf leaves out the balancer's figures, which follow the last colon. The section Balance has them from another
 // request, and two amounts from different moments would contradict each other.

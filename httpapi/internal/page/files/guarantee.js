@@ -2,7 +2,7 @@
 
 import { link } from './address.js';
 import { h } from './dom.js';
-import { badge, count, prose, section } from './parts.js';
+import { badge, count, empty, remedy, section } from './parts.js';
 
 // guarantees has the tone and the name of each verdict. A topic may be outside on purpose, so that is no warning.
 export const guarantees = { outside: ['note', 'Outside'], unknown: ['unknown', 'Unknown'], covered: ['ok', 'Covered'] };
@@ -22,5 +22,12 @@ export function guaranteeCounts({ guarantee: { outside, unknown }, counts }) {
     counts.brokers > 0 && counts.dummyBrokers === counts.brokers && 'Dummy brokers count as real ones here, but store no messages.');
 }
 
-export const guaranteeSection = ({ status, summary, remedy }) => section('Guarantee',
-  h('div.finding', null, guaranteeBadge(status), h('div', null, h('p', null, summary), remedy && h('p', null, prose(remedy)))));
+// whyUnknown explains that verdict below a list of topics, if one of them has it.
+export const whyUnknown = (topics) => topics.some((t) => t.guaranteeStatus === 'unknown') && h('p.empty.remark', null,
+  'The guarantee is unknown if you lack DESCRIBE_CONFIGS on the topic, or if a condition cannot be checked. Open the topic to see which.');
+
+// guaranteeSection gets null if the caller may not learn the verdict.
+export const guaranteeSection = (verdict) => section('Guarantee', verdict ?
+  h('div.finding', null, guaranteeBadge(verdict.status),
+    h('div', null, h('p', null, verdict.summary), verdict.remedy && remedy(verdict.remedy))) :
+  empty('You need DESCRIBE_CONFIGS on the topic to see whether the durability guarantee covers it.'));

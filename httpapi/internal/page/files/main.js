@@ -152,3 +152,4 @@ onAction(byId('verdict'), 'sign-in', () => {
 addEventListener('online', () => health.now());
 document.addEventListener('freeze', () => health.fail(noAnswer)); // the browser suspends this tab
 health.now();
+caller.now();

@@ -2,7 +2,7 @@
 
 import { topicLink } from './address.js';
 import { byId, h, show } from './dom.js';
-import { badge, empty, heading, number, prose, sentence, time } from './parts.js';
+import { badge, count, empty, heading, number, prose, remedy, sentence, time } from './parts.js';
 
 // states has the tone and the name of each state of a partition, the worst first.
 export const states = {
@@ -24,33 +24,33 @@ export function stateBadge({ state, partitionsInState: n }) {
 export function showTrouble(report) {
   const [listed, total] = [report?.partitions ?? [], report?.counts.troubled ?? 0];
   byId('trouble').hidden = total === 0;
-  const rows = findings(listed, false);
-  const first = 3;
+  const groups = grouped(listed, false);
+  const [first, folded] = [groups.slice(0, 3).flat(), groups.slice(3).flat()];
   show(byId('trouble'), heading('Partitions in trouble', number(total)),
-    h('ul.rows', null, rows.slice(0, first)),
-    rows.length > first && h('details.more', null,
-      h('summary', null, `${rows.length - first} more`), h('ul.rows', null, rows.slice(first))),
+    h('ul.rows', null, findings(first, false)),
+    folded.length > 0 && h('details.more', null,
+      h('summary', null, count(folded.length, 'more partition')), h('ul.rows', null, findings(folded, false))),
     total > listed.length && empty(`${number(total - listed.length)} more are not listed here. `,
       'Open a topic to see its partitions.'));
 }
 
+const keyOf = (p, full) => JSON.stringify([p.topic, p.state, p.reason, full && p.remedy]);
+
+// grouped returns the partitions of each row.
+const grouped = (partitions, full) => [...Map.groupBy(partitions, (p) => keyOf(p, full)).values()];
+
 // findings returns the rows for some partitions. In full, they include what to do.
 export function findings(partitions, full) {
-  const groups = new Map();
-  for (const p of partitions) {
-    const key = JSON.stringify([p.topic, p.state, p.reason, full && p.remedy]);
-    groups.set(key, [...groups.get(key) ?? [], p]);
-  }
-  return [...groups].map(([key, group]) => {
+  return grouped(partitions, full).map((group) => {
     const [p] = group;
     const numbers = group.map((one) => one.partition);
     const shown = full ? numbers : numbers.slice(0, 8);
-    return h('li.finding', { key }, stateBadge(p), h('div', null,
+    return h('li.finding', { key: keyOf(p, full) }, stateBadge(p), h('div', null,
       h('p.title', null, !full && [topicLink(p.topic), ' '], h(full ? 'span' : 'span.faint', null,
         `${full ? 'P' : 'p'}artition${numbers.length > 1 ? 's' : ''} ${shown.join(', ')}`,
         numbers.length > shown.length && ` and ${numbers.length - shown.length} more`)),
       h('p', null, sentence(p.reason)),
-      full && p.remedy && h('p', null, prose(p.remedy)),
+      full && p.remedy && remedy(p.remedy),
       full && p.uncleanElection && h('p.faint', null,
         `An unclean election${group.length > 1 ? ` for partition ${p.partition}` : ''}: `, prose(p.uncleanElection)),
       lastChange(group, full)));

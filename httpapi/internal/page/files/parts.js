@@ -80,10 +80,27 @@ function withServer(command) {
 }
 
 // code shows the text between backquotes.
-const code = (text) => h('code', null, withServer(text));
+const code = (text, element = 'code') =>
+  h(element, null, withServer(text).split(' ').map((word, i) => [i > 0 && ' ', h('span', null, word)]));
 
-// prose shows a remedy, in which backquotes enclose commands.
+// prose shows a text in which backquotes enclose commands.
 export const prose = (text) => visible(text).split('`').map((part, i) => (i % 2 ? code(part) : part));
+
+// remedy shows each sentence as a paragraph.
+export function remedy(text) {
+  const sentences = visible(text).match(/(?:`[^`]*`|.)+?(?:\.(?= [A-Z`])|$)/g) ?? [];
+  return h('div', null, sentences.map((one) => h('p', null, withCommandLines(one.trim().split('`')))));
+}
+
+// withCommandLines takes words and commands in turns. A command gets a line of its own if it has flags, or ends the sentence.
+// The punctuation after it is dropped.
+function withCommandLines(parts) {
+  const hasOwnLine = (i) => parts[i].includes(' --') || ['.', ' and '].includes(parts[i + 1]);
+  return parts.map((part, i) => {
+    if (i % 2) return code(part, hasOwnLine(i) ? 'code.command' : 'code');
+    return i > 0 && hasOwnLine(i - 1) ? part.replace(/^[.,;]/, '') : part;
+  });
+}
 
 // sentence shows a message that may quote a stranger's text. Only a command of YAKt or of Kafka's tools loses its
 // backquotes, so that any other text appears as it was written.

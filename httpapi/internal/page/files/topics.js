@@ -8,7 +8,7 @@ import { BrokerInfo } from './brokerinfo.js';
 import { configsSection } from './configs.js';
 import { byId, h, show } from './dom.js';
 import { drawer } from './drawer.js';
-import { anyGuarantee, guaranteeBadge, guaranteeCounts, guarantees, guaranteeSection } from './guarantee.js';
+import { anyGuarantee, guaranteeBadge, guaranteeCounts, guarantees, guaranteeSection, whyUnknown } from './guarantee.js';
 import { findings, stateBadge, states } from './partitions.js';
 import { count, empty, facts, ids, notice, number, Pager, section, table, visible } from './parts.js';
 import { getList, onSizesToggled, size, sizesNote } from './sizes.js';
@@ -49,6 +49,7 @@ function showTopics({ value: page, problem, superseded }) {
     page.total === 0 && empty(whyEmpty(searching)),
     page.total > 0 && topicTable(page, sorting),
     pager.buttons(page),
+    whyUnknown(page.topics),
     page.total > 0 && sizesNote(page, ['Size counts one copy of each partition', h('span.wide', null, ', and On disk all replicas'), '.']),
   ]);
 }
@@ -130,7 +131,7 @@ function describe({ detail, why }) {
     (why.problem || why.total > 0) && section('Why', notice(why.problem),
       h('ul.rows', null, findings(why.partitions, true)),
       why.total > why.partitions.length && empty(`And ${count(why.total - why.partitions.length, 'more partition')}.`)),
-    detail.guarantee && guaranteeSection(why.guarantee ?? detail.guarantee),
+    guaranteeSection(why.guarantee ?? detail.guarantee),
     configsSection('topic', detail.configs, info.configs),
     section('Partitions',
       partitionTable(detail.partitions.slice(first, first + limit), info.sizes.value?.partitions),
