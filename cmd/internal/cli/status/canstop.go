@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 
 	"yakt/cmd/internal/cli"
@@ -30,7 +29,7 @@ func (*CanStop) Help() string {
 
 // Run implements cli.Command.
 func (c *CanStop) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	ids, err := c.nodeIDs()
+	ids, err := parseNodeIDs(c.IDs)
 	if err != nil {
 		return nil, noAnswer(err)
 	}
@@ -39,7 +38,11 @@ func (c *CanStop) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		return nil, noAnswer(err)
 	}
 
-	path := "/v1/can-stop?ids=" + strings.Join(ids, ",")
+	var decimals []string
+	for _, id := range ids {
+		decimals = append(decimals, fmt.Sprint(id))
+	}
+	path := "/v1/can-stop?ids=" + strings.Join(decimals, ",")
 	freshness := func(s *health.Stop) (bool, int64) { return s.Stale, s.Offset }
 	stop, err := ask(ctx, cluster, path, freshness)
 	if err != nil {
@@ -52,16 +55,16 @@ func (c *CanStop) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	return result, exitFor(result.Answer)
 }
 
-// nodeIDs checks the arguments, and returns them as plain decimal numbers. They are strings to kong, because a wrong
-// number would otherwise end the command with another exit code than exitNoAnswer.
-func (c *CanStop) nodeIDs() ([]string, error) {
-	var ids []string
-	for _, text := range cli.Entries(c.IDs...) {
+// parseNodeIDs reads a list of ids. They are strings to kong, because a wrong number would otherwise end the command with
+// another exit code than exitNoAnswer.
+func parseNodeIDs(args []string) ([]int32, error) {
+	var ids []int32
+	for _, text := range cli.Entries(args...) {
 		id, err := cli.Decimal(text, 32)
 		if err != nil || id < 0 {
 			return nil, fmt.Errorf("%q is not a node id; `yakt quorum status` lists them", text)
 		}
-		ids = append(ids, strconv.FormatInt(id, 10))
+		ids = append(ids, int32(id))
 	}
 	return ids, nil
 }

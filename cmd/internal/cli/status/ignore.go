@@ -48,7 +48,7 @@ func (r *outcome) ignore(codes []string) {
 	// The lines that say what is down stay, below the new summary. So does a caution about lost records, which ends the old one.
 	ignored := r.Checks[0].Summary
 	outage := slices.DeleteFunc(r.Overview.Headline, func(line string) bool { return line == ignored })
-	caution, hasCaution := strings.CutPrefix(r.Summary, ignored+" ")
+	caution := r.caution()
 	if len(counting) == 0 {
 		r.Verdict = "ok"
 		r.Summary = "The cluster has only ignored warnings."
@@ -56,7 +56,5 @@ func (r *outcome) ignore(codes []string) {
 		r.Summary = counting[0].Summary
 	}
 	r.Overview.Headline = append([]string{r.Summary}, outage...)
-	if hasCaution {
-		r.Summary += " " + caution
-	}
+	r.Summary += caution
 }

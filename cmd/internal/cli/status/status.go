@@ -36,9 +36,13 @@ type Status struct {
 	client.Flags
 	cli.Format
 	Watch bool `xor:"repeat" help:"Keep running, and print the status whenever it changes."`
-	Wait  bool `xor:"repeat" help:"Wait until the cluster is healthy, for at most --timeout."`
+	Wait  bool `xor:"repeat" help:"Wait until the cluster, or the node of --node, is healthy, for at most --timeout."`
 
 	Ignore []string `placeholder:"CODE" help:"Ignore warnings from these health checks. Failures still count."`
+	Node   []string `placeholder:"ID" help:"Judge only whether this broker or controller is healthy and has caught up, as after its restart. Failures still count."`
+
+	// nodeIDs has the values of Node.
+	nodeIDs []int32
 }
 
 // Help implements kong.HelpProvider.
@@ -55,6 +59,10 @@ func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 	c.Ignore, err = parseCodes(c.Ignore)
 	if err != nil {
 		return nil, noAnswer(err)
+	}
+	c.nodeIDs, err = parseNodeIDs(c.Node)
+	if err != nil {
+		return nil, noAnswer(fmt.Errorf("--node: %w", err))
 	}
 	if c.Watch {
 		return cli.Stream(func(w io.Writer) error { return c.watch(ctx, cluster, w) }), nil
@@ -93,7 +101,11 @@ func (c *Status) askHealth(ctx context.Context, cluster *client.Client) outcome 
 	}
 
 	answer := outcome{Report: health}
-	answer.ignore(c.Ignore)
+	if len(c.nodeIDs) > 0 {
+		answer.judgeNodes(c.nodeIDs)
+	} else {
+		answer.ignore(c.Ignore)
+	}
 	return answer
 }
 
@@ -351,13 +363,14 @@ const maxShown = 5
 
 // printChecks prints what each check has found: its summary, the first objects that it concerns, and the remedy.
 func printChecks(w io.Writer, checks []health.Check) {
+	var causes printedCauses
 	for _, check := range checks {
 		cli.Line(w, "")
 		cli.Line(w, "[%s] %s: %s", check.Severity, check.Code, check.Summary)
 
 		shown := check.Objects[:min(len(check.Objects), maxShown)]
 		for _, object := range shown {
-			cli.Line(w, "    %s %s: %s", object.Kind, object.Name, object.Detail)
+			cli.Line(w, "    %s %s: %s", object.Kind, object.Name, causes.shorten(check.Code, object))
 		}
 
 		// Total also counts the objects that the node has left out, because the caller has no permission to see them.
