@@ -78,6 +78,8 @@ type Config struct {
 	Brokers transport.Brokers
 	// EarlyFencing lets the controller probe a broker that seems to have crashed, and fence it before the end of its session.
 	EarlyFencing bool
+	// IgnoredListeners has the names of the brokers' listeners that get no such probes.
+	IgnoredListeners []string
 	// NoPeriodicQueries turns off the queries that only watch the brokers. Elections, goals and people still cause queries.
 	NoPeriodicQueries bool
 	// Scheduler lets a simulator run the queries to brokers, with their limits and timeouts, in simulated time. It is only for a

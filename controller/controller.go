@@ -246,6 +246,7 @@ func (c *Controller) newBrokerTracker(cfg *Config) *liveness.Tracker {
 	}
 	if cfg.EarlyFencing {
 		config.Probe = cfg.Brokers.Probe
+		config.IgnoredListeners = cfg.IgnoredListeners
 	}
 	return liveness.New(config)
 }

@@ -122,7 +122,7 @@ func canonical(key, text string) string {
 	case "log.cleanup.policy", "sasl.enabled.mechanisms", "sasl.oauthbearer.expected.audience",
 		configs.PropertyExtraTopicConfigs, configs.PropertyExtraGroupConfigs:
 		return joinSet(SplitList(text), ",")
-	case BrokerClientListenerKey, "yakt.client.listener.names":
+	case BrokerClientListenerKey, IgnoredListenersKey, "yakt.client.listener.names":
 		return strings.ToUpper(strings.Join(SplitList(text), ","))
 	}
 

@@ -103,6 +103,8 @@ type Settings struct {
 
 	// BrokerClientListener is the name of the brokers' listener to which the controller connects.
 	BrokerClientListener string
+	// IgnoredListeners has the names of the brokers' listeners to which it never connects, in upper case.
+	IgnoredListeners []string
 	// BrokerClientConfig is the file with the settings of TLS and SASL for that listener.
 	BrokerClientConfig string
 	// BrokerClientUnverified allows sending the credentials in that file without TLS, a trust store or a check of the host name.
@@ -241,6 +243,9 @@ func (s *Settings) derive() {
 	// Kafka's clients accept the name of a listener only in upper case.
 	s.ListenerName = strings.ToUpper(s.ListenerName)
 	s.BrokerClientListener = strings.ToUpper(s.BrokerClientListener)
+	for i, name := range s.IgnoredListeners {
+		s.IgnoredListeners[i] = strings.ToUpper(name)
+	}
 
 	if s.IdleTimeout <= 0 {
 		s.IdleTimeout = forever

@@ -71,6 +71,8 @@ const (
 
 	// BrokerClientListenerKey names the brokers' listener to which the controller connects.
 	BrokerClientListenerKey = "yakt.broker.client.listener.name"
+	// IgnoredListenersKey names the brokers' listeners to which the controller never connects.
+	IgnoredListenersKey = "yakt.broker.ignored.listener.names"
 	// BrokerClientConfigKey names the file with the settings of TLS and SASL for that listener.
 	BrokerClientConfigKey = "yakt.broker.client.config"
 	// BrokerClientUnverifiedKey allows sending the credentials in that file to a broker that is not verified.
@@ -288,6 +290,9 @@ func brokerSection(s *Settings) section {
 		{Key: BrokerClientUnverifiedKey, Common: true,
 			Value: boolean(&s.BrokerClientUnverified), Default: "false",
 			Meaning: "Allow sending these credentials without TLS, a trust store or host name verification."},
+		{Key: IgnoredListenersKey, Common: true, Value: optional(list(&s.IgnoredListeners, "listener names", parseListenerName)),
+			Meaning: "Broker listeners that the controller never connects to, such as one behind a proxy. " +
+				"They get no queries, and are no evidence of a broker's crash."},
 		{Key: "yakt.broker.monitoring.enable", Common: true, Value: boolean(&s.BrokerMonitoring), Default: "true",
 			Meaning: "[Query the brokers periodically](failures.md#queries-to-brokers) for their disks, configs and certificates."},
 	}}

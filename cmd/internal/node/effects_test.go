@@ -167,6 +167,7 @@ func examples(t *testing.T) map[string]example {
 
 		"--dummy-catch-up":                    {value: "1s"},
 		"yakt.broker.client.listener.name":    {value: "INTERNAL"},
+		"yakt.broker.ignored.listener.names":  {value: "EXTERNAL"},
 		"yakt.broker.client.config":           {plainClient, toBrokers + "yakt.broker.client.allow.unverified=true"},
 		"yakt.broker.client.allow.unverified": {"true", toBrokers + "yakt.broker.client.config=" + plainClient},
 

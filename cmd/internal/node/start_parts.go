@@ -57,6 +57,7 @@ func (n *Node) controllerConfig(
 		CutOff:            func() bool { return n.log.MayBeCutOff() },
 		Lease:             leaseFor(settings.LeaderTimeout),
 		EarlyFencing:      settings.EarlyFencing,
+		IgnoredListeners:  settings.IgnoredListeners,
 		Brokers:           brokerTransport{n.brokerClient, n.logAccess},
 		NoPeriodicQueries: !settings.BrokerMonitoring,
 		OlderCluster:      onOlderCluster,

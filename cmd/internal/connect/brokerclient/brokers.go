@@ -67,6 +67,8 @@ type Client struct {
 	dialer        dialer.Dialer
 	// listener is the name of the brokers' listener that gets the requests. If it is empty, the name does not matter.
 	listener string
+	// ignored has the names of the listeners to which the client never connects.
+	ignored []string
 	// protocol is the security protocol of the listeners for which dialer is meant, such as SASL_SSL.
 	protocol string
 	// ownTLS has the node's own stores, for SSL listeners. It is nil with a properties file, without stores, or after ownTLSErr.
@@ -83,7 +85,11 @@ type Client struct {
 // New returns the client for a node's settings. If they name a properties file for it, it reads that, and
 // refuses one whose credentials could reach another host than a broker of the cluster.
 func New(s config.Settings) (*Client, error) {
-	bc := &Client{listener: s.BrokerClientListener, protocol: config.Plaintext}
+	bc := &Client{listener: s.BrokerClientListener, ignored: s.IgnoredListeners, protocol: config.Plaintext}
+	if slices.Contains(bc.ignored, bc.listener) {
+		return nil, fmt.Errorf("%s lists %s, so no query could reach a broker; remove it there, or change %s",
+			config.IgnoredListenersKey, bc.listener, config.BrokerClientListenerKey)
+	}
 	if s.BrokerClientConfig == "" {
 		return bc, nil
 	}

@@ -11,7 +11,6 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/connect/peers"
 	"yakt/cmd/internal/connect/security"
-	"yakt/controller/image"
 	"yakt/records"
 	"yakt/wire/ssl"
 )
@@ -76,7 +75,7 @@ func (c *Certificates) Expiries() map[int32]map[string]time.Time {
 // handshakes have ended. Only one goroutine may call it.
 func (c *Certificates) Poll(ctx context.Context, bc *Client, now time.Time) {
 	var handshakes sync.WaitGroup
-	for listener, endpoint := range c.dueListeners(bc.Cluster.Image(), now) {
+	for listener, endpoint := range c.dueListeners(bc, now) {
 		handshakes.Go(func() {
 			expiry := bc.certificateExpiry(ctx, endpoint)
 
@@ -89,18 +88,18 @@ func (c *Certificates) Poll(ctx context.Context, bc *Client, now time.Time) {
 }
 
 // dueListeners keeps only the listeners that the image has, and returns those whose handshake is due.
-func (c *Certificates) dueListeners(img *image.Image, now time.Time) map[brokerListener]records.Endpoint {
+func (c *Certificates) dueListeners(bc *Client, now time.Time) map[brokerListener]records.Endpoint {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	current := map[brokerListener]certificateState{}
 	due := map[brokerListener]records.Endpoint{}
-	for b := range img.Brokers() {
+	for b := range bc.Cluster.Image().Brokers() {
 		if b.Fenced || b.Manual() {
 			continue
 		}
 		for _, endpoint := range b.EndPoints[:min(len(b.EndPoints), maxListeners)] {
-			if !config.UsesTLS(ProtocolOf(endpoint)) {
+			if !config.UsesTLS(ProtocolOf(endpoint)) || !bc.mayConnect(endpoint) {
 				continue
 			}
 			listener := brokerListener{broker: b.ID, epoch: b.Epoch, name: endpoint.Name}

@@ -35,11 +35,14 @@ func (bc *Client) UseOwnTLS(node *security.Node) {
 	}
 }
 
+// mayConnect reports whether the settings allow any connection to a listener, even one without credentials.
+func (bc *Client) mayConnect(e records.Endpoint) bool { return !slices.Contains(bc.ignored, e.Name) }
+
 // routeOf returns the route to which a listener belongs. allowed is false if the settings allow no requests there, and with
 // them no credentials.
 func (bc *Client) routeOf(e records.Endpoint) (route Route, allowed bool) {
 	switch protocol := ProtocolOf(e); {
-	case bc.listener != "" && e.Name != bc.listener:
+	case !bc.mayConnect(e), bc.listener != "" && e.Name != bc.listener:
 		return defaultRoute, false
 	case protocol == bc.protocol:
 		return defaultRoute, true

@@ -5,8 +5,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/connect/brokerclient"
 	"yakt/integration/harness"
 )
@@ -47,6 +49,31 @@ func TestSSLListenerGetsTheNodesOwnCertificateButNoPassword(t *testing.T) {
 			t.Errorf("the listener with SASL got %q", got)
 		}
 	}
+}
+
+func TestIgnoredListenerGetsNoConnection(t *testing.T) {
+	const ignoring = config.IgnoredListenersKey + "=a,b\n"
+	var plain, open mockListener
+	secured := mockListener{tls: harness.NewCA(t).Client(t, "broker")}
+	b := brokerAt(plain.start(t, "A", plaintext), secured.start(t, "B", ssl), open.start(t, "C", plaintext))
+	client, err := logDirs(t, ignoring, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	client.Cluster = clusterOf(b)
+
+	if _, err := client.AskDisks(t.Context(), b); err != nil {
+		t.Error(err)
+	}
+	new(brokerclient.Certificates).Poll(t.Context(), client, time.Now())
+	wantRuns(t, client, b, true)
+	wantRuns(t, client, brokerAt(b.EndPoints[:2]...), false)
+	if got := plain.received() + secured.received(); got != "" {
+		t.Errorf("the ignored listeners got %q", got)
+	}
+
+	_, err = logDirs(t, ignoring+config.BrokerClientListenerKey+"=B\n", "")
+	cmdtest.CheckRefused(t, err, "no query could reach a broker")
 }
 
 func TestOwnCertificateReachesNoUnverifiedBroker(t *testing.T) {

@@ -56,7 +56,7 @@ func (bc *Client) Runs(ctx context.Context, b *image.Broker) (runs, proved bool)
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 
-	addresses := addressesOf(bc.Cluster.Image(), b, anyListener)
+	addresses := addressesOf(bc.Cluster.Image(), b, bc.mayConnect)
 	arriving := make(chan pong, len(addresses)) // With room for all results, no ping blocks after an early return.
 	for _, at := range addresses {
 		go func() { arriving <- bc.pingAt(ctx, b.ID, at) }()

@@ -167,7 +167,7 @@ func (t *Tracker) watchedBroker(id int32) *image.Broker {
 func (t *Tracker) ensureProcess(b *image.Broker) *process {
 	record := t.ensureRecord(b.ID)
 	if record.process == nil || record.process.epoch < b.Epoch {
-		record.process = &process{id: b.ID, epoch: b.Epoch, listeners: newListeners(b)}
+		record.process = &process{id: b.ID, epoch: b.Epoch, listeners: newListeners(b, t.cfg.IgnoredListeners)}
 	}
 	return t.processOf(b.ID, b.Epoch)
 }

@@ -38,6 +38,20 @@ func TestCrashIsFencedEarlyOnlyOnSoundEvidence(t *testing.T) {
 			b.crash()
 			b.listeners["2"] = errNoRoute
 		}, atOnce},
+		"only an ignored listener refuses": {func(b *broker) {
+			b.cfg.IgnoredListeners = []string{"B"}
+			b = b.register(1, nil)
+			b.pass(time.Second, b)
+			b.crash()
+			delete(b.listeners, "1")
+		}, testSession},
+		"only an ignored listener accepts": {func(b *broker) {
+			b.cfg.IgnoredListeners = []string{"B"}
+			b = b.register(1, nil)
+			b.pass(time.Second, b)
+			b.crash()
+			delete(b.listeners, "2")
+		}, atOnce},
 		"only Fetches have come": {func(b *broker) {
 			b.Activate(b.now)
 			b.every(tick, time.Second, b.fetch)

@@ -12,6 +12,7 @@ package liveness
 import (
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -68,10 +69,13 @@ type listener struct {
 	backoff time.Duration
 }
 
-// newListeners returns the listeners of a registration, of which none has been probed yet.
-func newListeners(b *image.Broker) []*listener {
+// newListeners returns the listeners of a registration, without the ignored ones. None has been probed yet.
+func newListeners(b *image.Broker, ignored []string) []*listener {
 	var listeners []*listener
 	for _, endpoint := range b.EndPoints[:min(len(b.EndPoints), maxListeners)] {
+		if slices.Contains(ignored, endpoint.Name) {
+			continue
+		}
 		port := strconv.Itoa(int(endpoint.Port))
 		listeners = append(listeners, &listener{addr: net.JoinHostPort(endpoint.Host, port)})
 	}

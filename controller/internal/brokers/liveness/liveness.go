@@ -57,6 +57,9 @@ type Config struct {
 	// Probe dials a listener of a broker without blocking, and calls done later; see
 	// transport.Brokers. With nil, early fencing is off.
 	Probe func(ctx context.Context, addr string, done func(reached string, err error))
+	// IgnoredListeners has the names of the listeners that get no probes. A proxy can refuse for a running broker, and
+	// accept for a dead one.
+	IgnoredListeners []string
 	// Ping calls answered later if the broker itself answers at one of its listeners; see
 	// transport.Brokers.
 	Ping func(ctx context.Context, b *image.Broker, answered func(proved bool))
