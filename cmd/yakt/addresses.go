@@ -12,6 +12,7 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/connect/client"
+	"yakt/cmd/internal/dev"
 )
 
 // addressChecks has the check of one address for each placeholder. A placeholder that ends in listSuffix takes several.
@@ -23,6 +24,10 @@ var addressChecks = map[string]func(string) error{
 			return nil
 		}
 		return checkHostPort(text)
+	},
+	"HOST[:PORT]": func(text string) error {
+		_, err := dev.ParseAdvertised(text)
+		return err
 	},
 	"ID/HOST:PORT": func(text string) error { return checkPeer(text, "/") },
 	"ID@HOST:PORT": func(text string) error { return checkPeer(text, "@") },

@@ -232,7 +232,7 @@ var sentences = []struct {
 		"and restart one at a time. First create the ACLs that the applications need, and add the brokers' principals to super.users."},
 	{AlignSettings, "Unless a rolling change is under way, give all controllers the same values, and restart the changed " +
 		"controllers one at a time. `yakt config` shows where a value comes from."},
-	{StoreSetting, "If the value stored in the cluster is right, correct or remove the line in the properties file. " +
+	{StoreSetting, "If the value stored in the cluster is right, correct or remove the setting in the properties file or on the command line. " +
 		"Otherwise change the stored value; see SETTING_OVERRIDDEN in docs/health.md. " +
 		"A higher min.insync.replicas stops acks=all writes to partitions with too few in-sync replicas."},
 	{MoveSetting, "If the brokers' value is the intended one, set it in the properties file of each controller, and restart those " +

@@ -3,6 +3,7 @@ package apache
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -59,6 +60,73 @@ func BenchmarkLocalCluster(b *testing.B) {
 	}
 }
 
+var previousDev = flag.String("previous-dev", "", "the `program` that BenchmarkLocalStart compares with (default: the previous release)")
+
+// BenchmarkLocalStart times `yakt dev` until it is ready, in turns: of the previous release, of the working tree, and with TLS
+// and a user. The cached classes are those of a start without TLS. Use -benchtime 5x.
+//
+// It fails if the start has become slower, or if TLS and the user add more than a half.
+func BenchmarkLocalStart(b *testing.B) {
+	const noise = 1.08 // Two equal builds differ by that much.
+	today, previous := harness.Binary(b), *previousDev
+	if previous == "" {
+		previous = harness.BinaryOf(b, harness.PreviousRelease())
+	}
+	b.Setenv("XDG_CACHE_HOME", b.TempDir())
+	timeDevStart(b, today) // These two fill the cache.
+	timeDevStart(b, previous)
+
+	var before, plain, secured []localRun
+	for b.Loop() {
+		before = append(before, timeDevStart(b, previous))
+		plain = append(plain, timeDevStart(b, today))
+		secured = append(secured, timeDevStart(b, today, "--tls", "server", "--user", "alice=secret"))
+	}
+
+	fmt.Println("| medians | until it is ready | its CPU time |")
+	fmt.Println("| --- | --- | --- |")
+	row := func(name string, runs []localRun) localRun {
+		m := mediansOf(runs)
+		fmt.Printf("| %s | %.1f s | %.1f s |\n", name, m.ready, m.cpu)
+		return m
+	}
+	old, usual, withTLS := row("the previous release", before), row("defaults", plain), row("TLS and a user", secured)
+	for unit, c := range map[string]struct{ share, limit float64 }{
+		"start/previous":     {usual.ready / old.ready, noise},
+		"start-cpu/previous": {usual.cpu / old.cpu, noise},
+		"tls/start":          {withTLS.ready / usual.ready, 1.5},
+		"tls-cpu/start-cpu":  {withTLS.cpu / usual.cpu, 1.5},
+	} {
+		b.ReportMetric(c.share, unit)
+		if c.share > c.limit && !testing.Short() {
+			b.Errorf("%s is %.2f, want at most %.2f", unit, c.share, c.limit)
+		}
+	}
+}
+
+// timeDevStart starts a new cluster with `yakt dev`, and stops it once it is ready.
+func timeDevStart(b *testing.B, program string, args ...string) (run localRun) {
+	t := &scope{TB: b}
+	defer t.close()
+	ctx, cancel := context.WithTimeout(b.Context(), 10*time.Minute)
+	defer cancel()
+	common := []string{"dev", "-d", harness.TempDir(t), "--port", "0", "--controller-port", "0", "--kafka", LibsFor(b, Current)}
+	cpuBefore, _ := usageOfChildren()
+	startedAt := time.Now()
+
+	dev := harness.StartProcess(t, "yakt dev", exec.Command(program, append(common, args...)...))
+	if err := dev.Output().WaitFor(ctx, func(text string) bool { return strings.Contains(text, "  bootstrap ") }); err != nil {
+		b.Fatalf("%v\n%s", err, dev.Output())
+	}
+	run.ready = time.Since(startedAt).Seconds()
+	run.cpu, run.memory = usageOfChildren()
+	run.cpu -= cpuBefore
+	if err := dev.Stop(10 * time.Minute); err != nil {
+		b.Fatal(err)
+	}
+	return run
+}
+
 type localCluster struct {
 	addrs []string
 	kill  func(id int32)
@@ -69,6 +137,12 @@ type localRun struct{ ready, cpu, failover, total, memory float64 }
 
 // summarize prints and returns the medians of some runs.
 func summarize(name string, runs []localRun) localRun {
+	m := mediansOf(runs)
+	fmt.Printf("| %s | %.1f s | %.1f s | %.1f s | %.1f s | %.0f MiB |\n", name, m.ready, m.cpu, m.failover, m.total, m.memory)
+	return m
+}
+
+func mediansOf(runs []localRun) localRun {
 	medianOf := func(figure func(localRun) float64) float64 {
 		var values []float64
 		for _, run := range runs {
@@ -77,15 +151,13 @@ func summarize(name string, runs []localRun) localRun {
 		slices.Sort(values)
 		return values[len(values)/2]
 	}
-	m := localRun{
+	return localRun{
 		ready:    medianOf(func(r localRun) float64 { return r.ready }),
 		cpu:      medianOf(func(r localRun) float64 { return r.cpu }),
 		failover: medianOf(func(r localRun) float64 { return r.failover }),
 		total:    medianOf(func(r localRun) float64 { return r.total }),
 		memory:   medianOf(func(r localRun) float64 { return r.memory }),
 	}
-	fmt.Printf("| %s | %.1f s | %.1f s | %.1f s | %.1f s | %.0f MiB |\n", name, m.ready, m.cpu, m.failover, m.total, m.memory)
-	return m
 }
 
 // scope runs the cleanups of one cluster before the next one starts.

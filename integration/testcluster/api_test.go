@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"context"
+	"crypto/tls"
 	"testing"
 
 	"yakt/integration/yakttest"
@@ -18,6 +19,8 @@ var (
 	_ = yakttest.Options{Users: map[string]string{}, SuperUsers: []string{}, ACLs: []yakttest.ACL{
 		{Principal: "", Operation: "", ResourceType: "", ResourceName: "", PatternType: "", PermissionType: "", Host: ""},
 	}}
+	_ = []yakttest.Options{{TLS: yakttest.ServerTLS}, {TLS: yakttest.MutualTLS}, {TLS: yakttest.TLSMode("")}}
+	_ = yakttest.Options{Advertise: func(int32, string) (string, error) { return "", nil }}
 
 	_ interface {
 		Addrs() []string
@@ -27,6 +30,8 @@ var (
 		Refresh(func(context.Context) error)
 		ControllerAddrs() []string
 		PartitionLeader(topic string, partition int32) int32
+		GroupCoordinator(group string) int32
+		TLSConfig() *tls.Config
 		AwaitISRs()
 		Stop(id int32)
 		Freeze(id int32)
@@ -38,6 +43,7 @@ var (
 	_ interface {
 		Addrs() []string
 		ControllerAddrs() []string
+		TLSConfig() *tls.Config
 		Use(testing.TB) *yakttest.Cluster
 		Stop()
 	} = (*yakttest.SharedCluster)(nil)

@@ -138,6 +138,10 @@ func TestMistakesEndTheTestWithTheirCause(t *testing.T) {
 		"--no-such-flag": func(t testing.TB) {
 			yakttest.Start(t, yakttest.Options{Binary: binary, Args: []string{"--no-such-flag"}})
 		},
+		"use ServerTLS or MutualTLS": func(t testing.TB) { yakttest.Start(t, yakttest.Options{TLS: "on"}) },
+		"Options.Advertise needs Options.RealBrokers": func(t testing.TB) {
+			yakttest.Start(t, yakttest.Options{Advertise: func(_ int32, addr string) (string, error) { return addr, nil }})
+		},
 		"node 7 is no controller": func(t testing.TB) { yakttest.Start(t, yakttest.Options{Binary: binary}).Kill(7) },
 		"restart one first": func(t testing.TB) {
 			cluster := yakttest.Start(t, yakttest.Options{Binary: binary})

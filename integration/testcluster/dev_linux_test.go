@@ -3,8 +3,8 @@ package testcluster
 // This file tests `yakt dev`. It runs only on Linux, because it finds processes in /proc.
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"os"
@@ -146,15 +146,22 @@ func TestDevNamesEachMistake(t *testing.T) {
 	}
 }
 
+// expectRefusal returns the output of a start that must fail with a text.
+func expectRefusal(t *testing.T, dir string, env []string, want string, args ...string) string {
+	t.Helper()
+	dev := startDev(t, dir, env, args...)
+	if err := dev.Wait(jvmTimeout); err == nil || !strings.Contains(dev.Output().String(), want) {
+		t.Errorf("got %v, want %q:\n%s", err, want, dev.Output())
+	}
+	return dev.Output().String()
+}
+
 func TestDevRefusesToHarmAnExistingCluster(t *testing.T) {
 	tier.Gate(t)
 	dir, env := harness.TempDir(t), fakeKafka(t, hangs)
 	refuses := func(want string, args ...string) {
 		t.Helper()
-		dev := startDev(t, dir, env, args...)
-		if err := dev.Wait(jvmTimeout); err == nil || !strings.Contains(dev.Output().String(), want) {
-			t.Errorf("got %v, want %q:\n%s", err, want, dev.Output())
-		}
+		expectRefusal(t, dir, env, want, args...)
 	}
 
 	first := startDev(t, dir, env, "--controllers", "3")
@@ -165,13 +172,12 @@ func TestDevRefusesToHarmAnExistingCluster(t *testing.T) {
 	}
 	expectNoProcessIn(t, dir)
 
-	refuses("start it with --brokers 3", "--controllers", "3", "--brokers", "2")
-	refuses("start it with --controllers 3")
+	refuses("start it with --controllers 3", "--controllers", "1")
 	older := t.TempDir()
 	if err := os.WriteFile(filepath.Join(older, "kafka_2.13-3.9.1.jar"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refuses("which Kafka 3.9.1 does not support", "--controllers", "3", "--kafka", older)
+	refuses("which Kafka 3.9.1 does not support", "--kafka", older)
 }
 
 func TestNoProcessOutlivesDev(t *testing.T) {
@@ -223,13 +229,17 @@ func TestDevCoversAllTopicsAndKeepsThem(t *testing.T) {
 	for _, topic := range []string{"orders", "__consumer_offsets", "__transaction_state"} {
 		expectCovered(t, &harness.Yakt{Addr: harness.BannerField(banner, "controller")}, topic)
 	}
-	expectOnlyLoopback(t, dir)
+	if got := listenersIn(t, dir); len(got) != 4 || slices.ContainsFunc(got, leavesLoopback) {
+		t.Errorf("the nodes listen on %q, want four ports of 127.0.0.1", got)
+	}
 	if err := dev.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
 	if err := dev.Wait(jvmTimeout); err != nil || len(processesIn(dir)) > 0 {
 		t.Fatalf("Ctrl-C ends with %v, and leaves %.200v", err, processesIn(dir))
 	}
+
+	expectRefusal(t, dir, env, "start it with --brokers 3", "--brokers", "2")
 
 	dev = startDev(t, dir, env)
 	client := connectTo(awaitOutput(t, dev, "try next"))
@@ -257,35 +267,30 @@ func TestDevCoversAllTopicsAndKeepsThem(t *testing.T) {
 func expectCovered(t *testing.T, controller *harness.Yakt, topic string) {
 	t.Helper()
 	harness.Eventually(t, jvmTimeout, topic+" is covered", func() error {
-		var described struct{ Guarantee struct{ Status string } }
 		body, err := controller.Get("/v1/topics/" + topic)
-		if err == nil && (json.Unmarshal(body, &described) != nil || described.Guarantee.Status != "covered") {
-			err = fmt.Errorf("%s", body)
-		}
-		return err
+		return cmp.Or(err, checkCovered(body))
 	})
 }
 
-// expectOnlyLoopback checks the listening sockets of the processes that name a directory.
-func expectOnlyLoopback(t *testing.T, dir string) {
+// listenersIn returns the listening sockets of the processes that name a directory, as /proc shows them.
+func listenersIn(t *testing.T, dir string) (addrs []string) {
 	t.Helper()
-	owned := map[string]bool{}
+	const listening = "0A"
 	for pid := range processesIn(dir) {
+		owned := map[string]bool{}
 		descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
 		for _, descriptor := range descriptors {
 			target, _ := os.Readlink(descriptor)
 			owned[target] = true
 		}
-	}
-
-	const listening, loopback = "0A", "0100007F:"
-	var addrs []string
-	for line := range strings.Lines(read(t, "/proc/net/tcp") + read(t, "/proc/net/tcp6")) {
-		if columns := strings.Fields(line); columns[3] == listening && owned["socket:["+columns[9]+"]"] {
-			addrs = append(addrs, columns[1])
+		tables := fmt.Sprintf("/proc/%d/net", pid) // The process may be in another namespace.
+		for line := range strings.Lines(read(t, tables, "tcp") + read(t, tables, "tcp6")) {
+			if columns := strings.Fields(line); columns[3] == listening && owned["socket:["+columns[9]+"]"] {
+				addrs = append(addrs, columns[1])
+			}
 		}
 	}
-	if len(addrs) != 4 || slices.ContainsFunc(addrs, func(addr string) bool { return !strings.HasPrefix(addr, loopback) }) {
-		t.Errorf("the nodes listen on %q, want four ports of 127.0.0.1", addrs)
-	}
+	return addrs
 }
+
+func leavesLoopback(addrInProc string) bool { return !strings.HasPrefix(addrInProc, "0100007F:") }

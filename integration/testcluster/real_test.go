@@ -209,6 +209,7 @@ func TestMistakesWithRealBrokersEndTheTestWithTheirRemedy(t *testing.T) {
 		"cannot run 21 brokers":             func(t testing.TB) { start(t, yakttest.Options{RealBrokers: true, Kafka: ".", Brokers: 21}) },
 		"set Options.RealBrokers":           func(t testing.TB) { start(t, yakttest.Options{Kafka: "."}) },
 		"Freeze is for real brokers; set":   func(t testing.TB) { start(t, yakttest.Options{}).Freeze(101) },
+		"coordinate no groups":              func(t testing.TB) { start(t, yakttest.Options{}).GroupCoordinator("billing") },
 		"and node 1 is a controller":        func(t testing.TB) { start(t, yakttest.Options{}).Wipe(1) },
 		"GET /v1/topics/missing with 404 N": func(t testing.TB) { start(t, yakttest.Options{}).PartitionLeader("missing", 0) },
 	} {

@@ -66,7 +66,7 @@ func (n *nodes) spreadsDummies(leader *controller) bool {
 	return true
 }
 
-// areSpread reports whether as many running standbys as possible have a dummy, and no killed controller has one.
+// areSpread reports whether as many running standbys as possible have a dummy, and no controller that is down has one.
 func (n *nodes) areSpread(list brokerList, leader *controller) bool {
 	dummiesAt := map[string]int{}
 	for _, broker := range list.Brokers {
@@ -83,7 +83,7 @@ func (n *nodes) areSpread(list brokerList, leader *controller) bool {
 	dummies, hostingStandbys := 0, 0
 	for _, controller := range n.controllers {
 		hosted := dummiesAt[controller.addr]
-		if hosted > 0 && controller.killed() {
+		if hosted > 0 && controller.isDown() {
 			return false
 		}
 		if hosted > 0 && controller != leader {

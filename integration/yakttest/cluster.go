@@ -15,6 +15,7 @@ package yakttest
 
 import (
 	"context"
+	"crypto/tls"
 	"maps"
 	"slices"
 	"strings"
@@ -38,9 +39,13 @@ type Options struct {
 	// BrokerProperties are further properties of each real broker, such as "auto.create.topics.enable": "false". The
 	// controllers get those that they apply, such as num.partitions and min.insync.replicas.
 	BrokerProperties map[string]string
+	// Advertise puts something between the clients and the real brokers, such as a proxy. Each broker then gets a further
+	// listener on 127.0.0.1, which no node uses. Advertise is called once for each broker before it starts, with its id and the
+	// HOST:PORT of that listener. It returns the HOST:PORT that clients get, and which must lead there.
+	Advertise func(broker int32, addr string) (string, error)
 
 	// Args are further arguments for each `yakt server`, such as "--override", "num.partitions=3". This package needs
-	// the HTTP API, so they must not turn it off, or demand TLS or a login. Use Users for logins.
+	// the HTTP API, so they must not turn it off, or demand TLS or a login. Use Users and TLS for those.
 	Args []string
 	// Binary is the path of the yakt program. By default, Start uses the program that the environment variable
 	// YAKT_BINARY names. Without that, a copy of this package uses the one on the PATH. If you import it from the module
@@ -51,12 +56,14 @@ type Options struct {
 	LogDir string
 
 	// Users has the password of each user by name. If there are any, clients must log in with SCRAM-SHA-256 or
-	// SCRAM-SHA-512, without TLS. The HTTP API takes the same passwords by Basic authentication.
+	// SCRAM-SHA-512. The HTTP API takes the same passwords by Basic authentication.
 	Users map[string]string
 	// SuperUsers has the names of the Users who need no ACL.
 	SuperUsers []string
 	// ACLs are the cluster's first ACLs. If there are ACLs or SuperUsers, all other users may do only what an ACL allows.
 	ACLs []ACL
+	// TLS creates a CA and certificates, and gives all ports TLS, also those of the HTTP API. Clients need Cluster.TLSConfig.
+	TLS TLSMode
 }
 
 // A Cluster is a running cluster. Its methods end the test if they fail, so call them from the test's own goroutine.
@@ -99,12 +106,16 @@ func Start(t testing.TB, options Options) *Cluster {
 }
 
 // Addrs returns the bootstrap servers for a Kafka client, as HOST:PORT in the order of their ids. These are the real brokers,
-// or else the controllers. They do not change when a node restarts.
+// or else the controllers. They do not change when a node restarts. With Options.Advertise, they are its results.
 func (c *Cluster) Addrs() []string { return c.nodes.addrs() }
 
 // ControllerAddrs returns the HOST:PORT of each controller, in the order of their ids. They serve the HTTP API and the
 // commands of yakt.
 func (c *Cluster) ControllerAddrs() []string { return c.nodes.controllerAddrs() }
+
+// TLSConfig returns a new config with which a client trusts the cluster's CA. With MutualTLS, it also has a client
+// certificate. It is nil without Options.TLS.
+func (c *Cluster) TLSConfig() *tls.Config { return c.nodes.tls.Clone() }
 
 // Leader returns the id of the active controller. During a failover, it waits for the new one.
 func (c *Cluster) Leader() int32 {
@@ -122,6 +133,17 @@ func (c *Cluster) PartitionLeader(topic string, partition int32) (id int32) {
 	c.t.Helper()
 	c.do(func() (err error) {
 		id, err = c.nodes.awaitPartitionLeader(topic, partition)
+		return err
+	})
+	return id
+}
+
+// GroupCoordinator returns the id of the real broker that coordinates a group, which need not exist yet. If that broker is
+// down, it waits for the next one.
+func (c *Cluster) GroupCoordinator(group string) (id int32) {
+	c.t.Helper()
+	c.do(func() (err error) {
+		id, err = c.nodes.awaitGroupCoordinator(group)
 		return err
 	})
 	return id
@@ -166,18 +188,26 @@ func (c *Cluster) Stop(id int32) {
 	c.down[id] = true
 }
 
-// Freeze suspends a real broker's process. Its connections stay open, as when a machine hangs, so the controller fences it
-// only when its session expires. It does not work on Windows.
+// Freeze suspends the process of a controller or a real broker. Its connections stay open, as when a machine hangs. So a broker
+// is fenced only when its session expires, and an active controller is replaced after a timeout. It does not work on Windows.
 func (c *Cluster) Freeze(id int32) {
 	c.t.Helper()
-	c.applyToRealBroker("Freeze", id)
+	if controller := c.nodes.controller(id); controller != nil {
+		c.do(controller.freeze)
+	} else {
+		c.applyToRealBroker("Freeze", id)
+	}
 	c.down[id] = true
 }
 
-// Thaw lets a frozen broker continue.
+// Thaw lets a frozen controller or broker continue. For a controller, it then waits as Restart does.
 func (c *Cluster) Thaw(id int32) {
 	c.t.Helper()
-	c.applyToRealBroker("Thaw", id)
+	if controller := c.nodes.controller(id); controller != nil {
+		c.do(func() error { return c.nodes.thaw(controller, c.t.Logf) })
+	} else {
+		c.applyToRealBroker("Thaw", id)
+	}
 	c.down[id] = false
 }
 

@@ -27,6 +27,8 @@ type controller struct {
 	process *os.Process
 	stdin   io.Closer
 	exited  chan struct{}
+	// freezer is nil unless the process is frozen.
+	freezer *freezer
 }
 
 func newController(id int32, binary, dataDir string, moreArgs []string) *controller {
@@ -91,6 +93,11 @@ func (c *controller) kill() {
 	if c.killed() {
 		return
 	}
+	if c.freezer != nil {
+		c.process.Kill() // It would not notice the end of its input.
+		c.freezer.abandon()
+		c.freezer = nil
+	}
 	// At the end of its input, a controller exits as in a crash, except that it first writes the queued lines of its log.
 	// A signal would lose those lines, which explain why a test has just failed.
 	c.stdin.Close()
@@ -104,6 +111,9 @@ func (c *controller) kill() {
 }
 
 func (c *controller) killed() bool { return c.process == nil }
+
+// isDown reports whether the test has killed or frozen the controller.
+func (c *controller) isDown() bool { return c.killed() || c.freezer != nil }
 
 // unexpectedExit returns an error if the process has ended by itself.
 func (c *controller) unexpectedExit() error {

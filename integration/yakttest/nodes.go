@@ -5,6 +5,7 @@ package yakttest
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -35,9 +36,11 @@ type nodes struct {
 	http     *http.Client
 	// password is that of ownUser. It is empty if the cluster has no users.
 	password string
+	// tls is that of a client. It is nil without TLS.
+	tls *tls.Config
 }
 
-func newNodes() *nodes { return &nodes{http: newHTTPClient()} }
+func newNodes() *nodes { return &nodes{http: newHTTPClient(nil)} }
 
 // logFunc reports a problem that need not fail a test.
 type logFunc func(format string, args ...any)
@@ -55,6 +58,9 @@ func (n *nodes) start(options Options, dir string, logf logFunc) error {
 	if !options.RealBrokers && (options.Kafka != "" || len(options.BrokerProperties) > 0) {
 		return errors.New("dummy brokers use neither Options.Kafka nor Options.BrokerProperties; set Options.RealBrokers")
 	}
+	if !options.RealBrokers && options.Advertise != nil {
+		return errors.New("dummy brokers have the controllers' addresses, so Options.Advertise needs Options.RealBrokers")
+	}
 	if err := options.checkSecurity(); err != nil {
 		return err
 	}
@@ -63,16 +69,18 @@ func (n *nodes) start(options Options, dir string, logf logFunc) error {
 		return err
 	}
 
-	var args []string
-	if len(options.Users) > 0 {
-		if n.password, err = randomPassword(); err != nil {
-			return err
-		}
-		args = options.securityArgs(n.password)
+	args, err := n.secure(binary, dir, options)
+	if err != nil {
+		return err
 	}
 	if options.RealBrokers {
 		if n.real, err = openRealBrokers(binary, dir, n.password, options); err != nil {
 			return err
+		}
+		if options.Advertise != nil {
+			if err := n.real.advertise(options.Advertise); err != nil {
+				return err
+			}
 		}
 		args = append(args, n.real.controllerArgs...)
 	} else {

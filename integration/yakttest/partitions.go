@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"time"
+	"unicode/utf16"
 )
 
 // partitionState has some fields of a partition in GET /v1/topics/NAME.
@@ -63,6 +64,31 @@ func (n *nodes) awaitPartitionLeader(topic string, partition int32) (leader int3
 		return nil
 	})
 	return leader, err
+}
+
+// awaitGroupCoordinator implements Cluster.GroupCoordinator. The leader of the group's partition of offsets coordinates it.
+func (n *nodes) awaitGroupCoordinator(group string) (int32, error) {
+	if n.real == nil {
+		return 0, errors.New("dummy brokers coordinate no groups; set Options.RealBrokers")
+	}
+	const topic = "__consumer_offsets"
+	var partitions []partitionState
+	err := n.awaitActive(func(active *controller) (err error) {
+		partitions, err = n.partitions(active, topic)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	return n.awaitPartitionLeader(topic, groupHash(group)%int32(len(partitions)))
+}
+
+// groupHash is Kafka's: the absolute value of Java's String.hashCode, or 0 if that overflows.
+func groupHash(group string) (hash int32) {
+	for _, unit := range utf16.Encode([]rune(group)) {
+		hash = 31*hash + int32(unit)
+	}
+	return max(hash, -hash, 0)
 }
 
 // awaitISRs implements Cluster.AwaitISRs.

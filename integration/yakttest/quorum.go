@@ -4,6 +4,7 @@ package yakttest
 
 import (
 	"bytes"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,8 +28,8 @@ const (
 var errRefused = errors.New("refused")
 
 // newHTTPClient returns a client that uses no proxy, and keeps no connection that could outlive a killed controller.
-func newHTTPClient() *http.Client {
-	return &http.Client{Timeout: waitLimit, Transport: &http.Transport{DisableKeepAlives: true}}
+func newHTTPClient(config *tls.Config) *http.Client {
+	return &http.Client{Timeout: waitLimit, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}}
 }
 
 // health has the fields of GET /v1/health that describe the quorum.
@@ -44,9 +45,9 @@ type member struct {
 	CaughtUp bool   `json:"caughtUp"`
 }
 
-// running returns the controllers that the test has not killed.
+// running returns the controllers that the test has neither killed nor frozen.
 func (n *nodes) running() []*controller {
-	return slices.DeleteFunc(slices.Clone(n.controllers), (*controller).killed)
+	return slices.DeleteFunc(slices.Clone(n.controllers), (*controller).isDown)
 }
 
 func (n *nodes) hasMajority() bool { return len(n.running()) > len(n.controllers)/2 }
@@ -55,7 +56,7 @@ func (n *nodes) hasMajority() bool { return len(n.running()) > len(n.controllers
 // then kill any one of three without losing the quorum.
 func (n *nodes) awaitQuorum() (*controller, error) {
 	if !n.hasMajority() {
-		return nil, fmt.Errorf("there is no active controller while %d of %d are running; restart one first",
+		return nil, fmt.Errorf("there is no active controller while %d of %d are running; restart one first, or thaw it",
 			len(n.running()), len(n.controllers))
 	}
 
@@ -80,7 +81,7 @@ func (n *nodes) awaitQuorum() (*controller, error) {
 		}
 		if errors.Is(err, errRefused) || unanswered > maxUnanswered {
 			return nil, fmt.Errorf("cannot use the HTTP API: %w\nOptions.Args must not turn it off, or demand TLS, a login or an ACL; "+
-				"use Options.Users and Options.ACLs", err)
+				"use Options.TLS, Options.Users and Options.ACLs", err)
 		}
 		if time.Now().After(deadline) {
 			return nil, fmt.Errorf("the quorum is not ready after %v: %w", waitLimit, err)
@@ -102,7 +103,7 @@ func (n *nodes) checkQuorum() (*controller, error) {
 		return nil, err
 	}
 	leader := n.controller(report.LeaderID)
-	if leader == nil || leader.killed() {
+	if leader == nil || leader.isDown() {
 		return nil, errors.New("no running controller is active")
 	}
 	for _, controller := range running {
@@ -119,11 +120,11 @@ func (n *nodes) checkQuorum() (*controller, error) {
 // isStandby reports whether a running controller names another running one as active.
 func (n *nodes) isStandby(controller *controller) bool {
 	var report health
-	if controller.killed() || !n.hasMajority() || n.request(controller, "GET", "/v1/health", nil, &report) != nil {
+	if controller.isDown() || !n.hasMajority() || n.request(controller, "GET", "/v1/health", nil, &report) != nil {
 		return false
 	}
 	leader := n.controller(report.LeaderID)
-	return leader != nil && leader != controller && !leader.killed()
+	return leader != nil && leader != controller && !leader.isDown()
 }
 
 // request sends an HTTP request to a controller. body and result are JSON, and each may be nil.
@@ -132,7 +133,11 @@ func (n *nodes) request(to *controller, method, path string, body, result any) e
 	if body != nil {
 		encoded, _ = json.Marshal(body) // Plain data cannot fail to encode.
 	}
-	request, err := http.NewRequest(method, "http://"+to.addr+path, bytes.NewReader(encoded))
+	scheme := "http://"
+	if n.tls != nil {
+		scheme = "https://"
+	}
+	request, err := http.NewRequest(method, scheme+to.addr+path, bytes.NewReader(encoded))
 	if err != nil {
 		return err
 	}

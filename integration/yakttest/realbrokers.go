@@ -1,103 +1,76 @@
 package yakttest
 
-// This file drives the real brokers. A process of the program yakt formats, configures and starts them, as for `yakt dev`.
-// It takes requests on its standard input, and kills the brokers when that ends, so they cannot outlive the test.
+// This file drives the real brokers. The agent formats, configures and starts them, as for `yakt dev`.
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os/exec"
-	"strings"
 )
 
 // realBrokers are the Apache brokers of a cluster.
 type realBrokers struct {
-	addrs []string
+	*agent
+	// addrs are those for clients. advertised is the same with Options.Advertise, and otherwise empty.
+	addrs, advertised []string
+	// external has the addresses of the further listeners for Options.Advertise.
+	external []string
 	// controllerArgs are the arguments that the controllers need for these brokers.
 	controllerArgs []string
 	// down has the ids of the brokers that are killed, stopped or frozen.
 	down map[int32]bool
 	// status is the last response with the progress and the paths of the logs. It outlives the process.
 	status agentResponse
-
-	// cmd is nil after close.
-	cmd       *exec.Cmd
-	requests  io.WriteCloser
-	responses *json.Decoder
-	stderr    strings.Builder
-}
-
-// fields are those of a JSON object.
-type fields map[string]any
-
-type agentResponse struct {
-	Error          string           `json:"error"`
-	Addrs          []string         `json:"addrs"`
-	ControllerArgs []string         `json:"controllerArgs"`
-	LogFiles       map[int32]string `json:"logFiles"`
-	Progress       []string         `json:"progress"`
 }
 
 // openRealBrokers checks Java and Kafka, and reserves the brokers' ports. password is that of ownUser, or empty.
 func openRealBrokers(binary, dir, password string, options Options) (*realBrokers, error) {
-	var security fields
-	if password != "" {
-		security = fields{"user": ownUser, "password": password, "superUsers": options.allSuperUsers()}
-	}
-
-	r := &realBrokers{cmd: exec.Command(binary, "yakttest-brokers"), down: map[int32]bool{}}
-	r.cmd.Stderr = &r.stderr
-	requests, requestsErr := r.cmd.StdinPipe()
-	responses, responsesErr := r.cmd.StdoutPipe()
-	if err := errors.Join(requestsErr, responsesErr); err != nil {
+	program, err := startAgent(binary)
+	if err != nil {
 		return nil, err
 	}
-	if err := r.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("cannot start the brokers: %w", err)
-	}
-	r.requests, r.responses = requests, json.NewDecoder(responses)
+	r := &realBrokers{agent: program, down: map[int32]bool{}}
 
-	opened, err := r.call(fields{"op": "open", "options": fields{
+	described := fields{
 		"kafka":      options.Kafka,
 		"dir":        dir,
 		"brokers":    cmp.Or(options.Brokers, defaultBrokers),
 		"properties": options.BrokerProperties,
-		"security":   security,
-	}})
+		"security":   options.securityFields(password),
+	}
+	if options.Advertise != nil {
+		described["listen"] = "127.0.0.1:0"
+	}
+	opened, err := r.call(fields{"op": "open", "options": described})
 	if err != nil {
 		r.close()
 		return nil, err
 	}
-	r.addrs, r.controllerArgs = opened.Addrs, opened.ControllerArgs
+	r.addrs, r.external, r.controllerArgs = opened.Addrs, opened.ExternalAddrs, opened.ControllerArgs
 	return r, nil
 }
 
-// call sends a request, and waits for its response. The program limits each of its waits.
-func (r *realBrokers) call(request fields) (response agentResponse, err error) {
-	if r.cmd == nil {
-		return response, errors.New("the real brokers have been stopped")
+// advertise lets Options.Advertise choose the addresses for clients.
+func (r *realBrokers) advertise(choose func(broker int32, addr string) (string, error)) error {
+	if len(r.external) == 0 {
+		return errors.New("this yakt cannot advertise other addresses; take the program and this folder from the same release")
 	}
-	err = json.NewEncoder(r.requests).Encode(request)
-	if err == nil {
-		err = r.responses.Decode(&response)
+	for i, addr := range r.external {
+		id := int32(firstBrokerID + i)
+		chosen, err := choose(id, addr)
+		if err != nil {
+			return fmt.Errorf("Options.Advertise has failed for broker %d: %w", id, err)
+		}
+		r.advertised = append(r.advertised, chosen)
 	}
-	if err != nil {
-		exit := r.endProcess()
-		return response, fmt.Errorf("the process that runs the real brokers has ended (%v); is yakt from the same release as this folder?\n%s",
-			exit, &r.stderr)
-	}
-	if response.Error != "" {
-		return response, errors.New(response.Error)
-	}
-	return response, nil
+	r.addrs = r.advertised
+	return nil
 }
 
 // start starts the brokers, and returns when producers, groups and transactions work.
 func (r *realBrokers) start(controllerAddrs []string, clusterID string) error {
-	_, err := r.call(fields{"op": "start", "quorum": fields{"addrs": controllerAddrs, "clusterId": clusterID}})
+	quorum := fields{"addrs": controllerAddrs, "clusterId": clusterID}
+	_, err := r.call(fields{"op": "start", "quorum": quorum, "advertised": r.advertised})
 	return err
 }
 
@@ -138,14 +111,5 @@ func (r *realBrokers) fetchStatus() agentResponse {
 func (r *realBrokers) close() {
 	r.fetchStatus()
 	r.call(fields{"op": "close"}) // After an error, the end of the input has the same effect.
-	if r.cmd != nil {
-		r.endProcess()
-	}
-}
-
-func (r *realBrokers) endProcess() error {
-	r.requests.Close()
-	err := r.cmd.Wait()
-	r.cmd = nil
-	return err
+	r.endProcess()
 }

@@ -1,18 +1,30 @@
 package yakttest
 
-// This file gives a cluster its users and ACLs.
+// This file gives a cluster its users, ACLs and TLS.
 
 import (
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/url"
-	"strings"
+	"os"
 )
 
 // ownUser is the super user with which the controllers, the real brokers and this package log in.
 const ownUser = "yakttest"
+
+// TLSMode says who shows a certificate. The zero value means no TLS.
+type TLSMode string
+
+const (
+	// ServerTLS gives the nodes certificates.
+	ServerTLS TLSMode = "server"
+	// MutualTLS also demands one of each client.
+	MutualTLS TLSMode = "mutual"
+)
 
 // An ACL allows or denies an operation. Its fields take Kafka's names.
 type ACL struct {
@@ -44,6 +56,9 @@ func (o Options) allSuperUsers() []string {
 
 // checkSecurity refuses options that would not have the effect which a test expects.
 func (o Options) checkSecurity() error {
+	if o.TLS != "" && o.TLS != ServerTLS && o.TLS != MutualTLS {
+		return fmt.Errorf("Options.TLS is %q; use ServerTLS or MutualTLS", o.TLS)
+	}
 	if len(o.ACLs) > 0 && len(o.Users) == 0 {
 		return errors.New("ACLs apply only to clients that log in; add Options.Users")
 	}
@@ -65,26 +80,57 @@ func randomPassword() (string, error) {
 	return hex.EncodeToString(random), err
 }
 
-// securityArgs returns the arguments of a controller that demands a login. password is that of ownUser, who uses PLAIN,
-// because SCRAM needs a quorum first.
-func (o Options) securityArgs(password string) (args []string) {
-	properties := []string{
-		"listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT",
-		"sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN",
-		"sasl.mechanism.controller.protocol=PLAIN",
-		"listener.name.controller.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " +
-			fmt.Sprintf("username=%[1]q password=%[2]q user_%[1]s=%[2]q;", ownUser, password),
+// securityFields describes the security to the program. password is that of ownUser, or empty.
+func (o Options) securityFields(password string) fields {
+	security := fields{"tls": o.TLS, "superUsers": o.allSuperUsers()}
+	if password != "" {
+		security["user"], security["password"] = ownUser, password
 	}
-	if o.hasAuthorizer() {
-		properties = append(properties,
-			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-			"super.users=User:"+strings.Join(o.allSuperUsers(), ";User:"))
+	return security
+}
+
+// secure lets the program write the certificates into a directory, and returns the arguments that secure a controller.
+// It prepares this package's own requests for them.
+func (n *nodes) secure(binary, dir string, o Options) (args []string, err error) {
+	if len(o.Users) == 0 && o.TLS == "" {
+		return nil, nil
+	}
+	if len(o.Users) > 0 {
+		if n.password, err = randomPassword(); err != nil {
+			return nil, err
+		}
 	}
 
-	for _, property := range properties {
-		args = append(args, "--override", property)
+	program, err := startAgent(binary)
+	if err != nil {
+		return nil, err
 	}
-	return args
+	defer program.endProcess()
+	secured, err := program.call(fields{"op": "secure", "options": fields{"dir": dir, "security": o.securityFields(n.password)}})
+	if err != nil {
+		return nil, fmt.Errorf("cannot set up TLS and logins: %w; is yakt from the same release as this folder?", err)
+	}
+	if o.TLS != "" {
+		n.tls, err = loadTLSConfig(secured.CAFile, secured.CredentialFile)
+		n.http = newHTTPClient(n.tls)
+	}
+	return secured.ControllerArgs, err
+}
+
+// loadTLSConfig returns the config of a client. credentialFile has its certificate and key, and may be empty.
+func loadTLSConfig(caFile, credentialFile string) (*tls.Config, error) {
+	ca, err := os.ReadFile(caFile)
+	if err != nil {
+		return nil, err
+	}
+	config := &tls.Config{RootCAs: x509.NewCertPool()}
+	config.RootCAs.AppendCertsFromPEM(ca)
+	if credentialFile == "" {
+		return config, nil
+	}
+	own, err := tls.LoadX509KeyPair(credentialFile, credentialFile)
+	config.Certificates = []tls.Certificate{own}
+	return config, err
 }
 
 // createUsersAndACLs stores the users and ACLs of the options.

@@ -3,6 +3,7 @@ package yakttest
 // This file lets the tests of a package share one cluster.
 
 import (
+	"crypto/tls"
 	"fmt"
 	"log"
 	"os"
@@ -46,6 +47,9 @@ func (s *SharedCluster) Addrs() []string { return s.nodes.addrs() }
 
 // ControllerAddrs is Cluster.ControllerAddrs.
 func (s *SharedCluster) ControllerAddrs() []string { return s.nodes.controllerAddrs() }
+
+// TLSConfig is Cluster.TLSConfig.
+func (s *SharedCluster) TLSConfig() *tls.Config { return s.nodes.tls.Clone() }
 
 // Use returns the cluster for one test. If the test fails, the last lines that the nodes have logged during it are printed.
 // When it ends, the nodes that it has left down or with other properties are restarted, so that the next test gets a whole

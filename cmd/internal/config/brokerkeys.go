@@ -7,11 +7,24 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
+	"sync"
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/plan"
 )
+
+// IsClusterKey reports whether a key from a broker's file belongs into the controllers' files too, because they decide by it.
+// The keys for a node's own listeners, connections and directories do not.
+func IsClusterKey(key string) bool { return strings.HasPrefix(key, "yakt.") || slices.Contains(clusterKeys(), key) }
+
+var clusterKeys = sync.OnceValue(func() []string {
+	return slices.Concat(configs.ControllerKeys(), topicDefaults, groupDefaultKeys(), []string{
+		configs.MinISR, configs.PropertyRemoteStorage, "replica.lag.time.max.ms", TokenKey, authorizerKey, superUsersKey, allowEveryoneKey,
+		"metadata.log.max.record.bytes.between.snapshots", "metadata.log.max.snapshot.interval.ms",
+	})
+})
 
 // ControllerValues has the value in effect on this node for each of configs.ControllerKeys, in the spelling of canonical.
 type ControllerValues map[string][]string

@@ -1,10 +1,15 @@
 // Package dev runs a cluster with real Apache brokers on this machine, for `yakt dev` and for the package yakttest.
 //
 //	cluster.go      the life of a whole cluster, for `yakt dev`
+//	folder.go       whether a folder is its own, and what the cluster there needs
 //	controllers.go  its controllers; yakttest starts its own
+//	clients.go      its users, and the files for their clients
+//	banner.go       the text that it prints when it is ready
 //	brokers.go      formats and starts the brokers
 //	faults.go       kills, stops, freezes and wipes one of them
-//	properties.go   their settings, and security.go those for logins
+//	properties.go   their settings
+//	external.go     their listener for clients elsewhere
+//	security.go     the settings of all nodes for TLS and logins, with certificates.go
 //	ready.go        waits until clients can use them
 //	environment.go  keeps the shell's settings from them
 //	classes.go      saves their classes for the next start
@@ -18,12 +23,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"yakt/cmd/internal/connect/dialer"
 	"yakt/cmd/jvm"
 	"yakt/raftlog/store"
 )
@@ -44,10 +51,17 @@ type Options struct {
 	Brokers int    `json:"brokers"`
 	// Port is that of the first broker, and the others follow. With 0, they get free ports.
 	Port int `json:"port"`
+	// Listen is the same for the external listener, with its IP address. The zero value means none.
+	Listen netip.AddrPort `json:"listen"`
 	// Properties override the defaults of each broker.
 	Properties map[string]string `json:"properties"`
 	Security   Security          `json:"security"`
+	// Users are those of `yakt dev`, and need an account in Security. yakttest creates its own.
+	Users []User `json:"-"`
 }
+
+// leavesLoopback reports whether other hosts can reach a listener.
+func (o Options) leavesLoopback() bool { return o.Listen.IsValid() && !o.Listen.Addr().IsLoopback() }
 
 // Quorum describes the running controllers.
 type Quorum struct {
@@ -57,11 +71,16 @@ type Quorum struct {
 
 // Brokers are the brokers of one cluster. Only one goroutine may use them.
 type Brokers struct {
-	options Options
-	java    jvm.Java
-	release jvm.Release
-	quorum  Quorum
-	brokers []*broker
+	options  Options
+	java     jvm.Java
+	release  jvm.Release
+	quorum   Quorum
+	brokers  []*broker
+	external externalAddrs
+	// dialer connects to any node, with the nodes' own account.
+	dialer dialer.Dialer
+	// stores has the properties with the brokers' certificate. Start sets it.
+	stores  map[string]string
 	classes classCache
 	ports   ports
 	lock    io.Closer
@@ -82,14 +101,29 @@ type broker struct {
 }
 
 // Open checks all that the brokers need, and reserves their directory and their ports. It starts none, because the
-// controllers come first, with ControllerArgs. The caller must call Close.
+// controllers come first, with ControllerProperties. With TLS, PrepareControllers must have run for the directory.
+// The caller must call Close.
 func Open(ctx context.Context, options Options, report func(line string)) (*Brokers, error) {
 	if options.Brokers < 1 || options.Brokers > MaxBrokers {
 		return nil, fmt.Errorf("cannot run %d brokers; choose 1 to %d", options.Brokers, MaxBrokers)
 	}
+	bs, err := openFolder(ctx, options, report)
+	if err != nil {
+		return nil, err
+	}
+	if err := bs.prepare(); err != nil {
+		bs.Close(ctx)
+		return nil, err
+	}
+	return bs, nil
+}
+
+// openFolder is the part of Open that does not depend on the number of brokers.
+func openFolder(ctx context.Context, options Options, report func(line string)) (*Brokers, error) {
 	if err := checkOverrides(options.Properties); err != nil {
 		return nil, err
 	}
+	options.Properties = options.Security.withAuthorizer(options.Properties)
 	release, releaseErr := jvm.ChooseRelease(options.Kafka)
 	java, javaErr := jvm.FindJava(ctx)
 	if err := errors.Join(releaseErr, javaErr); err != nil {
@@ -101,16 +135,14 @@ func Open(ctx context.Context, options Options, report func(line string)) (*Brok
 	}
 
 	bs := &Brokers{options: options, java: java, release: release, report: report}
-	if err := bs.reserve(); err != nil {
-		bs.Close(ctx)
+	if err := bs.lockFolder(); err != nil {
 		return nil, err
 	}
 	bs.classes.open(java, release, report)
 	return bs, nil
 }
 
-// reserve takes the directory and the ports.
-func (bs *Brokers) reserve() (err error) {
+func (bs *Brokers) lockFolder() (err error) {
 	if bs.options.Dir, err = filepath.Abs(bs.options.Dir); err != nil {
 		return err
 	}
@@ -118,7 +150,7 @@ func (bs *Brokers) reserve() (err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("cannot create the data directory: %w", err)
 	}
-	lock, err := store.LockFile(vfs.Default, filepath.Join(dir, "lock"))
+	lock, err := store.LockFile(vfs.Default, filepath.Join(dir, lockFile))
 	if _, isSystemErr := errors.AsType[*os.PathError](err); isSystemErr {
 		return fmt.Errorf("cannot lock the data directory: %w", err)
 	}
@@ -126,47 +158,33 @@ func (bs *Brokers) reserve() (err error) {
 		return fmt.Errorf("another cluster is running in %s; stop it, or choose another --data-dir", dir)
 	}
 	bs.lock = lock
+	return nil
+}
 
-	if err := checkNoneLeftOut(dir, "broker", firstBrokerID, bs.options.Brokers); err != nil {
-		return err
-	}
-	addrs, err := bs.ports.reserveAll(bs.options.Port, bs.options.Brokers)
+// prepare reserves the brokers' ports, and the means to connect to them.
+func (bs *Brokers) prepare() error {
+	options := bs.options
+	addrs, err := bs.ports.reserveAll(loopback, options.Port, options.Brokers)
 	if err != nil {
 		return fmt.Errorf("%w; stop what uses it, or move the brokers with --port", err)
 	}
 	for i, addr := range addrs {
 		id := int32(firstBrokerID + i)
-		bs.brokers = append(bs.brokers, &broker{id: id, addr: addr, dir: nodeDir(dir, "broker", int(id))})
+		bs.brokers = append(bs.brokers, &broker{id: id, addr: addr, dir: nodeDir(options.Dir, "broker", int(id))})
+	}
+	if listen := options.Listen; listen.IsValid() {
+		if bs.external.bound, err = bs.ports.reserveAll(listen.Addr(), int(listen.Port()), options.Brokers); err != nil {
+			return fmt.Errorf("%w; give --listen an address of this machine with free ports", err)
+		}
 	}
 
-	if !bs.options.Security.demandsLogin() {
-		return nil
-	}
-	return os.WriteFile(bs.clientFile(), []byte(jvm.PropertiesText(bs.options.Security.clientProperties())), 0o600)
+	bs.dialer, err = options.Security.prepareNodeClient(options.Dir)
+	return err
 }
-
-func (bs *Brokers) clientFile() string { return filepath.Join(bs.options.Dir, "client.properties") }
 
 // nodeDir returns the folder of a broker or a controller.
 func nodeDir(dir, role string, id int) string {
 	return filepath.Join(dir, fmt.Sprintf("%s-%d", role, id))
-}
-
-// checkNoneLeftOut refuses to start fewer nodes of a role than a directory has. The cluster would wait for the others.
-func checkNoneLeftOut(dir, role string, firstID, count int) error {
-	existing := count
-	for hasData(dir, role, firstID+existing) {
-		existing++
-	}
-	if existing > count {
-		return fmt.Errorf("the cluster in %s has %d %ss; start it with --%[3]ss %[2]d, or choose another --data-dir", dir, existing, role)
-	}
-	return nil
-}
-
-// hasData reports whether a node has been started before.
-func hasData(dir, role string, id int) bool {
-	return exists(filepath.Join(nodeDir(dir, role, id), dataFolder))
 }
 
 func exists(path string) bool {
@@ -183,8 +201,11 @@ func (bs *Brokers) Addrs() (addrs []string) {
 }
 
 // Start starts all brokers, and returns when producers, groups and transactions work.
-func (bs *Brokers) Start(ctx context.Context, quorum Quorum) error {
+func (bs *Brokers) Start(ctx context.Context, quorum Quorum) (err error) {
 	bs.quorum = quorum
+	if bs.stores, err = bs.options.Security.brokerStores(bs.options.Dir, bs.external.hosts); err != nil {
+		return err
+	}
 	for _, b := range bs.brokers {
 		// A log begins with the cluster, and continues through the restarts of its broker.
 		if err := os.Remove(filepath.Join(b.dir, logFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -212,13 +233,15 @@ func (bs *Brokers) launch(b *broker, classOptions []string) error {
 	}
 	logOptions, log4j1 := logSettings()
 	for name, properties := range map[string]map[string]string{propertiesFile: bs.properties(b), log4j1File: log4j1} {
-		if err := os.WriteFile(filepath.Join(b.dir, name), []byte(jvm.PropertiesText(properties)), 0o600); err != nil {
+		if err := writeProperties(filepath.Join(b.dir, name), properties); err != nil {
 			return err
 		}
 	}
 
 	server := []string{"-cp", bs.release.ClassPath(), "kafka.Kafka", filepath.Join(b.dir, propertiesFile)}
-	cmd := bs.java.Command(context.Background(), slices.Concat(jvmOptions, logOptions, classOptions, server)...)
+	needsIPv6 := bs.options.Listen.Addr().Is6()
+	stack := []string{fmt.Sprint("-Djava.net.preferIPv4Stack=", !needsIPv6)}
+	cmd := bs.java.Command(context.Background(), slices.Concat(jvmOptions, stack, logOptions, classOptions, server)...)
 	cmd.Dir = b.dir
 	var err error
 	b.process, err = startProcess(fmt.Sprintf("broker %d", b.id), filepath.Join(b.dir, logFile), cmd)

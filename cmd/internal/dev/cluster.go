@@ -6,20 +6,32 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
+	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"yakt/cmd/internal/config"
 	"yakt/records/text/printed"
 )
 
-// Cluster describes a whole cluster.
+// These are the numbers of nodes in a new cluster.
+const (
+	usualBrokers     = 3
+	usualControllers = 1
+)
+
+// Cluster describes a whole cluster. If a number of nodes is 0, an existing cluster keeps its own.
 type Cluster struct {
 	Options
 	Controllers int
 	// ControllerPort is that of the first controller, and the others follow. With 0, they get free ports.
 	ControllerPort int
+	Advertised     Advertised
+	// Insecure allows clients without authentication beyond loopback, and in a cluster that has demanded it before.
+	Insecure bool
 }
 
 // Run runs the cluster until ctx ends, and then shuts it down. report gets the progress, in lines.
@@ -28,7 +40,14 @@ type Cluster struct {
 // failover. Run fails when no broker or no controller is left.
 func (c Cluster) Run(ctx context.Context, report func(text string)) error {
 	startedAt := time.Now()
-	brokers, err := Open(ctx, c.Options, report)
+	if c.leavesLoopback() && !c.Security.authenticates() && !c.Insecure {
+		return fmt.Errorf("with --listen %s, any host could read and delete all data; "+
+			"add --user NAME=PASSWORD, or --insecure if the cluster is to be open", c.Listen)
+	}
+	if err := checkOwnFolder(c.Dir); err != nil {
+		return err
+	}
+	brokers, err := openFolder(ctx, c.Options, report)
 	if err != nil {
 		return err
 	}
@@ -60,17 +79,24 @@ func (c Cluster) Run(ctx context.Context, report func(text string)) error {
 }
 
 // start starts the controllers, and then the brokers.
-func (c Cluster) start(ctx context.Context, brokers *Brokers, quorum *controllers) (err error) {
+func (c Cluster) start(ctx context.Context, brokers *Brokers, quorum *controllers) error {
 	dir, release, report := brokers.options.Dir, brokers.release, brokers.report
-	if err := checkNoneLeftOut(dir, "controller", 1, c.Controllers); err != nil {
+	if err := markOwnFolder(dir); err != nil {
 		return err
 	}
-	if quorum.Addrs, err = brokers.ports.reserveAll(c.ControllerPort, c.Controllers); err != nil {
-		return fmt.Errorf("%w; stop what uses it, or move the controllers with --controller-port", err)
+	stored := readStoredCluster(dir)
+	if err := c.fitTo(stored); err != nil {
+		return err
+	}
+	brokers.options.Brokers = c.Brokers
+	quorum.isNew = !stored.exists
+	args, err := c.prepare(brokers, quorum)
+	if err != nil {
+		return err
 	}
 
 	report(fmt.Sprintf("Starting %s.", printed.Amount(c.Controllers, "controller")))
-	if err := quorum.start(ctx, dir, brokers.ControllerArgs(), report); err != nil {
+	if err := quorum.start(ctx, dir, args, report); err != nil {
 		return err
 	}
 	if quorum.metadataVersion > release.MetadataVersion {
@@ -78,15 +104,94 @@ func (c Cluster) start(ctx context.Context, brokers *Brokers, quorum *controller
 			"use a newer release, or choose another --data-dir", dir, quorum.metadataVersion, release.Version)
 	}
 	if quorum.metadataVersion < release.MetadataVersion {
-		report(fmt.Sprintf("The cluster keeps its metadata.version %v. `yakt status` says how to raise it.", quorum.metadataVersion))
+		flags := brokers.commandFlags(quorum)
+		raise := flags.CompleteCommand(fmt.Sprintf("yakt features set --release-version %v --yes", release.MetadataVersion))
+		report(fmt.Sprintf("The cluster keeps its metadata.version %v. Once it is ready, `%s` raises that for good.", quorum.metadataVersion, raise))
 	}
-	if hasData(dir, "broker", firstBrokerID) && !hasData(dir, "broker", firstBrokerID+c.Brokers-1) {
+	if stored.brokers > 0 && c.Brokers > stored.brokers {
 		report("The existing topics, including the internal ones, get no replicas on the new brokers. `yakt status` says how to add them.")
+	}
+	if err := storeUsers(ctx, c.Users, quorum.Addrs, quorum.dialer); err != nil {
+		return err
 	}
 
 	report(fmt.Sprintf("Starting %s of Kafka %s with Java %d. The logs are in %s.",
 		printed.Amount(c.Brokers, "broker"), release.Version, brokers.java.Version, dir))
 	return brokers.Start(ctx, quorum.Quorum)
+}
+
+// fitTo sets the numbers of nodes, and refuses flags that would harm the stored cluster.
+func (c *Cluster) fitTo(stored storedCluster) (err error) {
+	if c.Brokers, err = countNodes("broker", c.Brokers, stored.brokers, usualBrokers); err != nil {
+		return err
+	}
+	if c.Controllers, err = countNodes("controller", c.Controllers, stored.controllers, usualControllers); err != nil {
+		return err
+	}
+	// A forgotten flag must not open the data to all users of the machine.
+	if stored.authenticates && !c.Security.authenticates() && !c.Insecure {
+		return errors.New("the cluster has demanded a login or a certificate, which this start would turn off; " +
+			"repeat --user or --tls mutual. If that is intended, start once with --insecure")
+	}
+	return nil
+}
+
+// CheckPorts refuses ports that do not exist, or that two kinds of nodes would share. A number of nodes that is still 0 counts as 1.
+func (c Cluster) CheckPorts() error {
+	type portRange struct {
+		flag         string
+		first, count int
+	}
+	ranges := []portRange{
+		{"--port", c.Port, max(c.Brokers, 1)},
+		{"--controller-port", c.ControllerPort, max(c.Controllers, 1)},
+		{"the port of --listen", int(c.Listen.Port()), max(c.Brokers, 1)},
+	}
+	for i, r := range ranges {
+		if highest := math.MaxUint16 - r.count + 1; r.first < 0 || r.first > highest {
+			return fmt.Errorf("%s is %d; choose 1 to %d, or 0 for free ports", r.flag, r.first, highest)
+		}
+		for _, other := range ranges[:i] {
+			if r.first != 0 && other.first != 0 && r.first < other.first+other.count && other.first < r.first+r.count {
+				return fmt.Errorf("the ports from %d and from %d overlap; change %s or %s", other.first, r.first, other.flag, r.flag)
+			}
+		}
+	}
+	return nil
+}
+
+// prepare reserves all ports, writes the files for the controllers and the clients, and returns the controllers' flags.
+func (c Cluster) prepare(brokers *Brokers, quorum *controllers) (args []string, err error) {
+	dir := brokers.options.Dir
+	if err := c.CheckPorts(); err != nil {
+		return nil, err
+	}
+	properties, err := c.Security.PrepareControllers(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := brokers.prepare(); err != nil {
+		return nil, err
+	}
+	if err := brokers.Advertise(c.Advertised.addrsFor(brokers.ExternalAddrs())); err != nil {
+		return nil, err
+	}
+	if err := brokers.writeClientFiles(); err != nil {
+		return nil, err
+	}
+	quorum.dialer = brokers.dialer
+	if quorum.Addrs, err = brokers.ports.reserveAll(loopback, c.ControllerPort, c.Controllers); err != nil {
+		return nil, fmt.Errorf("%w; stop what uses it, or move the controllers with --controller-port", err)
+	}
+
+	file := filepath.Join(dir, controllerFile)
+	maps.Copy(properties, brokers.ControllerProperties())
+	// fitTo has judged the change of security, and advises only flags of `yakt dev`.
+	args = []string{"--config", file, config.LessSecurityFlag}
+	if quorum.isNew { // An existing cluster has its own level, and `yakt status` would object to another.
+		args = append(args, brokers.NewClusterArgs()...)
+	}
+	return args, writeProperties(file, properties)
 }
 
 // processes returns those of the running brokers.
@@ -95,23 +200,6 @@ func (bs *Brokers) processes() (processes []*process) {
 		processes = append(processes, b.process)
 	}
 	return processes
-}
-
-// banner returns the text for a cluster that is ready. Scripts wait for the line `bootstrap`.
-func banner(brokers *Brokers, quorum *controllers, took time.Duration) string {
-	var pids []string
-	for _, p := range append(brokers.processes(), quorum.processes...) {
-		pids = append(pids, fmt.Sprintf("%s (pid %d)", p.name, p.cmd.Process.Pid))
-	}
-	return strings.Join([]string{
-		fmt.Sprintf("The cluster is ready after %.1f s. Ctrl-C stops it.", took.Seconds()),
-		"  bootstrap   " + strings.Join(brokers.Addrs(), ","),
-		"  controller  " + strings.Join(quorum.Addrs, ","),
-		"  web page    http://" + quorum.Addrs[0] + "/",
-		"  data        " + brokers.options.Dir,
-		"  processes   " + strings.Join(pids, ", "),
-		"  try next    yakt status --server=" + quorum.Addrs[0],
-	}, "\n")
 }
 
 // watch reports each process that exits, until ctx ends. It returns the error of the last broker or the last controller.

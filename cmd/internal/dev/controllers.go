@@ -17,15 +17,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/connect/dialer"
 	"yakt/records"
 )
 
-// controllerEndpoints asks DescribeCluster for the controllers instead of the brokers (KIP-919).
-const controllerEndpoints = 2
+const (
+	// MaxControllers is the size of the largest quorum.
+	MaxControllers = 5
+
+	controllerListener = "CONTROLLER"
+	controllerLogFile  = "controller.log"
+	// controllerFile has the properties of all controllers. On a command line, other users could read the nodes' password.
+	controllerFile = "controller.properties"
+
+	// controllerEndpoints asks DescribeCluster for the controllers instead of the brokers (KIP-919).
+	controllerEndpoints = 2
+)
 
 // controllers is a quorum, whose node ids count from 1.
 type controllers struct {
 	Quorum
+	// isNew says that no controller has the cluster yet, so the first one creates it.
+	isNew           bool
+	dialer          dialer.Dialer
 	metadataVersion records.MetadataVersion
 	processes       []*process
 }
@@ -36,21 +50,19 @@ func (c *controllers) start(ctx context.Context, dir string, args []string, repo
 	if err != nil {
 		return err
 	}
-	// The first controller creates the cluster, unless a second one has it already.
-	isNew := !hasData(dir, "controller", 2)
 
-	var targets []target
+	var targets []*target
 	for i, addr := range c.Addrs {
 		id := i + 1
 		folder := nodeDir(dir, "controller", id)
 		own := []string{"server", "--node-id", fmt.Sprint(id), "--addr", addr, "--data-dir", filepath.Join(folder, dataFolder)}
-		if peers := c.peersOf(id); peers != "" && (id > 1 || !isNew) {
+		if peers := c.peersOf(id); peers != "" && (id > 1 || !c.isNew) {
 			own = append(own, "--peers", peers)
 		}
 		cmd := exec.Command(program, append(own, args...)...)
 		cmd.Env = slices.DeleteFunc(os.Environ(), controllerVariable.MatchString)
 
-		log := filepath.Join(folder, "controller.log")
+		log := filepath.Join(folder, controllerLogFile)
 		if err := os.MkdirAll(folder, 0o700); err != nil {
 			return err
 		}
@@ -62,7 +74,7 @@ func (c *controllers) start(ctx context.Context, dir string, args []string, repo
 			return err
 		}
 		c.processes = append(c.processes, p)
-		targets = append(targets, target{name: p.name, addr: addr})
+		targets = append(targets, &target{name: p.name, addr: addr, dialer: c.dialer})
 	}
 	return await(ctx, targets, c.processes, c.readCluster, report)
 }

@@ -47,7 +47,7 @@ func TestDurabilityAndFailoverKeepTheirDefaults(t *testing.T) {
 }
 
 func TestPropertiesReachThoseWhoApplyThem(t *testing.T) {
-	bs := someBrokers(t, "4.4", Options{Brokers: 2, Properties: map[string]string{"num.partitions": "7", "broker.rack": "all", "yakt.x": "y"}})
+	bs := someBrokers(t, "4.4", Options{Brokers: 2, Properties: map[string]string{"broker.rack": "all"}})
 	if err := bs.SetProperties(102, map[string]string{"broker.rack": "own"}); err != nil {
 		t.Fatal(err)
 	}
@@ -55,8 +55,16 @@ func TestPropertiesReachThoseWhoApplyThem(t *testing.T) {
 	if !slices.Equal(racks, []string{"all", "own"}) {
 		t.Errorf("the racks are %q", racks)
 	}
-	if got, want := strings.Join(bs.ControllerArgs(), " "), "--metadata-version 4.4-IV2 --override num.partitions=7 --override yakt.x=y"; got != want {
-		t.Errorf("the controllers get %q, want %q", got, want)
+	for key, isForControllers := range map[string]bool{
+		"num.partitions": true, "yakt.x": true, "log.retention.ms": true, "group.consumer.max.session.timeout.ms": true,
+		"delegation.token.max.lifetime.ms": true, "delegation.token.expiry.time.ms": true, "delegation.token.secret.key": true,
+		"controller.quota.window.num": true, "min.insync.replicas": true, "allow.everyone.if.no.acl.found": true,
+		"broker.rack": false, "max.connections": false, "socket.request.max.bytes": false, "ssl.keystore.type": false,
+	} {
+		bs.options.Properties = map[string]string{key: "7"}
+		if got := bs.ControllerProperties()[key] == "7"; got != isForControllers {
+			t.Errorf("the controllers get %s: %v", key, got)
+		}
 	}
 	if err := bs.SetProperties(101, map[string]string{"listeners": "PLAINTEXT://:9092"}); err == nil {
 		t.Error("a broker may leave the loopback interface")
@@ -86,7 +94,7 @@ func TestISRMustBeTheRunningReplicas(t *testing.T) {
 func TestPortOfABrokerThatIsDownRefusesClientsAndOtherClusters(t *testing.T) {
 	var first, second ports
 	defer first.release()
-	addrs, err := first.reserveAll(0, 1)
+	addrs, err := first.reserveAll(loopback, 0, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +104,7 @@ func TestPortOfABrokerThatIsDownRefusesClientsAndOtherClusters(t *testing.T) {
 	}
 	_, text, _ := net.SplitHostPort(addrs[0])
 	port, _ := strconv.Atoi(text)
-	if _, err := second.reserveAll(port, 1); err == nil {
+	if _, err := second.reserveAll(loopback, port, 1); err == nil {
 		t.Error("another cluster gets the port")
 	}
 }

@@ -1,12 +1,13 @@
 package dev
 
-// This file chooses the ports of the nodes, which all listen on the loopback interface.
+// This file chooses the ports of the nodes.
 
 import (
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"strconv"
 )
 
@@ -18,18 +19,21 @@ const (
 	freePortDraws = 1000
 )
 
+// loopback is the address of all listeners but the external one.
+var loopback = netip.MustParseAddr("127.0.0.1")
+
 // ports has the reservations of a cluster's ports. A reservation is a UDP socket with the same number. It keeps other
 // clusters from choosing a port while its node is down, lets TCP refuse connections meanwhile, and ends with this process.
 type ports struct{ reservations []io.Closer }
 
 // reserveAll returns the addresses of some nodes, whose ports count from the first one. If that is 0, any free ports do.
-func (p *ports) reserveAll(first, count int) (addrs []string, err error) {
+func (p *ports) reserveAll(ip netip.Addr, first, count int) (addrs []string, err error) {
 	for i := range count {
 		var addr string
 		if first == 0 {
-			addr, err = p.reserveFree()
+			addr, err = p.reserveFree(ip)
 		} else {
-			addr, err = p.reserve(first + i)
+			addr, err = p.reserve(ip, first+i)
 		}
 		if err != nil {
 			return nil, err
@@ -39,18 +43,18 @@ func (p *ports) reserveAll(first, count int) (addrs []string, err error) {
 	return addrs, nil
 }
 
-func (p *ports) reserveFree() (addr string, err error) {
+func (p *ports) reserveFree(ip netip.Addr) (addr string, err error) {
 	for range freePortDraws {
-		if addr, err = p.reserve(firstFreePort + rand.IntN(numFreePorts)); err == nil {
+		if addr, err = p.reserve(ip, firstFreePort+rand.IntN(numFreePorts)); err == nil {
 			break
 		}
 	}
 	return addr, err
 }
 
-func (p *ports) reserve(port int) (addr string, err error) {
-	addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-	reservation, err := net.ListenPacket("udp", addr)
+func (p *ports) reserve(ip netip.Addr, port int) (addr string, err error) {
+	addr = net.JoinHostPort(ip.String(), strconv.Itoa(port))
+	reservation, err := net.ListenPacket("udp", net.JoinHostPort(loopback.String(), strconv.Itoa(port)))
 	if err != nil {
 		return "", fmt.Errorf("port %d is in use or not allowed: %w", port, err)
 	}

@@ -6,10 +6,12 @@ package dev
 import (
 	"fmt"
 	"maps"
-	"slices"
+	"os"
 	"strconv"
 	"strings"
 
+	"yakt/cmd/internal/config"
+	"yakt/cmd/jvm"
 	"yakt/records"
 )
 
@@ -20,7 +22,6 @@ var jvmOptions = []string{
 	"-XX:+UseSerialGC",
 	"-XX:MetaspaceSize=256m", // Otherwise loading the classes causes several full collections.
 	"-Djava.awt.headless=true",
-	"-Djava.net.preferIPv4Stack=true",
 	"-Djava.io.tmpdir=" + tempFolder, // A killed JVM leaves the native libraries for compression there.
 }
 
@@ -71,19 +72,16 @@ var ownKeys = []string{
 	"controller.listener.names", "controller.quorum.bootstrap.servers", "controller.quorum.voters",
 }
 
-// controllerKeys has the properties that users set for their brokers, although the controller applies them.
-var controllerKeys = []string{
-	"num.partitions", "default.replication.factor", "min.insync.replicas", "unclean.leader.election.enable", "delete.topic.enable",
-	"broker.session.timeout.ms", "replica.lag.time.max.ms", "auto.leader.rebalance.enable", "leader.imbalance.check.interval.seconds",
-	"authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found",
-	"delegation.token.secret.key", "remote.log.storage.system.enable",
-}
-
 // checkOverrides refuses the properties that a user cannot choose.
 func checkOverrides(overrides map[string]string) error {
 	for _, key := range ownKeys {
 		if _, isSet := overrides[key]; isSet {
 			return fmt.Errorf("the property %s cannot be set, because YAKt chooses each broker's id, directory and listeners", key)
+		}
+	}
+	for key := range overrides {
+		if strings.HasPrefix(key, config.PrefixOf(externalListener)) {
+			return fmt.Errorf("the property %s cannot be set, because the external listener demands the same login as the others", key)
 		}
 	}
 	return nil
@@ -93,16 +91,12 @@ func checkOverrides(overrides map[string]string) error {
 func (bs *Brokers) properties(b *broker) map[string]string {
 	replicas := strconv.Itoa(min(3, len(bs.brokers)))
 	minISR := strconv.Itoa(min(2, len(bs.brokers)))
-	protocol := bs.options.Security.protocol()
 
 	properties := map[string]string{
 		"process.roles":                       "broker",
 		"node.id":                             fmt.Sprint(b.id),
 		"log.dirs":                            dataFolder,
-		"listeners":                           protocol + "://" + b.addr,
-		"inter.broker.listener.name":          protocol,
-		"listener.security.protocol.map":      fmt.Sprintf("%[1]s:%[1]s,CONTROLLER:%[1]s", protocol),
-		"controller.listener.names":           "CONTROLLER",
+		"controller.listener.names":           controllerListener,
 		"controller.quorum.bootstrap.servers": strings.Join(bs.quorum.Addrs, ","),
 
 		// Before Kafka 4.1, the controller stores no min.insync.replicas, so each broker needs its own.
@@ -124,24 +118,31 @@ func (bs *Brokers) properties(b *broker) map[string]string {
 	if kafka43, _ := records.ParseMetadataVersion("4.3"); bs.release.MetadataVersion < kafka43 {
 		properties["default.replication.factor"] = replicas
 	}
-	maps.Copy(properties, bs.options.Security.brokerProperties())
+	maps.Copy(properties, bs.listenerProperties(b))
 	maps.Copy(properties, bs.options.Properties)
 	maps.Copy(properties, b.overrides)
 	return properties
 }
 
-// ControllerArgs returns the flags with which `yakt server` suits the brokers.
-func (bs *Brokers) ControllerArgs() []string {
-	properties := bs.options.Security.controllerProperties(bs.clientFile())
+// ControllerProperties returns the properties with which a controller suits the brokers.
+func (bs *Brokers) ControllerProperties() map[string]string {
+	properties := bs.options.Security.queryProperties(bs.options.Dir)
+	// Even without that listener: until a broker has registered again, the metadata has its addresses of the last start.
+	properties[config.IgnoredListenersKey] = externalListener
 	for key, value := range bs.options.Properties {
-		if slices.Contains(controllerKeys, key) || strings.HasPrefix(key, "yakt.") {
+		if config.IsClusterKey(key) {
 			properties[key] = value
 		}
 	}
+	return properties
+}
 
-	args := []string{"--metadata-version", bs.release.MetadataVersion.String()}
-	for _, key := range slices.Sorted(maps.Keys(properties)) {
-		args = append(args, "--override", key+"="+properties[key])
-	}
-	return args
+// NewClusterArgs returns the flags with which a controller creates a cluster for the brokers' release.
+func (bs *Brokers) NewClusterArgs() []string {
+	return []string{"--metadata-version", bs.release.MetadataVersion.String()}
+}
+
+// writeProperties writes a file for its owner alone, because it may contain passwords and keys.
+func writeProperties(path string, properties map[string]string) error {
+	return os.WriteFile(path, []byte(jvm.PropertiesText(properties)), 0o600)
 }

@@ -6,6 +6,7 @@ package dev
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -14,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/connect/dialer"
 	"yakt/wire"
-	"yakt/wire/sasl"
 )
 
 const (
@@ -62,10 +63,10 @@ func (bs *Brokers) running() []*broker {
 // awaitEach waits until a check passes at each running broker.
 func (bs *Brokers) awaitEach(ctx context.Context, check check) error {
 	var processes []*process
-	var targets []target
+	var targets []*target
 	for _, b := range bs.running() {
 		processes = append(processes, b.process)
-		targets = append(targets, target{name: b.process.name, addr: b.addr, security: bs.options.Security})
+		targets = append(targets, &target{name: b.process.name, addr: b.addr, dialer: bs.dialer})
 	}
 	return await(ctx, targets, processes, check, bs.report)
 }
@@ -73,11 +74,16 @@ func (bs *Brokers) awaitEach(ctx context.Context, check check) error {
 // A target is a node that a check asks.
 type target struct {
 	name, addr string
-	security   Security
+	dialer     dialer.Dialer
+	// conn stays open from one attempt to the next, because handshakes would take the CPU from a starting JVM. It may be nil.
+	conn net.Conn
 }
 
 // await repeats a check until it passes at all targets. It fails if one of the processes exits, or if ctx ends.
-func await(ctx context.Context, targets []target, processes []*process, check check, report func(string)) error {
+func await(ctx context.Context, targets []*target, processes []*process, check check, report func(string)) error {
+	for _, t := range targets {
+		defer t.disconnect()
+	}
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
 	reportedAt := time.Now()
@@ -89,7 +95,7 @@ func await(ctx context.Context, targets []target, processes []*process, check ch
 			}
 		}
 
-		var failed []target
+		var failed []*target
 		for _, t := range pending {
 			if err := t.run(ctx, check); err != nil {
 				failed = append(failed, t)
@@ -119,33 +125,41 @@ func await(ctx context.Context, targets []target, processes []*process, check ch
 	}
 }
 
-// run runs a check on a new connection.
-func (t target) run(ctx context.Context, check check) error {
+// run runs a check once.
+func (t *target) run(ctx context.Context, check check) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.addr)
-	if err != nil {
-		return fmt.Errorf("it does not listen yet: %w", err)
-	}
-	defer conn.Close()
-
-	if t.security.demandsLogin() {
-		login, err := sasl.ParseLogin(sasl.Plain, t.security.loginModule())
+	if t.conn == nil {
+		conn, err := t.dialer.Dial(ctx, t.addr)
 		if err != nil {
-			return err
+			return fmt.Errorf("it accepts no connection yet: %w", err)
 		}
-		if err := wire.LogIn(ctx, conn, clientID, login); err != nil {
-			return err
-		}
+		t.conn = conn
 	}
-	return check(ctx, conn)
+	err := check(ctx, t.conn)
+	if errors.Is(err, errNoResponse) {
+		t.disconnect()
+	}
+	return err
 }
 
+func (t *target) disconnect() {
+	if t.conn != nil {
+		t.conn.Close()
+		t.conn = nil
+	}
+}
+
+// errNoResponse marks an error after which a connection is of no use.
+var errNoResponse = errors.New("no response")
+
 // ask sends a request. All versions in this package are ones that Kafka 3.9 and 4 have.
-func ask[Response kmsg.Response](ctx context.Context, conn net.Conn, request kmsg.Request) (Response, error) {
+func ask[Response kmsg.Response](ctx context.Context, conn net.Conn, request kmsg.Request) (typed Response, err error) {
 	response, err := wire.Ask(ctx, conn, clientID, request)
-	typed, _ := response.(Response)
-	return typed, err
+	if err != nil {
+		return typed, fmt.Errorf("%w: %w", errNoResponse, err)
+	}
+	return response.(Response), nil
 }
 
 // checkKnowsBrokers passes if a broker sends clients to all running brokers.

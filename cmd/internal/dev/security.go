@@ -34,9 +34,6 @@ const (
 	superUsersKey = "super.users"
 	// nodeClientFile has the properties with which the controllers and this process connect to the nodes.
 	nodeClientFile = "node-client.properties"
-	// scramMechanisms are those with which clients log in.
-	scramMechanisms = sasl.ScramSHA512 + "," + sasl.ScramSHA256
-	scramModule     = "org.apache.kafka.common.security.scram.ScramLoginModule required"
 )
 
 // Security describes what the nodes demand of a connection. The zero value demands nothing.
@@ -68,10 +65,29 @@ func (s Security) protocol() string {
 	return config.Plaintext
 }
 
-// loginModule returns a sasl.jaas.config that both sends and accepts the account.
-func (s Security) loginModule() string {
-	return fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required username=%[1]q password=%[2]q user_%[1]s=%[2]q;",
-		s.User, s.Password)
+// account returns that of the nodes.
+func (s Security) account() User { return User{Name: s.User, Password: s.Password} }
+
+// jaasEscapes is for a value in double quotes in a sasl.jaas.config.
+var jaasEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+
+// loginModule returns a sasl.jaas.config that logs in as own, unless that is zero. With PLAIN, it also accepts some users.
+func loginModule(mechanism string, own User, accepted ...User) string {
+	module := "org.apache.kafka.common.security.scram.ScramLoginModule required"
+	if mechanism == sasl.Plain {
+		module = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+	}
+	if own != (User{}) {
+		module += fmt.Sprintf(` username="%s" password="%s"`, own.Name, jaasEscapes.Replace(own.Password))
+	}
+	for _, user := range accepted {
+		option := "user_" + user.Name
+		if strings.ContainsAny(option, "@+") { // These would end an unquoted word.
+			option = `"` + option + `"`
+		}
+		module += fmt.Sprintf(` %s="%s"`, option, jaasEscapes.Replace(user.Password))
+	}
+	return module + ";"
 }
 
 // withAuthorizer returns a user's properties together with those of the SuperUsers. Any authorizer gets the nodes as super
@@ -95,8 +111,9 @@ func (s Security) withAuthorizer(overrides map[string]string) map[string]string 
 	return properties
 }
 
-// listenerProperties returns what a listener of any node demands. With logins, it accepts some SASL mechanisms.
-func (s Security) listenerProperties(listener, mechanisms string) map[string]string {
+// listenerProperties returns what a listener of any node demands. With logins, it accepts SCRAM, and PLAIN of some users.
+// own is the user with which the node logs in to listeners of the same name, and may be zero.
+func (s Security) listenerProperties(listener string, own User, plainUsers []User) map[string]string {
 	prefix := config.PrefixOf(listener)
 	properties := map[string]string{}
 	if s.TLS == MutualTLS {
@@ -106,30 +123,32 @@ func (s Security) listenerProperties(listener, mechanisms string) map[string]str
 		return properties
 	}
 
-	properties[prefix+"sasl.enabled.mechanisms"] = mechanisms
-	for _, mechanism := range config.SplitList(mechanisms) {
-		module := scramModule + ";"
-		if mechanism == sasl.Plain {
-			module = s.loginModule()
-		}
-		properties[prefix+strings.ToLower(mechanism)+".sasl.jaas.config"] = module
+	mechanisms := []string{sasl.ScramSHA512, sasl.ScramSHA256}
+	for _, mechanism := range mechanisms {
+		properties[prefix+strings.ToLower(mechanism)+".sasl.jaas.config"] = loginModule(mechanism, User{})
 	}
+	if len(plainUsers) > 0 {
+		mechanisms = append(mechanisms, sasl.Plain)
+		properties[prefix+"plain.sasl.jaas.config"] = loginModule(sasl.Plain, own, plainUsers...)
+	}
+	properties[prefix+"sasl.enabled.mechanisms"] = strings.Join(mechanisms, ",")
 	return properties
 }
 
 // nodeProperties returns the properties of a listener that other nodes connect to, and those for the login at a controller.
-func (s Security) nodeProperties(listener string) map[string]string {
-	properties := s.listenerProperties(listener, scramMechanisms+","+sasl.Plain)
+func (s Security) nodeProperties(listener string, plainUsers []User) map[string]string {
+	account := s.account()
+	properties := s.listenerProperties(listener, account, append([]User{account}, plainUsers...))
 	if s.demandsLogin() {
 		properties["sasl.mechanism.controller.protocol"] = sasl.Plain
-		properties[config.PrefixOf(controllerListener)+"plain.sasl.jaas.config"] = s.loginModule()
+		properties[config.PrefixOf(controllerListener)+"plain.sasl.jaas.config"] = loginModule(sasl.Plain, account, account)
 	}
 	return properties
 }
 
 // PrepareControllers writes the files of TLS into a cluster's folder, and returns the properties that secure a controller.
 func (s Security) PrepareControllers(dir string) (map[string]string, error) {
-	properties := s.withAuthorizer(s.nodeProperties(controllerListener))
+	properties := s.withAuthorizer(s.nodeProperties(controllerListener, nil))
 	properties["listener.security.protocol.map"] = controllerListener + ":" + s.protocol()
 	if s.TLS == NoTLS {
 		return properties, nil
@@ -177,11 +196,11 @@ func controllerStores(dir string) map[string]string {
 }
 
 // brokerProperties returns the properties that secure the first listener of a broker, and its connections to other nodes.
-func (s Security) brokerProperties() map[string]string {
-	properties := s.nodeProperties(s.protocol())
+func (s Security) brokerProperties(plainUsers []User) map[string]string {
+	properties := s.nodeProperties(s.protocol(), plainUsers)
 	if s.demandsLogin() {
 		properties["sasl.mechanism.inter.broker.protocol"] = sasl.Plain
-		properties["sasl.enabled.mechanisms"] = scramMechanisms + "," + sasl.Plain // Kafka checks the line above against this key.
+		properties["sasl.enabled.mechanisms"] = sasl.Plain // Kafka checks the line above against this key.
 	}
 	return properties
 }
@@ -212,7 +231,7 @@ func (s Security) prepareNodeClient(dir string) (dialer.Dialer, error) {
 	properties := map[string]string{dialer.ProtocolKey: s.protocol()}
 	if s.demandsLogin() {
 		properties["sasl.mechanism"] = sasl.Plain
-		properties["sasl.jaas.config"] = s.loginModule()
+		properties["sasl.jaas.config"] = loginModule(sasl.Plain, s.account())
 	}
 	if s.TLS != NoTLS {
 		maps.Copy(properties, controllerStores(dir))

@@ -11,7 +11,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,17 +29,23 @@ type Agent struct{ cli.OwnFormat }
 
 // request has an operation, and the fields that it needs.
 type request struct {
-	Op         string            `json:"op"`
-	Options    dev.Options       `json:"options"`
-	Quorum     dev.Quorum        `json:"quorum"`
+	Op      string      `json:"op"`
+	Options dev.Options `json:"options"`
+	Quorum  dev.Quorum  `json:"quorum"`
+	// Advertised has the addresses for the clients of the external listeners.
+	Advertised []string          `json:"advertised"`
 	Broker     int32             `json:"broker"`
 	Properties map[string]string `json:"properties"`
 }
 
 // response has an error, or the fields that the operation returns.
 type response struct {
-	Error          string           `json:"error,omitempty"`
-	Addrs          []string         `json:"addrs,omitempty"`
+	Error         string   `json:"error,omitempty"`
+	Addrs         []string `json:"addrs,omitempty"`
+	ExternalAddrs []string `json:"externalAddrs,omitempty"`
+	// CAFile and CredentialFile are the paths of what a client needs for TLS.
+	CAFile         string           `json:"caFile,omitempty"`
+	CredentialFile string           `json:"credentialFile,omitempty"`
 	ControllerArgs []string         `json:"controllerArgs,omitempty"`
 	LogFiles       map[int32]string `json:"logFiles,omitempty"`
 	// Progress has all that `yakt dev` would have printed so far. It comes with the LogFiles.
@@ -101,6 +109,12 @@ func (s *session) handle(ctx context.Context, r request, result *response) (err 
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, fmt.Errorf("timed out after %v", requestTimeout))
 	defer cancel()
 
+	if r.Op == "secure" { // Dummy brokers need only this operation.
+		properties, err := r.Options.Security.PrepareControllers(r.Options.Dir)
+		result.ControllerArgs = overrides(properties)
+		result.CAFile, result.CredentialFile = r.Options.Security.ClientFiles(r.Options.Dir)
+		return err
+	}
 	if s.brokers == nil {
 		if r.Op != "open" {
 			return errors.New("the brokers are not open")
@@ -109,12 +123,16 @@ func (s *session) handle(ctx context.Context, r request, result *response) (err 
 			return err
 		}
 		result.Addrs = s.brokers.Addrs()
-		result.ControllerArgs = s.brokers.ControllerArgs()
+		result.ExternalAddrs = s.brokers.ExternalAddrs()
+		result.ControllerArgs = append(s.brokers.NewClusterArgs(), overrides(s.brokers.ControllerProperties())...)
 		return nil
 	}
 
 	switch r.Op {
 	case "start":
+		if err := s.brokers.Advertise(r.Advertised); err != nil {
+			return err
+		}
 		return s.brokers.Start(ctx, r.Quorum)
 	case "kill":
 		return s.brokers.Kill(r.Broker)
@@ -144,4 +162,12 @@ func (s *session) handle(ctx context.Context, r request, result *response) (err 
 		return nil
 	}
 	return fmt.Errorf("this yakt lacks the operation %q; take the program and the folder yakttest from the same release", r.Op)
+}
+
+// overrides returns the flags that give a controller some properties.
+func overrides(properties map[string]string) (args []string) {
+	for _, key := range slices.Sorted(maps.Keys(properties)) {
+		args = append(args, "--override", key+"="+properties[key])
+	}
+	return args
 }

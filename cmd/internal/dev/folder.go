@@ -1,0 +1,129 @@
+package dev
+
+// This file decides whether a folder belongs to `yakt dev`, and reads what the cluster in it needs of a start.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"yakt/cmd/internal/datadir"
+	"yakt/controller/image"
+	"yakt/raftlog/store"
+	"yakt/records/text/printed"
+)
+
+const (
+	// markerFile shows that a folder belongs to `yakt dev`.
+	markerFile = "yakt-dev.txt"
+	markerText = "`yakt dev` keeps a cluster in this folder, and overwrites or deletes files in it.\n"
+	lockFile   = "lock"
+)
+
+// systemEntries are created by operating systems, also in a folder that their users take for empty.
+var systemEntries = []string{"lost+found", ".DS_Store"}
+
+// checkOwnFolder refuses a folder with files of others, because a start overwrites and deletes some by their names.
+// It changes nothing.
+func checkOwnFolder(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("cannot use the data directory: %w; choose another --data-dir", err)
+	}
+
+	// Earlier releases wrote no marker. They created an empty lock file, and then the first controller.
+	lock, err := os.Lstat(filepath.Join(dir, lockFile))
+	hasLock := err == nil && lock.Mode().IsRegular() && lock.Size() == 0
+	first := nodeDir(dir, "controller", 1)
+	hasController := exists(filepath.Join(first, controllerLogFile)) || exists(filepath.Join(first, dataFolder, store.MetaFile))
+	if exists(filepath.Join(dir, markerFile)) || hasLock && hasController {
+		return nil
+	}
+
+	for _, entry := range entries {
+		name := entry.Name()
+		if isOwnLock := hasLock && name == lockFile; !isOwnLock && !slices.Contains(systemEntries, name) {
+			return fmt.Errorf("%s is not a folder of `yakt dev`, and contains %q; name a new or empty folder with --data-dir", dir, name)
+		}
+	}
+	return nil
+}
+
+func markOwnFolder(dir string) error {
+	return os.WriteFile(filepath.Join(dir, markerFile), []byte(markerText), 0o600)
+}
+
+// storedCluster is what the controllers in a folder have stored. It is zero for a new folder.
+type storedCluster struct {
+	exists bool
+	// brokers and controllers are the numbers of nodes that the cluster needs. A node that has never joined does not count.
+	brokers, controllers int
+	// authenticates says that the last start demanded a login or a certificate.
+	authenticates bool
+}
+
+// readStoredCluster reads the newest metadata in a folder whose cluster is stopped.
+func readStoredCluster(dir string) (stored storedCluster) {
+	newest := new(image.Image)
+	for id := 1; id <= MaxControllers; id++ {
+		data := filepath.Join(nodeDir(dir, "controller", id), dataFolder)
+		if datadir.InspectLayout(data).Kind == datadir.New {
+			continue
+		}
+		img, err := readImage(data)
+		if err != nil {
+			// The controller's own start explains the damage. No new cluster may be created beside it.
+			stored.exists = true
+			stored.controllers = max(stored.controllers, id)
+		} else if img.EndOffset() > newest.EndOffset() {
+			newest = img
+			protection, _ := datadir.ReadProtection(data) // A controller with a full disk has written none.
+			stored.authenticates = protection.Authentication
+		}
+	}
+
+	stored.exists = stored.exists || newest.MetadataVersion() != 0
+	// A user may have added nodes by hand, which have no folder here.
+	for b := range newest.Brokers() {
+		if number := int(b.ID) - firstBrokerID + 1; number <= MaxBrokers && exists(nodeDir(dir, "broker", int(b.ID))) {
+			stored.brokers = max(stored.brokers, number)
+		}
+	}
+	if voters := newest.Voters(); voters != nil {
+		for _, voter := range voters.Voters {
+			if id := int(voter.ID); id <= MaxControllers && exists(nodeDir(dir, "controller", id)) {
+				stored.controllers = max(stored.controllers, id)
+			}
+		}
+	}
+	if stored.controllers > 0 && stored.controllers%2 == 0 {
+		stored.controllers++ // A start was interrupted while the quorum grew.
+	}
+	return stored
+}
+
+func readImage(data string) (_ *image.Image, err error) {
+	stopped, err := datadir.OpenStopped(data)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, stopped.Close()) }()
+	return datadir.ReplayLog(stopped, nil)
+}
+
+// countNodes returns how many nodes of a role to start. wanted is 0 without the flag. It refuses to leave nodes out, because the
+// cluster would wait for them.
+func countNodes(role string, wanted, stored, usual int) (int, error) {
+	if wanted != 0 && wanted < stored {
+		return 0, fmt.Errorf("the cluster has %s; start it with --%ss %d or without that flag, or choose another --data-dir",
+			printed.Amount(stored, role), role, stored)
+	}
+	return cmp.Or(wanted, stored, usual), nil
+}
