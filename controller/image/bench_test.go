@@ -67,6 +67,30 @@ func BenchmarkMemory(b *testing.B) {
 	}
 }
 
+// BenchmarkScanOfScatteredTopics reads small topics that were not created in the order of their names.
+func BenchmarkScanOfScatteredTopics(b *testing.B) {
+	random := rand.New(rand.NewPCG(1, 2))
+	e := new(image.Image).Edit()
+	offset := int64(0)
+	put := func(r records.Record) {
+		e.Replay(r, offset)
+		offset++
+	}
+	for t := range tier.BenchmarkSize(300_000, 100) {
+		topic := records.UUID{1: 7, 5: byte(t >> 16), 6: byte(t >> 8), 7: byte(t)}
+		put(&records.Topic{Name: fmt.Sprint("topic-", random.Uint64()), TopicID: topic})
+		for p := range 1 + random.Int32N(4) {
+			put(&records.Partition{PartitionID: p, TopicID: topic, Leader: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}})
+		}
+	}
+	i := e.Image()
+
+	for b.Loop() {
+		i.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool { return p.InISR(3) })
+	}
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(i.NumTopics()), "ns/topic")
+}
+
 func BenchmarkScan(b *testing.B) {
 	i := cluster(100, 1000, 100)
 	n := float64(i.NumPartitions())

@@ -55,8 +55,52 @@ func (table *topicTable) find(id records.UUID) (_ *Topic, index int) {
 }
 
 // scanFrom calls yield by name for the topics whose names are not less than first, until it returns false.
+//
+// Topics lie in memory in the order of their creation, so each costs a scan several cache misses in a row. It therefore takes
+// them in batches, whose misses overlap.
 func (table *topicTable) scanFrom(first string, yield func(name string, t *Topic) bool) {
-	cow.ScanFrom(&table.byName, first, func(name string, index int) bool { return yield(name, table.at(index)) })
+	var batch [scanBatchSize]*Topic
+	filled := 0
+	yieldBatch := func() (goOn bool) {
+		topics := batch[:filled]
+		filled = 0
+		prefetch(topics)
+		for _, t := range topics {
+			if !yield(t.Name, t) {
+				return false
+			}
+		}
+		return true
+	}
+
+	cow.ScanFrom(&table.byName, first, func(_ string, index int) bool {
+		batch[filled] = table.at(index)
+		filled++
+		return filled < len(batch) || yieldBatch()
+	})
+	yieldBatch()
+}
+
+// scanBatchSize is about the number of cache misses that a processor can have outstanding.
+const scanBatchSize = 16
+
+// prefetch brings the first partition of each topic into the processor's cache. Go has no instruction for that. The result
+// only keeps the compiler from dropping the reads.
+//
+//go:noinline
+func prefetch(topics []*Topic) (unused int32) {
+	var chunks [scanBatchSize]*chunk
+	for i, t := range topics {
+		if len(t.chunks) > 0 {
+			chunks[i] = t.chunks[0]
+		}
+	}
+	for _, c := range chunks {
+		if c != nil && len(c.partitions) > 0 {
+			unused += c.partitions[0].leader
+		}
+	}
+	return unused
 }
 
 // scan is scanFrom for all topics.
