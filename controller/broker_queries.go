@@ -55,7 +55,7 @@ func (c *Controller) suspensionsTask() *periodicTask {
 // the permissions, and forward such reads to the active controller.
 
 // ReplicaSizes returns recent sizes from the collector's cache, and collects them if necessary. It waits only a few seconds
-// for a broker. If topic is not nil, the sizes are from after its creation.
+// for a broker. If topic is not nil, the sizes are from after its creation, and may count only its replicas.
 // A standby reports a failure for each broker, because only the active controller may send requests that can block a handler.
 func (c *Controller) ReplicaSizes(ctx context.Context, topic *image.Topic) *report.Sizes {
 	cluster := c.clusterView()

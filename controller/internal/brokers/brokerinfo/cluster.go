@@ -67,7 +67,33 @@ func (c *Cluster) IsServingCopy(p *image.Partition, broker int32) bool {
 // MinISROf returns the min.insync.replicas of a topic's partition that any of some brokers may lead. For a file that is not
 // known, the controller's own setting is the guess.
 func (c *Cluster) MinISROf(t *image.Topic, brokers ...int32) minisr.Value {
-	return minisr.Resolver{Image: c.Image, Static: c.staticMinISR, Guess: c.MinISR}.Partition(t.Name, brokers)
+	return c.minISRResolver().Partition(t.Name, brokers)
+}
+
+// CachedMinISROf returns MinISROf for a pass over many partitions. Only one goroutine may call the result.
+func (c *Cluster) CachedMinISROf() func(t *image.Topic, brokers ...int32) minisr.Value {
+	ofBrokers := map[int32]minisr.Value{}
+	ofBroker := func(id int32) (needed int, known bool) {
+		value, isCached := ofBrokers[id]
+		if !isCached {
+			value.Needed, value.Known = c.minISRResolver().Broker(id)
+			ofBrokers[id] = value
+		}
+		return value.Needed, value.Known
+	}
+
+	var last *image.Topic
+	var ofLast int
+	return func(t *image.Topic, brokers ...int32) minisr.Value {
+		if t != last {
+			last, ofLast = t, minisr.OfTopic(c.Image, t.Name)
+		}
+		return minisr.Of(ofLast, brokers, ofBroker)
+	}
+}
+
+func (c *Cluster) minISRResolver() minisr.Resolver {
+	return minisr.Resolver{Image: c.Image, Static: c.staticMinISR, Guess: c.MinISR}
 }
 
 // staticMinISR returns the value in a broker's file, or 0 if that is unknown. The controller's own setting is trusted where

@@ -45,6 +45,8 @@ type collection struct {
 	readersWaitUntil time.Time
 	// recentImages has the metadata from shortly before its start.
 	recentImages []observedImage
+	// only is the one topic that the brokers are asked for, or nil. Such sizes serve no plan, since they understate each disk.
+	only *image.Topic
 
 	// mu guards the fields below, and the answers in sizes.
 	mu    sync.Mutex
@@ -106,18 +108,8 @@ func (c *collection) satisfies(now time.Time, maxAge time.Duration, brokers []in
 // startCollection begins to ask some brokers. The caller holds mu. It is released meanwhile, because the Runner may
 // run the whole collection on this goroutine.
 func (c *Collector) startCollection(img *image.Image, now time.Time, brokers []int32) *collection {
-	started := &collection{
-		done:             make(chan struct{}),
-		readersWaitUntil: time.Now().Add(readerWait),
-		recentImages:     c.imagesBefore(now),
-		answered:         map[int32]bool{},
-		sizes:            newSizes(img, now, brokers),
-	}
-	started.sizes.configs = c.Configs
 	earlier := c.latest
-	if earlier != nil {
-		started.sizes.lastKnown = earlier.sizes.knownDirsIn(img)
-	}
+	started := c.newCollection(img, now, brokers, earlier)
 	c.collecting = started // After a panic above, nobody may wait for a collection that never runs.
 
 	c.mu.Unlock()
@@ -126,12 +118,27 @@ func (c *Collector) startCollection(img *image.Image, now time.Time, brokers []i
 	return started
 }
 
+// newCollection returns a collection that has not asked its brokers yet. earlier has ended, or is nil. The caller holds mu.
+func (c *Collector) newCollection(img *image.Image, now time.Time, brokers []int32, earlier *collection) *collection {
+	created := &collection{
+		done:             make(chan struct{}),
+		readersWaitUntil: time.Now().Add(readerWait),
+		recentImages:     c.imagesBefore(now),
+		answered:         map[int32]bool{},
+		sizes:            newSizes(img, now, brokers),
+	}
+	created.sizes.configs = c.Configs
+	if earlier != nil {
+		created.sizes.lastKnown = earlier.sizes.knownDirsIn(img)
+	}
+	return created
+}
+
 // newSizes returns sizes that await the answers of some brokers.
 func newSizes(img *image.Image, now time.Time, brokers []int32) *Sizes {
 	return &Sizes{
 		collectedAt: now,
 		image:       img,
-		topicNamed:  img.TopicByName,
 		asked:       brokers,
 		topics:      map[records.UUID]*topicSizes{},
 		allDirs:     map[int32][]Directory{},
@@ -160,7 +167,12 @@ func (c *Collector) collect(running, earlier *collection) {
 	sizes := running.sizes
 	img, now, brokers := sizes.image, sizes.collectedAt, sizes.asked
 
-	sizes.topicNamed = indexByName(img)
+	// This runs while the brokers prepare their answers.
+	addAllTopics := sync.OnceFunc(func() {
+		running.mu.Lock()
+		defer running.mu.Unlock()
+		sizes.addAllTopics()
+	})
 
 	// All brokers share one timeout, because their answers share this node's link.
 	ctx, cancel := c.Tasks().WithTimeout(c.Runner.Context(), describeTimeout)
@@ -169,6 +181,7 @@ func (c *Collector) collect(running, earlier *collection) {
 	allAnswered := scheduler.Each(c.Tasks(), brokers, func(id int32) {
 		b, _ := img.Broker(id)
 		resp, err := c.Client.DescribeReplicas(ctx, b)
+		addAllTopics()
 		running.addOutcome(id, resp, err)
 		if err == nil && len(resp.Dirs) > 1 && c.Dirs != nil {
 			c.askPermission(ctx, running, b)
@@ -177,9 +190,10 @@ func (c *Collector) collect(running, earlier *collection) {
 			c.Configs.awaitStaticMinISR(ctx, img, b, now) // A plan that waits for the sizes needs this too.
 		}
 	})
+	addAllTopics()
 	sizes.moveOffsets = c.askMoveOffsets(img, now)
 	c.Tasks().Wait(allAnswered, nil)
-	sizes.topicNamed = img.TopicByName // This frees the index.
+	sizes.topicsByName = nil
 
 	someAreMissing := len(sizes.failures) > 0 || len(brokers) < img.NumBrokers()
 	if earlier != nil && someAreMissing {
@@ -193,21 +207,6 @@ func (c *Collector) collect(running, earlier *collection) {
 	close(running.done)
 	c.collecting = nil
 	c.latest = running
-}
-
-// topicLookup returns the topic with a name.
-type topicLookup func(name string) (_ *image.Topic, exists bool)
-
-// indexByName returns a lookup in a hash table. Brokers list their topics in no order, which makes the image's tree slow.
-func indexByName(img *image.Image) topicLookup {
-	index := make(map[string]*image.Topic, img.NumTopics())
-	for t := range img.Topics() {
-		index[t.Name] = t
-	}
-	return func(name string) (*image.Topic, bool) {
-		t, exists := index[name]
-		return t, exists
-	}
 }
 
 // addOutcome records the answer of a broker, or its error.
@@ -272,37 +271,15 @@ func (s *Sizes) addAnswer(broker int32, resp *kmsg.DescribeLogDirsResponse) erro
 	return nil
 }
 
-// addReplica records the size of a replica of a partition.
-func (s *Sizes) addReplica(t *image.Topic, at image.PartitionKey, p *image.Partition, report replicaReport) {
-	topic := s.topics[t.ID]
-	if topic == nil {
-		topic = newTopicSizes(t)
-		s.topics[t.ID] = topic
-	}
-	topic.reportsOf(at.ID)[slices.Index(p.Replicas, report.broker)] = report
-
-	// A new replica copies from the leader, so its size counts. The largest replica stands in until it has answered.
-	if ofLeader, ok := s.report(at, p.Leader); ok {
-		topic.copySizes[at.ID] = ofLeader.size
-	} else {
-		topic.copySizes[at.ID] = max(topic.copySizes[at.ID], report.size)
-	}
-}
-
 // keepEarlierSizes keeps the earlier size of each partition of which no replica in sync has answered, if that was
 // larger. A replica that is behind shows too little, and still needs room for the rest.
 func (s *Sizes) keepEarlierSizes(earlier *Sizes) {
 	answered := func(broker int32) bool { return len(s.usableDirs[broker]) > 0 }
 	s.image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		at := image.PartitionKey{Topic: t.ID, ID: id}
-		if slices.ContainsFunc(p.ISR, answered) || earlier.CopySize(at) <= s.CopySize(at) {
-			return true
+		if !slices.ContainsFunc(p.ISR, answered) && earlier.CopySize(at) > s.CopySize(at) {
+			s.topics[t.ID].copySizes[id] = earlier.CopySize(at)
 		}
-
-		if s.topics[t.ID] == nil {
-			s.topics[t.ID] = &topicSizes{copySizes: make([]int64, t.NumPartitions())}
-		}
-		s.topics[t.ID].copySizes[id] = earlier.CopySize(at)
 		return true
 	})
 }

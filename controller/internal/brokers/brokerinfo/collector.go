@@ -7,11 +7,11 @@
 //	collector.go  the Client, and the Collector that all questions go through
 //	cluster.go    the metadata and the brokers' conditions at one time
 //	collect.go    asks all brokers for their sizes, and keeps the latest answers
-//	sizes.go      what those answers say about replicas and free space
+//	sizes.go      what those answers say about replicas and free space; topicsizes.go stores the replicas' sizes
 //	directories.go the log directories in those answers, with their ids
 //	cordons.go    which of them are cordoned; abandoned.go finds the copies in them whose moves cannot end
 //	dirsettings.go what a broker's file says about them; localmoves.go moves replicas between them
-//	summary.go    the sizes that people see, without estimates
+//	summary.go    the sizes that people see, without estimates; topicsummary.go asks for those of one topic
 //	partial.go    the sizes so far, for a preview that must not wait for a hung broker
 //	sample.go     how far a new replica is behind its leader
 //	configs.go    reads a broker's configs; configcache.go asks for them, and keeps the answers
@@ -70,7 +70,8 @@ type Collector struct {
 	Client Client
 	// RecoveryClient replaces Client for the logs of offline partitions. It may be nil.
 	RecoveryClient Client
-	// Dirs sends the requests for moves between the directories of a broker. With nil, there must be no such moves.
+	// Dirs sends the requests for moves between the directories of a broker, and for the sizes of one topic. With nil, there
+	// must be no such moves.
 	Dirs   DirClient
 	Runner Runner
 	// Reachability returns what the requests of Client have shown about a broker. It may be nil.
@@ -88,6 +89,8 @@ type Collector struct {
 	latest *collection
 	// collecting is the running collection of sizes. It is nil while none runs.
 	collecting *collection
+	// ofTopic is the last collection of one topic's sizes, which may still run. It is nil before the first.
+	ofTopic *collection
 	// recentImages has the metadata of the last seconds, the oldest first.
 	recentImages []observedImage
 }

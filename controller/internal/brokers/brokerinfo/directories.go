@@ -135,15 +135,12 @@ func (s *Sizes) readDirectory(answer *kmsg.DescribeLogDirsResponseDir, abandoned
 			if !log.IsFuture {
 				continue
 			}
-			t, known := s.topicNamed(topic.Topic)
-			if !known {
-				continue
-			}
-			if _, exists := t.Partition(log.Partition); !exists {
+			t := s.topicNamed(topic.Topic)
+			if t == nil || t.reportsOf(log.Partition) == nil {
 				continue
 			}
 
-			at := image.PartitionKey{Topic: t.ID, ID: log.Partition}
+			at := image.PartitionKey{Topic: t.id, ID: log.Partition}
 			if _, isAbandoned := abandoned[image.Place{Topic: topic.Topic, Partition: log.Partition}]; isAbandoned {
 				d.Abandoned = append(d.Abandoned, at)
 			} else {
@@ -161,23 +158,22 @@ func (s *Sizes) addReplicas(
 ) {
 	var ids []records.UUID
 	for _, topic := range topics {
-		t, known := s.topicNamed(topic.Topic)
+		t := s.topicNamed(topic.Topic)
 		for _, log := range topic.Partitions {
 			if log.IsFuture {
 				continue
 			}
-			var p image.Partition
-			if known {
-				p, _ = t.Partition(log.Partition)
-			}
-			if !p.HasReplica(b.ID) {
+			if t == nil || !t.add(log.Partition, b.ID, index, clampReplicaSize(log.Size)) {
 				d.NumStrays++
 				continue
 			}
 
 			d.NumReplicas++
-			at := image.PartitionKey{Topic: t.ID, ID: log.Partition}
-			s.addReplica(t, at, &p, replicaReport{size: clampReplicaSize(log.Size), broker: b.ID, dirIndex: index, reported: true})
+			if len(ids) == len(b.LogDirs) {
+				continue // No further replica can show another id.
+			}
+			at := image.PartitionKey{Topic: t.id, ID: log.Partition}
+			p, _ := t.topic.Partition(log.Partition)
 			if id, _ := p.Directory(b.ID); !slices.Contains(ids, id) && slices.Contains(b.LogDirs, id) && !moving[at] {
 				ids = append(ids, id)
 			}

@@ -26,7 +26,7 @@ const (
 	maxListingAge = time.Second
 )
 
-// DirClient sends the requests that only brokers with several log directories get, through package brokergate.
+// DirClient sends the requests about single replicas and their log directories, through package brokergate.
 type DirClient interface {
 	// MayAlterCluster reports whether a broker grants the controller Alter on the cluster, which AlterReplicaLogDirs needs.
 	MayAlterCluster(ctx context.Context, b *image.Broker) (bool, error)

@@ -51,7 +51,7 @@ func (c *collection) snapshot() *Sizes {
 		alterErrors: maps.Clone(s.alterErrors),
 	}
 	for id, t := range s.topics {
-		copied.topics[id] = &topicSizes{copySizes: slices.Clone(t.copySizes), reports: slices.Clone(t.reports), width: t.width}
+		copied.topics[id] = &topicSizes{id: id, topic: t.topic, copySizes: slices.Clone(t.copySizes), reports: slices.Clone(t.reports), width: t.width}
 	}
 	for _, broker := range s.asked {
 		if !c.answered[broker] {

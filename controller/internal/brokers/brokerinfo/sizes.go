@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"yakt/controller/image"
@@ -22,8 +23,6 @@ type Sizes struct {
 	collectedAt time.Time
 	// image is the metadata of that time. It is nil in the zero value.
 	image *image.Image
-	// topicNamed finds a topic of image for the answers, which have no ids.
-	topicNamed topicLookup
 	// configs has the cordons in the brokers' files. It may be nil.
 	configs *ConfigCache
 	// asked has the brokers that were asked, in the order of the image.
@@ -33,6 +32,10 @@ type Sizes struct {
 
 	// topics has the sizes of the replicas, by the id of their topic.
 	topics map[records.UUID]*topicSizes
+	// topicsByName has the same while answers about all topics arrive, since those have no ids. Otherwise it is nil.
+	topicsByName map[string]*topicSizes
+	// lastRead is the cache of topicOf, and the only field that changes.
+	lastRead atomic.Pointer[topicSizes]
 	// moveOffsets has the offsets of the moves that were copying.
 	moveOffsets map[image.PartitionKey]*moveOffsets
 	// allDirs has the log directories of each broker that has answered, sorted by path.
@@ -45,42 +48,6 @@ type Sizes struct {
 	alterErrors map[int32]error
 	// lastKnown has allDirs, and for the other registered brokers their latest answers.
 	lastKnown map[int32]knownDirs
-}
-
-// topicSizes has the sizes of one topic.
-type topicSizes struct {
-	// copySizes has for each partition what a new replica has to copy: what its leader holds, or else its largest replica.
-	copySizes []int64
-	// reports has width places for each partition, in the order of its replicas.
-	reports []replicaReport
-	// width is the highest number of replicas that a partition of the topic has.
-	width int
-}
-
-// replicaReport is what a broker has said about one of its replicas.
-type replicaReport struct {
-	size   int64
-	broker int32
-	// dirIndex is the place of the replica's directory among those of its broker in Sizes.allDirs.
-	dirIndex uint8
-	// reported is false in a place that no answer has filled.
-	reported bool
-}
-
-// newTopicSizes returns empty places for all replicas of a topic.
-func newTopicSizes(t *image.Topic) *topicSizes {
-	topic := &topicSizes{copySizes: make([]int64, t.NumPartitions())}
-	for _, p := range t.Partitions() {
-		topic.width = max(topic.width, len(p.Replicas))
-	}
-	topic.reports = make([]replicaReport, len(topic.copySizes)*topic.width)
-	return topic
-}
-
-// reportsOf returns the places of one partition.
-func (t *topicSizes) reportsOf(partition int32) []replicaReport {
-	first := int(partition) * t.width
-	return t.reports[first : first+t.width]
 }
 
 // Collected reports whether brokers were asked at all, which is false for the zero value.
@@ -101,16 +68,6 @@ func (s *Sizes) WhyIncomplete() string {
 	return fmt.Sprintf("the controller cannot fetch the disk usage of broker %d (%v)", first, s.failures[first])
 }
 
-// topicOf returns the sizes of a partition's topic. It returns nil if nothing is known of the topic, or if the
-// partition was added later.
-func (s *Sizes) topicOf(at image.PartitionKey) *topicSizes {
-	topic := s.topics[at.Topic]
-	if topic == nil || int(at.ID) >= len(topic.copySizes) {
-		return nil
-	}
-	return topic
-}
-
 // report returns what a broker has reported for its replica of a partition, if anything.
 func (s *Sizes) report(at image.PartitionKey, broker int32) (_ replicaReport, ok bool) {
 	topic := s.topicOf(at)
@@ -127,15 +84,17 @@ func (s *Sizes) report(at image.PartitionKey, broker int32) (_ replicaReport, ok
 
 // ISR returns the ISR that a partition had when the brokers were asked.
 func (s *Sizes) ISR(at image.PartitionKey) []int32 {
+	if sizes := s.topicOf(at); sizes != nil {
+		p, _ := sizes.topic.Partition(at.ID)
+		return p.ISR
+	}
 	if s.image == nil {
 		return nil
 	}
-	t, exists := s.image.Topic(at.Topic)
-	if !exists {
-		return nil
+	if _, p := at.Lookup(s.image); p != nil {
+		return p.ISR
 	}
-	p, _ := t.Partition(at.ID)
-	return p.ISR
+	return nil
 }
 
 // Predates reports whether a partition was created after the brokers were asked. The next collection has its size.

@@ -32,8 +32,8 @@ const (
 
 var noAnswerInTime = fmt.Sprintf("it has not answered within %v", readerWait)
 
-// Summary returns recent sizes, and collects them if necessary. It waits at most readerWait for each of maxCollections. If
-// topic is not nil, the sizes are from after its creation. It ignores q.MaxAge and q.Wait.
+// Summary returns recent sizes, and collects them if necessary. It waits at most readerWait for each collection. If topic
+// is not nil, the sizes are from after its creation, and may count only its replicas. It ignores q.MaxAge and q.Wait.
 func (c *Collector) Summary(ctx context.Context, q SizesQuery, topic *image.Topic) *report.Sizes {
 	brokers := c.brokersToAsk(q)
 	if len(brokers) == 0 {
@@ -41,6 +41,11 @@ func (c *Collector) Summary(ctx context.Context, q SizesQuery, topic *image.Topi
 	}
 	if latest := c.latestCollection(); latest != nil && latest.suits(q.Now, brokers, topic) {
 		return latest.summary()
+	}
+	if topic != nil {
+		if sizes := c.summaryOfTopic(ctx, q, topic.ID); sizes != nil {
+			return sizes
+		}
 	}
 
 	var running *collection
@@ -120,7 +125,7 @@ func (c *collection) summary() *report.Sizes {
 			summary.Brokers[broker] = s.bytesHeldBy(broker)
 		}
 	}
-	summary.Topics = s.summarizeTopics(c.recentImages)
+	summary.Topics = c.summarizeTopics()
 	summary.LogDirs, summary.Paths = s.summarizeLogDirs()
 	summary.Replica = c.replica
 
@@ -175,21 +180,30 @@ func addBytes(a, b int64) int64 {
 	return min(a+b, maxBytes)
 }
 
-// summarizeTopics returns the sizes of all topics. recent has images from shortly before the collection.
-func (s *Sizes) summarizeTopics(recent []observedImage) map[records.UUID]report.TopicSizes {
-	all := make(map[records.UUID]report.TopicSizes, s.image.NumTopics())
-	for t := range s.image.Topics() {
-		recreated := wasJustRecreated(t, recent)
-		topic := report.TopicSizes{Name: t.Name, Partitions: make([]report.Size, t.NumPartitions())}
-		for id, p := range t.Partitions() {
-			size := s.summarizePartition(image.PartitionKey{Topic: t.ID, ID: id}, &p, recreated)
-			topic.Partitions[id] = size
-			topic.Total.OneCopy = addBytes(topic.Total.OneCopy, size.OneCopy)
-			topic.Total.AllReplicas = addBytes(topic.Total.AllReplicas, size.AllReplicas)
-		}
-		all[t.ID] = topic
+// summarizeTopics returns the sizes of all topics that the brokers were asked for.
+func (c *collection) summarizeTopics() map[records.UUID]report.TopicSizes {
+	if c.only != nil {
+		return map[records.UUID]report.TopicSizes{c.only.ID: c.summarizeTopic(c.only)}
+	}
+
+	all := make(map[records.UUID]report.TopicSizes, c.sizes.image.NumTopics())
+	for t := range c.sizes.image.Topics() {
+		all[t.ID] = c.summarizeTopic(t)
 	}
 	return all
+}
+
+// summarizeTopic returns the sizes of a topic of the collection's image.
+func (c *collection) summarizeTopic(t *image.Topic) report.TopicSizes {
+	recreated := wasJustRecreated(t, c.recentImages)
+	topic := report.TopicSizes{Name: t.Name, Partitions: make([]report.Size, t.NumPartitions())}
+	for id, p := range t.Partitions() {
+		size := c.sizes.summarizePartition(image.PartitionKey{Topic: t.ID, ID: id}, &p, recreated)
+		topic.Partitions[id] = size
+		topic.Total.OneCopy = addBytes(topic.Total.OneCopy, size.OneCopy)
+		topic.Total.AllReplicas = addBytes(topic.Total.AllReplicas, size.AllReplicas)
+	}
+	return topic
 }
 
 // summarizePartition returns the size of a partition. recreated says that its topic has just replaced one of the same name.
@@ -245,8 +259,10 @@ func (c *Collector) imagesBefore(now time.Time) []observedImage {
 	images := slices.Clone(c.recentImages)
 
 	// A topic may have lived for less than observeInterval, and still have been measured.
-	if c.latest != nil && now.Sub(c.latest.sizes.collectedAt).Abs() <= deletionTime {
-		images = append(images, observedImage{c.latest.sizes.image, c.latest.sizes.collectedAt})
+	for _, measured := range []*collection{c.latest, c.ofTopic} {
+		if measured != nil && now.Sub(measured.sizes.collectedAt).Abs() <= deletionTime {
+			images = append(images, observedImage{measured.sizes.image, measured.sizes.collectedAt})
+		}
 	}
 	return images
 }
