@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
@@ -43,6 +44,11 @@ type previewer struct {
 	offsetsErr error
 	// countsOldReplicas says that the disks may still hold replicas that the brokers are about to delete.
 	countsOldReplicas bool
+
+	// copies has the replicas that remain to be copied.
+	copies []workplan.Copy
+	// receiving has the names of the topics to which a task adds a replica, some of them repeatedly.
+	receiving []string
 }
 
 // preview describes the plan. With listMoves it also has the final replicas of each partition that changes.
@@ -54,13 +60,19 @@ func (v *previewer) preview(listMoves bool) report.Preview {
 		Stalling: report.NamedPartitions{First: []report.NamedPartition{}},
 		Offset:   v.cluster.Image.EndOffset(),
 	}
-	preview.Brokers, preview.LeaderChanges = v.cluster.Loads(v.state, v.scan.Sizes, v.plan.AllTasks())
+	// The pass over all partitions takes as long as those over the tasks.
+	awaitLoads := inBackground(func() ([]report.BrokerLoad, int) { return v.cluster.Loads(v.state, v.scan.Sizes, v.plan.AllTasks()) })
+	slowedTopics := v.addTasks(&preview, listMoves)
 	v.addCopies(&preview)
 	v.addLocalCopies(&preview)
-	slowedTopics := v.addTasks(&preview, listMoves)
 	if listMoves {
 		v.listLocalTasks(&preview)
 	}
+	var notesOnThrottles []string
+	if preview.Moves > preview.LocalMoves {
+		notesOnThrottles = v.notesOnThrottles(slowedTopics)
+	}
+	preview.Brokers, preview.LeaderChanges = awaitLoads()
 
 	if v.state.Rebalance && v.plan.Sized && v.plan.WaitReason == "" {
 		preview.Uneven = cmp.Or(v.noteOnUnrelievedDisks(), v.noteOnCrampedDisks(), v.whyBytesStayUneven(preview.Brokers))
@@ -79,44 +91,64 @@ func (v *previewer) preview(listMoves bool) report.Preview {
 	preview.Notes = append(preview.Notes, v.notesOnDisks()...)
 	preview.Notes = append(preview.Notes, v.notesOnResult(&preview)...)
 	preview.Notes = append(preview.Notes, v.notesOnSharedFileSystems()...)
-	if preview.Moves > preview.LocalMoves {
-		preview.Notes = append(preview.Notes, v.notesOnThrottles(slowedTopics)...)
-	}
+	preview.Notes = append(preview.Notes, notesOnThrottles...)
 	return preview
+}
+
+// inBackground starts a computation, and returns a function that waits for its result. A panic reaches the caller of that
+// function, so it fails one request and not the controller.
+func inBackground[A, B any](compute func() (A, B)) (await func() (A, B)) {
+	await = sync.OnceValues(compute)
+	go func() {
+		defer func() { _ = recover() }() // await panics again.
+		await()
+	}()
+	return await
 }
 
 // addCopies counts the replicas to copy. With sizes, it also adds up their bytes and estimates the time, which is that
 // of the busiest broker.
 func (v *previewer) addCopies(preview *report.Preview) {
-	sizes := v.scan.Sizes
+	preview.Moves += len(v.copies)
+	if !preview.Sized {
+		return
+	}
+
 	secondsSending := map[int32]float64{}
 	secondsReceiving := map[int32]float64{}
-	v.cluster.EachCopy(v.state, sizes, v.plan.AllTasks(), func(from, to int32, bytes int64) {
-		preview.Moves++
-		if !preview.Sized {
-			return
-		}
-		preview.Bytes += bytes
+	for _, c := range v.copies {
+		preview.Bytes += c.Bytes
 
 		// The start and the end of a move take about a second, during which it holds its share of a broker's slots.
-		copying := float64(bytes) / (rateReached * float64(preview.Rate))
-		overhead := float64(slotsFor(v.state, sizes, bytes)) / slotsPerBroker
+		copying := float64(c.Bytes) / (rateReached * float64(preview.Rate))
+		overhead := float64(slotsFor(v.state, v.scan.Sizes, c.Bytes)) / slotsPerBroker
 
 		// The rate limits each receiver, so a sender has it for each of the moves that it runs at a time.
-		secondsSending[from] += copying*largeMoveSlots/slotsPerBroker + overhead
-		secondsReceiving[to] += copying + overhead
+		secondsSending[c.From] += copying*largeMoveSlots/slotsPerBroker + overhead
+		secondsReceiving[c.To] += copying + overhead
 
-		busiest := max(secondsSending[from], secondsReceiving[to])
+		busiest := max(secondsSending[c.From], secondsReceiving[c.To])
 		preview.Seconds = max(preview.Seconds, int64(busiest)+1)
-	})
+	}
 }
 
-// addTasks counts the replicas that are dropped without a replacement, and names the partitions that would stall. With
+// addTasks is the only pass that looks up the partition of each task, which is slow in a large plan. It sets v.copies and
+// v.receiving, counts the replicas that are dropped without a replacement, and names the partitions that would stall. With
 // listMoves it lists the tasks. It returns the topics whose leaders are throttled while they send a new replica.
 func (v *previewer) addTasks(preview *report.Preview, listMoves bool) (slowedTopics []string) {
+	v.copies = v.cluster.RunningCopies(v.state, v.scan.Sizes)
+	minISROf := v.cluster.CachedMinISROf()
+	mayBeSlowed := hasLeaderRate(v.cluster.Image)
 	slowed := map[string]bool{}
+
+	var t *image.Topic
+	var p image.Partition
 	for _, task := range v.plan.AllTasks() {
-		t, p := v.cluster.Partition(task.PartitionKey)
+		if t == nil || t.ID != task.Topic {
+			t, _ = v.cluster.Image.Topic(task.Topic)
+		}
+		p, _ = t.Partition(task.ID)
+		v.copies = task.AppendCopies(v.copies, &p, v.scan.Sizes)
 		preview.Drops += max(len(task.From)-len(task.To), 0)
 
 		// Kafka's tool starts all moves at once, so a later one could fill a disk.
@@ -128,30 +160,36 @@ func (v *previewer) addTasks(preview *report.Preview, listMoves bool) (slowedTop
 			continue
 		}
 
-		if v.cluster.WouldStall(t, p) {
+		v.receiving = append(v.receiving, t.Name)
+		if v.cluster.WouldStallWith(minISROf(t, p.Replicas...), t, &p) {
 			workplan.AddNamed(&preview.Stalling, t, task.ID, stallReason)
 		}
-		if leaderThrottle(v.cluster.Image, partition{Partition: p, at: task.PartitionKey, topic: t}) != "" {
+		if mayBeSlowed && leaderThrottle(v.cluster.Image, partition{Partition: &p, at: task.PartitionKey, topic: t}) != "" {
 			slowed[t.Name] = true
 		}
 	}
 	return slices.Sorted(maps.Keys(slowed))
 }
 
-// topicsToThrottle returns the sorted names of the topics that get a new replica, now or once they are no longer blocked.
-func (v *previewer) topicsToThrottle() []string {
-	names := map[string]bool{}
-	for _, task := range v.plan.AllTasks() {
-		if len(task.Added()) > 0 {
-			t, _ := v.cluster.Image.Topic(task.Topic)
-			names[t.Name] = true
+// hasLeaderRate reports whether any broker has a rate for the throttle of leaders, without which leaderThrottle finds none.
+func hasLeaderRate(img *image.Image) bool {
+	for resource := range img.ConfigResources(image.ConfigBroker) {
+		if _, isSet := img.Config(image.ConfigBroker, resource, leaderRate); isSet {
+			return true
 		}
 	}
+	return false
+}
+
+// topicsToThrottle returns the names of the topics that get a new replica, now or once they are no longer blocked. It may
+// repeat a name. The preview must come first.
+func (v *previewer) topicsToThrottle() []string {
+	names := slices.Clone(v.receiving)
 	for _, b := range v.plan.Blocked {
 		t, _ := v.cluster.Image.Topic(b.Topic)
-		names[t.Name] = true
+		names = append(names, t.Name)
 	}
-	return slices.Sorted(maps.Keys(names))
+	return slices.Compact(names)
 }
 
 // notesOnStalledBrokers warns of each demotion that its broker may never learn of, or that has to wait for its answers.
@@ -230,11 +268,11 @@ func (v *previewer) notesOnWaits(preview *report.Preview) (notes []string) {
 
 // whyNoCatchUp is Cluster.WhyNoCatchUp for all brokers that get a new replica.
 func (v *previewer) whyNoCatchUp() (reason string, endless bool) {
-	v.cluster.EachCopy(v.state, v.scan.Sizes, v.plan.AllTasks(), func(_, to int32, _ int64) {
-		ofTarget, isEndless := v.cluster.WhyNoCatchUp(to)
+	for _, c := range v.copies {
+		ofTarget, isEndless := v.cluster.WhyNoCatchUp(c.To)
 		reason = cmp.Or(reason, ofTarget)
 		endless = endless || isEndless
-	})
+	}
 	return reason, endless
 }
 

@@ -13,7 +13,9 @@ import (
 // them for separate disks, because equal empty disks look the same.
 func (v *previewer) notesOnSharedFileSystems() []string {
 	incoming := map[int32]int64{}
-	v.cluster.EachCopy(v.state, v.scan.Sizes, v.plan.AllTasks(), func(_, to int32, bytes int64) { incoming[to] += bytes })
+	for _, c := range v.copies {
+		incoming[c.To] += c.Bytes
+	}
 
 	var overfilled []string
 	for _, broker := range slices.Sorted(maps.Keys(incoming)) {

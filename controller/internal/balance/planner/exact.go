@@ -20,6 +20,8 @@ const (
 	// maxExactSize is the largest product of partitions and brokers for which the search runs at all. In a
 	// larger cluster, direct moves have so much choice that they miss little.
 	maxExactSize = 2_000_000
+	// maxExactPartitions is the same limit for a cluster with few brokers, where the search would take most of a plan's time.
+	maxExactPartitions = 50_000
 	// maxExactWork is the number of visited nodes and edges after which the search gives up.
 	maxExactWork = 50_000_000
 	// slotsPerEdge is how many slots can be scanned in about the time that one edge takes.
@@ -65,7 +67,8 @@ type network struct {
 // makeExact makes the counts as even as they can be, with the fewest moves. It does nothing in a huge
 // cluster, and stops early if the work exceeds its limit or a chain of moves is impossible.
 func (s *state) makeExact() {
-	if max(len(s.partitions), len(s.topics))*len(s.brokers) > maxExactSize {
+	size := max(len(s.partitions), len(s.topics))
+	if size > maxExactPartitions || size*len(s.brokers) > maxExactSize {
 		return
 	}
 

@@ -4,6 +4,8 @@ package workplan
 // and what remains to be copied for them.
 
 import (
+	"slices"
+
 	"yakt/controller/image"
 	"yakt/controller/internal/brokers/brokerinfo"
 	"yakt/controller/internal/stored"
@@ -72,37 +74,50 @@ func addReplica(load *report.Load, bytes int64, leads bool) {
 	}
 }
 
-// EachCopy calls yield for each replica that remains to be copied, for the running moves of a state and for some
-// tasks. from is the leader, to is the broker that gets the replica, and bytes is what that one lacks.
-func (c *Cluster) EachCopy(s goals.State, sizes *brokerinfo.Sizes, tasks []Task, yield func(from, to int32, bytes int64)) {
+// Copy is a replica that remains to be copied.
+type Copy struct {
+	// From is the leader, and To the broker that gets the replica.
+	From, To int32
+	// Bytes is what that broker lacks.
+	Bytes int64
+}
+
+// RunningCopies returns the copies of the running moves of a state.
+func (c *Cluster) RunningCopies(s goals.State, sizes *brokerinfo.Sizes) (copies []Copy) {
 	for at, m := range s.Moves {
 		t, p := c.Partition(at)
 		if p != nil && m.Stage(p) == stored.Copying && c.IsWanted(s, t, m) {
-			yield(p.Leader, m.Add, sizes.LeftToCopy(at, m.Add))
+			copies = append(copies, Copy{From: p.Leader, To: m.Add, Bytes: sizes.LeftToCopy(at, m.Add)})
 		}
 	}
-
-	for _, task := range tasks {
-		_, p := c.Partition(task.PartitionKey)
-		if p == nil {
-			continue
-		}
-
-		lacking := collections.Without(task.To, p.Replicas...)
-		if task.Later {
-			lacking = task.Added() // An earlier task may change the partition before this one.
-		}
-		for _, broker := range lacking {
-			yield(p.Leader, broker, sizes.CopySize(task.PartitionKey))
-		}
-	}
+	return copies
 }
 
-// CopiesLeft returns the number of the replicas that EachCopy yields, and the sum of their bytes.
+// AppendCopies appends the copies that a task has yet to start for its partition.
+func (t Task) AppendCopies(copies []Copy, p *image.Partition, sizes *brokerinfo.Sizes) []Copy {
+	existing := p.Replicas
+	if t.Later {
+		existing = t.From // An earlier task may change the partition before this one.
+	}
+	for _, broker := range t.To {
+		if !slices.Contains(existing, broker) {
+			copies = append(copies, Copy{From: p.Leader, To: broker, Bytes: sizes.CopySize(t.PartitionKey)})
+		}
+	}
+	return copies
+}
+
+// CopiesLeft returns the number of the replicas that remain to be copied, for the running moves of a state and for some
+// tasks, and the sum of their bytes.
 func (c *Cluster) CopiesLeft(s goals.State, sizes *brokerinfo.Sizes, tasks []Task) (moves int, bytes int64) {
-	c.EachCopy(s, sizes, tasks, func(_, _ int32, lacking int64) {
-		moves++
-		bytes += lacking
-	})
-	return moves, bytes
+	copies := c.RunningCopies(s, sizes)
+	for _, task := range tasks {
+		if _, p := c.Partition(task.PartitionKey); p != nil {
+			copies = task.AppendCopies(copies, p, sizes)
+		}
+	}
+	for _, remaining := range copies {
+		bytes += remaining.Bytes
+	}
+	return len(copies), bytes
 }

@@ -16,6 +16,11 @@ func (c *Cluster) WhyUnknown(minimum minisr.Value) string {
 // min.insync.replicas to the number of replicas, and a move raises that number at once. The controller makes up for that
 // only if nobody has chosen the value.
 func (c *Cluster) WouldStall(t *image.Topic, p *image.Partition) bool {
+	return c.WouldStallWith(c.MinISROf(t, p.Replicas...), t, p)
+}
+
+// WouldStallWith is WouldStall for a caller that has the partition's min.insync.replicas.
+func (c *Cluster) WouldStallWith(minimum minisr.Value, t *image.Topic, p *image.Partition) bool {
 	replicas := len(p.Replicas)
-	return replicas < c.MinISROf(t, p.Replicas...).Needed && replicas >= minisr.HoldsBelow(c.Image, t)
+	return replicas < minimum.Needed && replicas >= minisr.HoldsBelow(c.Image, t)
 }

@@ -67,8 +67,7 @@ func (c *Cluster) RackWarnings(s goals.State, tasks []Task) (warnings []string) 
 	var inFewerRacks, lessEven int
 	var example string
 	for _, task := range tasks {
-		onlyReorders := len(task.Added()) == 0 && len(task.To) == len(task.From)
-		if onlyReorders {
+		if c.keepsRacks(task) {
 			continue
 		}
 		if c.losesRack(task) {
@@ -96,6 +95,11 @@ func (c *Cluster) RackWarnings(s goals.State, tasks []Task) (warnings []string) 
 			"may share a rack with the other replicas; set their broker.rack.", joinFirstIDs(targets)))
 	}
 	return warnings
+}
+
+// keepsRacks reports whether each new replica of a task takes the place of one in the same rack, as most do.
+func (c *Cluster) keepsRacks(task Task) bool {
+	return slices.EqualFunc(task.Removed(), task.Added(), func(from, to int32) bool { return c.Rack(from) == c.Rack(to) })
 }
 
 // losesRack reports whether a task leaves its partition in fewer racks, although it keeps enough replicas for more.
