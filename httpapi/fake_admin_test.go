@@ -53,8 +53,10 @@ func (idleAdmin) ForecastReassignments(context.Context, []report.PartitionOrder)
 	return report.Forecast{}
 }
 
-func (idleAdmin) GoalProgress() *report.Progress                               { return new(report.Progress) }
-func (idleAdmin) BrokerLoads() []report.BrokerLoad                             { return nil }
-func (idleAdmin) ReplicaSizes(context.Context, *image.Topic) *report.Sizes     { return nil }
-func (idleAdmin) BrokerConfigs(context.Context, []int32) *report.ConfigAnswers { return nil }
-func (idleAdmin) BrokersWithoutAuthorizer() []int32                            { return nil }
+func (idleAdmin) GoalProgress() *report.Progress                           { return new(report.Progress) }
+func (idleAdmin) BrokerLoads() []report.BrokerLoad                         { return nil }
+func (idleAdmin) ReplicaSizes(context.Context, *image.Topic) *report.Sizes { return new(report.Sizes) }
+func (idleAdmin) BrokerConfigs(context.Context, []int32) *report.ConfigAnswers {
+	return new(report.ConfigAnswers)
+}
+func (idleAdmin) BrokersWithoutAuthorizer() []int32 { return nil }

@@ -113,13 +113,10 @@ func (s *Server) checkInclusion(r *http.Request, included inclusion, configsOf a
 
 // askConfigs asks some brokers for their configs. whyUnknown is empty if all have answered.
 func (s *Server) askConfigs(r *http.Request, v viewer, brokers []int32) (_ report.ConfigAnswers, whyUnknown string) {
-	var answers *report.ConfigAnswers
-	if s.config.Admin != nil {
-		answers = s.config.Admin.BrokerConfigs(r.Context(), brokers)
+	if s.config.Admin == nil {
+		return report.ConfigAnswers{}, shadowAsksNoBroker
 	}
-	if answers == nil {
-		return report.ConfigAnswers{}, s.whyNoBrokerIsAsked()
-	}
+	answers := s.config.Admin.BrokerConfigs(r.Context(), brokers)
 
 	silent := slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool {
 		_, answered := answers.Configs[id]
@@ -133,13 +130,8 @@ func (s *Server) askConfigs(r *http.Request, v viewer, brokers []int32) (_ repor
 	return *answers, whyNoAnswers(v.image, silent, answers.Failures)
 }
 
-// whyNoBrokerIsAsked returns the reason why everything is unknown on a server that cannot ask brokers.
-func (s *Server) whyNoBrokerIsAsked() string {
-	if s.config.Shadow != nil {
-		return "A shadow does not query the brokers; use Kafka's tools."
-	}
-	return "This controller has no connection to the brokers."
-}
+// shadowAsksNoBroker is the reason why everything is unknown on a server without Config.Admin.
+const shadowAsksNoBroker = "A shadow does not query the brokers; use Kafka's tools."
 
 // whyNoAnswers says in sentences why some brokers have not answered. Those with the same reason share a sentence.
 func whyNoAnswers(img *image.Image, brokers []int32, failures map[int32]string) string {

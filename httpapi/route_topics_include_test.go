@@ -305,6 +305,7 @@ func TestStandbyLeavesQueriesToTheActiveController(t *testing.T) {
 	defer leader.Close()
 
 	standby := &askingController{fakeController: fakeController{standby: true, leader: 1, image: votersAt(t, leader.Listener.Addr().String())}}
+	standby.sizes = new(report.Sizes)
 	outdated := false
 	s := testServer(func(c *Config) {
 		c.NodeID = 2

@@ -64,7 +64,7 @@ func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
 		sizes = s.askSizes(r, nil)
 	}
 
-	facts, err := s.recentFacts(r.Context())
+	facts, err := s.factsForPage(r.Context(), asked.pageRequest)
 	if err != nil {
 		return err
 	}

@@ -34,14 +34,12 @@ type shownSizes struct {
 	whyNone string
 }
 
-// askSizes returns recent sizes. If topic is not nil, they are from after its creation.
+// askSizes returns recent sizes. If topic is not nil, they are from after its creation, and may count only its replicas.
 func (s *Server) askSizes(r *http.Request, topic *image.Topic) *shownSizes {
-	if s.config.Admin != nil {
-		if sizes := s.config.Admin.ReplicaSizes(r.Context(), topic); sizes != nil {
-			return &shownSizes{Sizes: sizes}
-		}
+	if s.config.Admin == nil {
+		return &shownSizes{Sizes: new(report.Sizes), whyNone: shadowAsksNoBroker}
 	}
-	return &shownSizes{Sizes: new(report.Sizes), whyNone: s.whyNoBrokerIsAsked()}
+	return &shownSizes{Sizes: s.config.Admin.ReplicaSizes(r.Context(), topic)}
 }
 
 // total returns the size of a topic. It is unknown if the topic has gained partitions since the brokers were asked.

@@ -30,14 +30,27 @@ func (s *Server) statesFor(r *http.Request, v viewer, facts health.Facts, only *
 
 // cachedFacts is a result of Config.TopicFacts that further requests may use until it expires.
 type cachedFacts struct {
-	facts   health.Facts
-	expires time.Time
+	facts       health.Facts
+	collectedAt time.Time
+	expires     time.Time
 }
 
 // factsLifetimeFactor says how long facts are cached, as a multiple of the time that it took to collect them. That is
 // milliseconds, unless a controller does not answer. Without the cache, each page of a list would then wait for that
 // controller again.
 const factsLifetimeFactor = 2
+
+// laterPageFactsAge is the age up to which the later pages of a list use the cached facts.
+const laterPageFactsAge = time.Second
+
+// factsForPage is recentFacts for a page of a list. Only the first page must show what has happened just before its request.
+func (s *Server) factsForPage(ctx context.Context, page pageRequest) (health.Facts, error) {
+	cached := s.lastFacts.Load()
+	if page.after != "" && cached != nil && time.Since(cached.collectedAt) < laterPageFactsAge {
+		return cached.facts, nil
+	}
+	return s.recentFacts(ctx)
+}
 
 // recentFacts returns the cached facts. If those have expired, it collects and caches new ones.
 func (s *Server) recentFacts(ctx context.Context) (health.Facts, error) {
@@ -61,7 +74,7 @@ func (s *Server) recentFacts(ctx context.Context) (health.Facts, error) {
 	}
 
 	lifetime := factsLifetimeFactor * time.Since(began)
-	s.lastFacts.Store(&cachedFacts{facts: facts, expires: time.Now().Add(lifetime)})
+	s.lastFacts.Store(&cachedFacts{facts: facts, collectedAt: began, expires: time.Now().Add(lifetime)})
 	return facts, nil
 }
 

@@ -74,9 +74,9 @@ type Admin interface {
 	// TryPolicies returns what the policies would do under some assumptions.
 	TryPolicies(context.Context, access.Caller, report.TrialAssumptions) (report.PolicyTrial, *plan.Refusal)
 
-	// ReplicaSizes returns recent sizes of the replicas, or nil if this node can ask no broker.
+	// ReplicaSizes returns recent sizes of the replicas. With a topic, they may count only its replicas.
 	ReplicaSizes(context.Context, *image.Topic) *report.Sizes
-	// BrokerConfigs asks some brokers for their configs. It returns nil if this node can ask no broker.
+	// BrokerConfigs asks some brokers for their configs.
 	BrokerConfigs(ctx context.Context, brokers []int32) *report.ConfigAnswers
 	// BrokersWithoutAuthorizer returns the sorted ids of the brokers that are known to enforce no ACLs.
 	BrokersWithoutAuthorizer() []int32
