@@ -6,10 +6,10 @@ package cli
 // fields of a Command, Execute runs it and prints its Result, and package main turns the error into an exit code.
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
-	"strings"
 
 	"yakt/cmd/internal/connect/client"
 	"yakt/records/text/escape"
@@ -108,7 +108,7 @@ func printResult(stdout io.Writer, result Result, asJSON bool, complete Complete
 		return complete.WriteJSON(stdout, result, "  ")
 	}
 
-	var text strings.Builder
+	var text bytes.Buffer // Unlike a strings.Builder, it doubles, so it copies a long table only a few times.
 	result.Text(&text)
 	if text.Len() == 0 {
 		return nil

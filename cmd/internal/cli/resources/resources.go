@@ -1,19 +1,17 @@
 // Package resources has the everyday commands for topics, brokers, ACLs, quotas and the like. They are thin clients of the
 // routes below /v1: the controller makes all checks, and --json prints its objects unchanged.
 //
-// This file has what the commands share for reading, and change.go what they share for changing. Each resource has a
+// This file and pages.go have what the commands share for reading, and change.go what they share for changing. Each resource has a
 // file of its own.
 package resources
 
-// This file reads objects and lists, and prints tables.
+// This file reads objects, and prints lists as tables.
 
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/url"
 	"strconv"
 	"strings"
@@ -25,9 +23,6 @@ import (
 	"yakt/cmd/internal/connect/client"
 	"yakt/records/text/escape"
 )
-
-// pageSize is the largest page that the HTTP API returns.
-const pageSize = 1000
 
 // These are the HTTP statuses of a refusal, and of a missing permission.
 const badRequest, forbidden = 400, 403
@@ -68,33 +63,6 @@ type list[Fields any] struct {
 	servers []string
 }
 
-// readList reads all pages of a list, whose entries are in the field name. filter may be nil.
-func readList[Fields any](ctx context.Context, cluster *client.Client, path, name string, filter url.Values) (list[Fields], error) {
-	all := list[Fields]{name: name, entries: []object[Fields]{}, servers: cluster.Servers}
-	parameters := url.Values{"limit": {strconv.Itoa(pageSize)}}
-	maps.Copy(parameters, filter)
-
-	for {
-		var page map[string]json.RawMessage
-		if err := read(ctx, cluster, withQuery(path, parameters), &page); err != nil {
-			return list[Fields]{}, err
-		}
-		var entries []object[Fields]
-		var next string
-		if err := errors.Join(fastjson.Unmarshal(page[name], &entries), fastjson.Unmarshal(page["next"], &next)); err != nil {
-			return list[Fields]{}, fmt.Errorf("the response to GET %s is not a list of %s: %w", path, name, err)
-		}
-
-		all.entries = append(all.entries, entries...)
-		delete(page, name)
-		all.pageFields = append(all.pageFields, page)
-		if next == "" {
-			return all, nil
-		}
-		parameters.Set("after", next)
-	}
-}
-
 // fields returns the decoded entries.
 func (l list[Fields]) fields() []Fields {
 	all := make([]Fields, len(l.entries))
@@ -119,8 +87,10 @@ func (l list[Fields]) printTable(w io.Writer, noun, header string, cells func(Fi
 
 	table := newTable(w)
 	fmt.Fprintln(table, header)
+	var line []byte
 	for _, entry := range l.entries {
-		printRow(table, cells(entry.fields)...)
+		line = appendRow(line[:0], cells(entry.fields))
+		table.Write(line)
 	}
 	table.Flush()
 }
@@ -140,15 +110,33 @@ func withQuery(path string, parameters url.Values) string {
 
 // printRow prints the cells of a row. It escapes them, and shows an empty one as a dash.
 func printRow(table io.Writer, cells ...any) {
-	texts := make([]string, len(cells))
+	table.Write(appendRow(nil, cells))
+}
+
+// appendRow appends the line that printRow prints.
+func appendRow(line []byte, cells []any) []byte {
 	for i, cell := range cells {
-		text := fmt.Sprint(cell)
-		if strings.Contains(text, "`yakt ") {
-			text = strconv.Quote(text) // Otherwise a user's text would pass for advice, and get --server.
+		if i > 0 {
+			line = append(line, '\t')
 		}
-		texts[i] = orDash(escape.Text(text))
+		switch cell := cell.(type) { // A long list has little else, and fmt would take most of its time.
+		case int:
+			line = strconv.AppendInt(line, int64(cell), 10)
+		case string:
+			line = append(line, safeCell(cell)...)
+		default:
+			line = append(line, safeCell(fmt.Sprint(cell))...)
+		}
 	}
-	fmt.Fprintln(table, strings.Join(texts, "\t"))
+	return append(line, '\n')
+}
+
+// safeCell returns the cell for a text, which may be a user's.
+func safeCell(text string) string {
+	if strings.Contains(text, "`yakt ") {
+		text = strconv.Quote(text) // Otherwise it would pass for advice, and get --server.
+	}
+	return orDash(escape.Text(text))
 }
 
 // newTable returns a writer that aligns cells which are separated by tabs. The caller flushes it.

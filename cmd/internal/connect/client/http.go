@@ -95,7 +95,8 @@ func (c *Client) GetJSON(ctx context.Context, addr, path string, result any) err
 	return c.doJSON(ctx, addr, http.MethodGet, path, nil, result)
 }
 
-// doJSON sends a request with any method and content, and decodes the response into result.
+// doJSON sends a request with any method and content, and decodes the response into result. A result that is an
+// io.ReaderFrom reads the response itself.
 func (c *Client) doJSON(ctx context.Context, addr, method, path string, content []byte, result any) error {
 	body, err := c.do(ctx, addr, method, path, nil, content)
 	if err != nil {
@@ -103,7 +104,13 @@ func (c *Client) doJSON(ctx context.Context, addr, method, path string, content 
 	}
 	defer body.Close()
 
-	if err := fastjson.NewDecoder(io.LimitReader(body, maxJSONBytes)).Decode(result); err != nil {
+	limited := io.LimitReader(body, maxJSONBytes)
+	if reader, readsItself := result.(io.ReaderFrom); readsItself {
+		_, err = reader.ReadFrom(limited)
+	} else {
+		err = fastjson.NewDecoder(limited).Decode(result)
+	}
+	if err != nil {
 		if ctx.Err() != nil {
 			err = ctx.Err() // The end of ctx has closed the connection, so it is the real cause.
 		}
