@@ -3,6 +3,7 @@ package perf
 // This file has the cluster of BenchmarkOperations. Its topics differ in their names, partitions, replicas and configs.
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -22,16 +23,43 @@ import (
 const (
 	// The simulated brokers have consecutive ids, and all replicas.
 	firstMixedBroker = 101
-	mixedBrokers     = 6
 
 	// topicsPerACL and topicsPerUser let the ACLs, the users and their quotas grow with the topics.
 	topicsPerACL  = 10
 	topicsPerUser = 100
 )
 
-// mixedCluster is three controllers with an authorizer, and six simulated brokers.
+var shapeFlag = flag.String("shape", "dense", "the cluster of Operations: dense or wide")
+
+// A shape says how a cluster's replicas are laid out. A change that was tuned for one shape must hold for the other.
+type shape struct {
+	// brokers counts all brokers, and emptyBrokers the last ones, which have just been added.
+	brokers, emptyBrokers int
+	// racks is 0 if the brokers have none.
+	racks int
+	// usualPartitions has the numbers of partitions from which all but the largest topics draw theirs.
+	usualPartitions []int
+	// words make up the names of the topics.
+	words []string
+}
+
+var shapes = map[string]shape{
+	"dense": {
+		brokers:         6,
+		usualPartitions: []int{1, 1, 1, 1, 1, 1, 1, 2, 3, 6},
+		words:           []string{"eu", "prod", "cdc", "billing", "shop", "Inventory", "clickstream", "changelog", "v2", "dlq"},
+	},
+	"wide": {
+		brokers: 24, emptyBrokers: 4, racks: 4,
+		usualPartitions: []int{1, 2, 2, 3, 4},
+		words:           []string{"tenant", "KSTREAM", "aggregate", "repartition", "telemetry", "mirror", "audit"},
+	},
+}
+
+// mixedCluster is three controllers with an authorizer, and simulated brokers.
 type mixedCluster struct {
 	*cluster
+	layout shape
 	// dir is the working directory of commands and tools.
 	dir    string
 	web    *http.Client
@@ -46,12 +74,17 @@ type mixedCluster struct {
 
 // startMixedCluster returns a cluster without topics.
 func startMixedCluster(b *testing.B, s system) *mixedCluster {
+	layout, known := shapes[*shapeFlag]
+	if !known {
+		b.Fatalf("-shape %q is neither dense nor wide", *shapeFlag)
+	}
 	properties := []string{
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
 	}
 	s.start = func(t testing.TB) *apache.Controllers { return s.startWith(t, properties...) }
 	c := &mixedCluster{
 		cluster: startControllers(b, s),
+		layout:  layout,
 		dir:     b.TempDir(),
 		web:     &http.Client{Timeout: actionTimeout, Transport: &http.Transport{DisableCompression: true}},
 		conns:   map[string]*versionedConn{},
@@ -65,8 +98,11 @@ func startMixedCluster(b *testing.B, s system) *mixedCluster {
 	c.readerProperties = append(properties, "cordoned.log.dirs=*")
 	c.readOn(b, true)
 
-	c.brokers = c.newBrokers(b, firstMixedBroker, mixedBrokers)
-	for _, broker := range c.brokers {
+	c.brokers = c.newBrokers(b, firstMixedBroker, layout.brokers)
+	for i, broker := range c.brokers {
+		if layout.racks > 0 {
+			broker.Rack = new(fmt.Sprint("rack-", i%layout.racks))
+		}
 		if c.ofApache {
 			// Kafka's tools send a request to any listed broker.
 			broker.Serve, broker.Addr = nil, c.reader.Addr
@@ -130,9 +166,10 @@ func (c *mixedCluster) growTo(b *testing.B, topics int) {
 
 // nextTopic draws a topic, and gives the brokers its logs. The first one is the topic "orders" of the scenarios.
 func (c *mixedCluster) nextTopic() kmsg.CreateTopicsRequestTopic {
+	usedBrokers := c.layout.brokers - c.layout.emptyBrokers
 	name, partitions, replicas, firstBroker := "orders", 12, 3, 0
 	if c.topics > 0 {
-		name, partitions, firstBroker = c.drawName(), c.drawPartitions(), c.random.IntN(mixedBrokers)
+		name, partitions, firstBroker = c.drawName(), c.drawPartitions(), c.random.IntN(usedBrokers)
 		replicas = draw(c.random, 2, 3, 3, 3, 3, 3, 3, 3, 3, 4)
 	}
 
@@ -140,7 +177,7 @@ func (c *mixedCluster) nextTopic() kmsg.CreateTopicsRequestTopic {
 	for p := range partitions {
 		assignment := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p)}
 		for r := range replicas {
-			assignment.Replicas = append(assignment.Replicas, int32(firstMixedBroker+(firstBroker+p+r)%mixedBrokers))
+			assignment.Replicas = append(assignment.Replicas, int32(firstMixedBroker+(firstBroker+p+r)%usedBrokers))
 		}
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
 	}
@@ -169,7 +206,7 @@ func (c *mixedCluster) addLogs(topic kmsg.CreateTopicsRequestTopic) {
 func (c *mixedCluster) drawName() string {
 	var words []string
 	for range draw(c.random, 1, 2, 2, 3, 3, 3, 4, 5, 7, 12) {
-		words = append(words, draw(c.random, "eu", "prod", "cdc", "billing", "shop", "Inventory", "clickstream", "changelog", "v2", "dlq"))
+		words = append(words, draw(c.random, c.layout.words...))
 	}
 	return fmt.Sprint(strings.Join(words, draw(c.random, ".", "-", "_")), "-", c.topics)
 }
@@ -182,7 +219,7 @@ func (c *mixedCluster) drawPartitions() int {
 	case perMille < 50:
 		return draw(c.random, 10, 12, 16, 24, 32)
 	default:
-		return draw(c.random, 1, 1, 1, 1, 1, 1, 1, 2, 3, 6)
+		return draw(c.random, c.layout.usualPartitions...)
 	}
 }
 

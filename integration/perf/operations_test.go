@@ -188,7 +188,9 @@ func TestEachCommandAndRouteHasARowOrAReason(t *testing.T) {
 	for _, row := range rowsOf(scenarios) {
 		switch a := row.ours.(type) {
 		case command:
-			hasRow[commandOf(commands, a)] = true
+			if a != printVersion {
+				hasRow[commandOf(commands, a)] = true
+			}
 		case route:
 			hasRow[patternOf(routes, a)] = true
 		case allPages:

@@ -24,11 +24,15 @@ type scenario []step
 // scenarios has all rows. The changes of the quorum come last, because a new active controller has to ask the brokers anew.
 var scenarios = slices.Concat(readingCommands, readingRoutes, changingCommands, changingRoutes, quorumCommands)
 
+// printVersion shows what the start of each command costs.
+const printVersion = command("--version")
+
 var readingCommands = []scenario{
-	// This row is the first to need the sizes of the replicas. Later ones may find them cached.
+	{{printVersion, nil}},
 	{{command("topics describe orders"), tool("kafka-topics --describe --topic orders")}},
 	{{command("topics list"), tool("kafka-topics --list")}},
 	{{command("topics list --json"), nil}},
+	// This row is the first to need the sizes of all replicas. Later ones may find them cached.
 	{{command("topics list --sort=-size"), nil}},
 	{{command("topics list --state=under-replicated"), nil}},
 	{{command("brokers list"), tool("kafka-cluster list-endpoints")}},
