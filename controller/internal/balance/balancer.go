@@ -24,6 +24,8 @@
 package balance
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -292,7 +294,8 @@ func workLeft(c *Cluster, s goals.State, sizes *brokerinfo.Sizes, work workplan.
 	all := withAutomatic(work, automatic)
 	moves, bytes := c.CopiesLeft(s, sizes, all.AllTasks())
 	localMoves, localBytes := c.LocalCopiesLeft(s, sizes, all.Local)
-	left.Moves, left.Bytes = moves+localMoves, bytes+localBytes
+	later := copiesAfterMoves(c, s, sizes, all)
+	left.Moves, left.Bytes = moves+localMoves+later.Moves, bytes+localBytes+later.Bytes
 
 	// There is no task for a blocked partition, but it is not done either.
 	addBlocked := func(at image.PartitionKey) {
@@ -309,4 +312,26 @@ func workLeft(c *Cluster, s goals.State, sizes *brokerinfo.Sizes, work workplan.
 		addBlocked(obstacle.PartitionKey)
 	}
 	return left
+}
+
+// copiesAfterMoves returns the copies that moving partitions need for a drain or a factor once their moves have ended, unless a task
+// has them. A plan leaves such partitions alone, so those copies would pass for done.
+func copiesAfterMoves(c *Cluster, s goals.State, sizes *brokerinfo.Sizes, work workplan.Plan) (later stored.Work) {
+	unplanned := maps.Clone(s.Moves)
+	for _, task := range work.AllTasks() {
+		delete(unplanned, task.PartitionKey)
+	}
+
+	for at, move := range unplanned {
+		t, p := c.Partition(at)
+		if p == nil || !p.HasReplica(move.Add) || !c.IsWanted(s, t, move) {
+			continue
+		}
+		target := move.Target(p)
+		staying := slices.DeleteFunc(slices.Clone(target), func(broker int32) bool { return s.Drain[broker] })
+		copies := max(cmp.Or(s.Factors[at.Topic], len(target))-len(staying), 0)
+		later.Moves += copies
+		later.Bytes += int64(copies) * sizes.CopySize(at)
+	}
+	return later
 }

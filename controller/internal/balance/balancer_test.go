@@ -575,6 +575,24 @@ func TestProgressContinuesWhileGoalsAreAddedAndUndone(t *testing.T) {
 	check(0, 3)
 }
 
+func TestSecondCopyOfAMovingPartitionIsNotCountedAsDone(t *testing.T) {
+	for name, goals := range map[string][]report.Goal{"a factor": {factor("orders", 4)}, "two drains": {drain(1), drain(2)}} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, brokers(4)...)
+			w.topic("orders", 300*mib, []int32{1, 2})
+			w.store(add(goals...))
+			w.until("the first copy runs", func() bool { return len(w.partition("orders", 0).Replicas) == 3 })
+
+			w.store(add(goals...)) // This makes a new plan.
+			w.pass(10 * time.Second)
+			if p := w.progress(); p.Moves != 2 || p.MovesLeft != 2 || p.BytesLeft < 300*mib {
+				t.Errorf("during the first copy, the progress is %+v", p)
+			}
+			w.finish()
+		})
+	}
+}
+
 func TestEmptyPartitionsHaveNoBytesToCopy(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", 0, []int32{1, 2})

@@ -127,8 +127,9 @@ func (b *Balancer) Propose(
 	lacksAgreedSizes := s.Planned.Sized && !preview.Sized
 	if agrees || (len(change.Undo) > 0 && !lacksAgreedSizes) {
 		done := workDone(before, progressOf(before, b.report.Load()))
-		s.Planned.Moves = done.Moves + preview.Moves + len(work.Blocked) + len(automatic.Blockers)
-		s.Planned.Bytes = done.Bytes + preview.Bytes
+		later := copiesAfterMoves(&c, s, sizes, work)
+		s.Planned.Moves = done.Moves + later.Moves + preview.Moves + len(work.Blocked) + len(automatic.Blockers)
+		s.Planned.Bytes = done.Bytes + later.Bytes + preview.Bytes
 	}
 
 	// A mere resumption continues the earlier work, with its plan and its totals.
