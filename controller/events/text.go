@@ -258,15 +258,20 @@ func (e *Event) topicConfiguredSentence() string {
 	return "The configs of topic " + topic + " changed" + e.describeValues() + "."
 }
 
-// brokerConfiguredSentence tells the configs of one broker from the defaults of all.
+// brokerConfiguredSentence tells the configs of one broker from the defaults of all, and names an author that is no user.
 func (e *Event) brokerConfiguredSentence() string {
-	if e.Cause == AutomaticDefault {
+	configs := "default configs of all brokers"
+	if e.Broker != nil {
+		configs = "configs of broker " + e.brokerText()
+	}
+
+	switch {
+	case e.Cause == AutomaticDefault:
 		return "The controller set an automatic default for all brokers" + e.describeValues() + "."
+	case e.Request == balancerRequest:
+		return "The balancer changed the " + configs + e.describeValues() + "."
 	}
-	if e.Broker == nil {
-		return "The default configs of all brokers changed" + e.describeValues() + "."
-	}
-	return "The configs of broker " + e.brokerText() + " changed" + e.describeValues() + "."
+	return "The " + configs + " changed" + e.describeValues() + "."
 }
 
 // policyChangedSentence tells the protection of topics from the other policies.

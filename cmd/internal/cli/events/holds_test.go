@@ -11,7 +11,7 @@ import (
 	"yakt/integration/harness/tier"
 )
 
-func TestEventsSayWhichMinimumTheControllerHasSet(t *testing.T) {
+func TestEventsSayWhichConfigsTheControllerHasSet(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
 	n, _ := cmdtest.RunNode(t, cmdtest.Settings(t, "", "-d", t.TempDir()))
@@ -39,4 +39,8 @@ func TestEventsSayWhichMinimumTheControllerHasSet(t *testing.T) {
 	addReplicas("chosen")
 	c.Send("PATCH", "/v1/topics/chosen", `{"configs":{"min.insync.replicas":3}}`)
 	await("The configs of topic chosen changed: min.insync.replicas 1 → 3.")
+
+	c.Send("POST", "/v1/topics", `{"name":"grown","numPartitions":1,"replicationFactor":2}`)
+	c.Send("POST", "/v1/goals", `{"store":true,"add":[{"kind":"replicas","topic":"grown","replicas":3}]}`)
+	await("The balancer changed the default configs of all brokers: follower.replication.throttled.rate = ")
 }
