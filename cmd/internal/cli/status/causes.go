@@ -12,6 +12,11 @@ import (
 // minSharedCause is the length from which on a reference to a cause is easier to read than its repetition.
 const minSharedCause = 100
 
+// isLongError reports whether a text is long, and a chain of errors. Figures that two nodes happen to share are no common cause.
+func isLongError(text string) bool {
+	return len(text) >= minSharedCause && strings.Contains(text, ": ")
+}
+
 // printedCauses has the long details of nodes that the reader has seen.
 type printedCauses []printedCause
 
@@ -42,9 +47,9 @@ func (all *printedCauses) shorten(code string, object health.Object) string {
 	return object.Detail
 }
 
-// cutSharedEnd removes the longest end of a detail that begins after a colon, is long, and also ends an earlier detail.
+// cutSharedEnd removes the longest end of a detail that begins after a colon, is a long error, and also ends an earlier detail.
 func cutSharedEnd(detail, earlier string) (start string, found bool) {
-	for end := detail; len(end) >= minSharedCause; _, end, _ = strings.Cut(end, ": ") {
+	for end := detail; isLongError(end); _, end, _ = strings.Cut(end, ": ") {
 		if strings.HasSuffix(earlier, end) {
 			return strings.TrimSuffix(detail, end), true
 		}
