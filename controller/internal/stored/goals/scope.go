@@ -32,11 +32,11 @@ func Matches(patterns, topic string) bool {
 // topicPattern has the characters that Kafka allows in the name of a topic, and the two wildcards.
 var topicPattern = regexp.MustCompile(`^[\w.*?-]+$`)
 
-// maxPatternLength is the length that Kafka allows for that name. In topicPattern, it would slow each start of the program.
-const maxPatternLength = 249
+// maxLength is the length that Kafka allows for that name. In topicPattern, it would slow each start of the program.
+const maxLength = 249
 
 // IsPattern reports whether a text is the name of a topic, or a pattern.
-func IsPattern(text string) bool { return len(text) <= maxPatternLength && topicPattern.MatchString(text) }
+func IsPattern(text string) bool { return len(text) <= maxLength && topicPattern.MatchString(text) }
 
 // MatchesAny reports whether a pattern is valid, and matches a topic of an image.
 func MatchesAny(img *image.Image, pattern string) bool {
