@@ -17,6 +17,7 @@ import (
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/records"
 )
 
 // ChangeGoals returns the preview of a change of the balancer's goals, and stores the change if it
@@ -44,7 +45,7 @@ func (c *Controller) ChangeGoals(
 func (c *Controller) SubmitGoals(
 	ctx context.Context, from access.Caller, change report.GoalChange, respond func(report.Preview, *plan.Refusal),
 ) {
-	proposal, refusal := c.proposeGoals(ctx, from, change)
+	proposal, refusal := c.proposeGoals(ctx, from, change, nil)
 	if refusal != nil || !change.Store {
 		respond(proposal.Preview, refusal)
 		return
@@ -61,8 +62,9 @@ func (c *Controller) SubmitGoals(
 }
 
 // proposeGoals checks a change of the goals and the caller's permissions, and plans the work that the change means.
+// alongside has the records that are to be committed together with the goals.
 func (c *Controller) proposeGoals(
-	ctx context.Context, from access.Caller, change report.GoalChange,
+	ctx context.Context, from access.Caller, change report.GoalChange, alongside []records.Record,
 ) (balance.Proposal, *plan.Refusal) {
 	if refusal := c.checkMayChangeGoals(from, change); refusal != nil {
 		return balance.Proposal{}, refusal
@@ -79,6 +81,7 @@ func (c *Controller) proposeGoals(
 	if balancer == nil || cluster.Statuses == nil {
 		return balance.Proposal{}, errNotController
 	}
+	cluster.Image = cluster.Image.With(alongside)
 	may := func(op access.Operation, on access.Resource) bool {
 		return c.settings.Authorizer.Allowed(cluster.Image, from, op, on)
 	}

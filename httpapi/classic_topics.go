@@ -196,10 +196,7 @@ func (s *Server) describeCreation(r *changeRequest, body createTopicBody, create
 		created.TopicID = records.ZeroUUID // Kafka's response has an id that no topic will get.
 	}
 
-	judgement := r.judged(func() []risks.Risk {
-		found := risks.OfNewTopic(body.Configs, int(created.ReplicationFactor))
-		return append(found, s.newTopicGuaranteeRisks(r, body, created.ReplicationFactor)...)
-	})
+	judgement := r.judged(func() []risks.Risk { return s.newTopicRisks(r, body, created.ReplicationFactor) })
 
 	// Kafka's response has no offset. But the change is committed, so the present image contains it.
 	img := s.config.Controller.Image()

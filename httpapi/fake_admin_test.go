@@ -27,6 +27,10 @@ func (idleAdmin) PreviewRequest(context.Context, access.Caller, kmsg.Request) (c
 	return controller.Preview{}, errIdle
 }
 
+func (idleAdmin) PreviewApply(context.Context, access.Caller, plan.Apply) (controller.ApplyPreview, error) {
+	return controller.ApplyPreview{}, errIdle
+}
+
 func (idleAdmin) ElectionsByLogs(context.Context, *kmsg.ElectLeadersRequest, *int32) *controller.Elections {
 	return new(controller.Elections)
 }

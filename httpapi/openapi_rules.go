@@ -47,7 +47,7 @@ func addRules(t reflect.Type, s *rest.Schema) {
 	case api.PatchFeaturesRequest:
 		s.Need("features")
 
-	case api.ACLBinding, api.CreateACLRequest, api.CreatedACL:
+	case api.ACLBinding, api.CreateACLRequest, api.CreatedACL, api.ACLSpec:
 		for _, e := range []aclEnum{aclResourceTypes, aclPatternTypes, aclOperations, aclPermissionTypes} {
 			s.Edit(e.field, func(field *rest.Schema) { field.Enum = e.values })
 		}
@@ -65,6 +65,12 @@ func addRules(t reflect.Type, s *rest.Schema) {
 	case api.SaltedCredential:
 		s.Need("salt")
 		s.Need("saltedPassword")
+
+	case api.TopicSpec:
+		s.SetMinimum("numPartitions", 1)
+		s.SetMinimum("replicationFactor", 1)
+	case api.UserSpec:
+		s.SetEntries(rest.Schema{Type: rest.JSONTypes{"string"}, Enum: scramMechanisms}, "mechanisms")
 
 	case api.ReassignmentsRequest:
 		s.Need("partitions")

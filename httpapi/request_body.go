@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// maxBodyBytes limits one body. It is far above the longest useful body, which lists the configs of a topic.
+	// maxBodyBytes limits one body, unless its route has another limit. It is far above a list of the configs of a topic.
 	maxBodyBytes = 1 << 20
 	// smallBodyBytes is the size below which a body needs no share of Config.MaxBodiesBytes. So
 	// requests of the usual size never wait for large ones.
@@ -30,13 +30,13 @@ const (
 
 // readBody reads the body of a request into memory. After a success, the caller must call release when it no longer
 // needs the body. That returns the body's share of the budget.
-func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (body []byte, release func(), p *rest.Problem) {
+func (s *Server) readBody(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, release func(), p *rest.Problem) {
 	// Errors of setting a deadline are ignored: the response recorders of tests have no deadlines, and need none.
 	connection := http.NewResponseController(w)
-	limited := http.MaxBytesReader(w, r.Body, maxBodyBytes)
-	if r.ContentLength > maxBodyBytes {
+	limited := http.MaxBytesReader(w, r.Body, limit)
+	if r.ContentLength > limit {
 		discardBody(r)
-		return nil, nil, tooLarge()
+		return nil, nil, tooLarge(limit)
 	}
 
 	release = func() {}
@@ -45,14 +45,15 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (body []byte, 
 	if mayHaveMore {
 		size := r.ContentLength
 		if size < 0 {
-			size = maxBodyBytes // The request does not announce its length.
+			size = limit // The request does not announce its length.
 		}
-		if !s.reserveBodyBytes(r.Context(), size) {
+		share := min(size, s.config.MaxBodiesBytes) // A larger share would never find room.
+		if !s.reserveBodyBytes(r.Context(), share) {
 			closeAfterResponse(w)
 			return nil, nil, rest.NewProblem(http.StatusServiceUnavailable,
 				"Too many large requests are in progress. Nothing was changed; retry in a moment.")
 		}
-		release = func() { s.bodyBudget.Release(size) }
+		release = func() { s.bodyBudget.Release(share) }
 
 		// The client did not cause the wait for the budget, so its time starts again.
 		body, err = readRest(body, rest.NewMinRateBody(limited, connection, s.config.BodyTimeout), size)
@@ -96,7 +97,7 @@ func abandonBody(w http.ResponseWriter, r *http.Request, err error) *rest.Proble
 	switch {
 	case errors.As(err, &overLimit):
 		discardBody(r)
-		return tooLarge()
+		return tooLarge(overLimit.Limit)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		closeAfterResponse(w)
 		return rest.NewProblem(http.StatusRequestTimeout,
@@ -118,7 +119,7 @@ func discardBody(r *http.Request) {
 	}
 }
 
-// tooLarge returns the response to a body of more than maxBodyBytes.
-func tooLarge() *rest.Problem {
-	return rest.NewProblem(http.StatusRequestEntityTooLarge, "The body is too large; send at most %d bytes.", maxBodyBytes)
+// tooLarge returns the response to a body of more bytes than a limit.
+func tooLarge(limit int64) *rest.Problem {
+	return rest.NewProblem(http.StatusRequestEntityTooLarge, "The body is too large; send at most %d bytes.", limit)
 }

@@ -23,7 +23,7 @@ func TestByteOrderMarkDecidesTheEncodingOfABody(t *testing.T) {
 			t.Fatal(err)
 		}
 		request := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(sent))
-		got, release, refusal := serverOf(new(fakeController)).readBody(httptest.NewRecorder(), request)
+		got, release, refusal := serverOf(new(fakeController)).readBody(httptest.NewRecorder(), request, maxBodyBytes)
 		if refusal != nil || string(got) != want {
 			t.Fatalf("%s: read %q, %v; want %q", name, got, refusal, want)
 		}

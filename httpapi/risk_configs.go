@@ -21,6 +21,12 @@ import (
 	"yakt/records"
 )
 
+// newTopicRisks judges a creation that the controller has validated. The replication factor is not positive if it is unknown.
+func (s *Server) newTopicRisks(r *changeRequest, body createTopicBody, replicationFactor int16) []risks.Risk {
+	found := risks.OfNewTopic(body.Configs, int(replicationFactor))
+	return append(found, s.newTopicGuaranteeRisks(r, body, replicationFactor)...)
+}
+
 // topicChangeRisks judges a change that the controller has validated.
 func (s *Server) topicChangeRisks(r *changeRequest, change plan.TopicChange) []risks.Risk {
 	v := s.viewerOf(r.Request)

@@ -220,9 +220,9 @@ func (s *Server) featureGuaranteeRisks(r *changeRequest, preview controller.Prev
 	return guarantee.RisksOfEnablingELR(v.image, changed, s.guaranteeFacts(r.ctx))
 }
 
-// newTopicGuaranteeRisks judges a validated creation. The replication factor is negative if the caller may not read the configs.
+// newTopicGuaranteeRisks judges a validated creation. The replication factor is not positive if the caller may not read the configs.
 func (s *Server) newTopicGuaranteeRisks(r *changeRequest, body createTopicBody, replicationFactor int16) []risks.Risk {
-	if replicationFactor < 0 {
+	if replicationFactor <= 0 {
 		return nil
 	}
 	v := s.viewerOf(r.Request)

@@ -296,14 +296,20 @@ func (s *Server) createACL(r *changeRequest, body api.CreateACLRequest) (api.Cre
 	}, nil
 }
 
-// withDefaults returns a new ACL with the defaults of kafka-acls.sh.
+// These are the defaults of kafka-acls.sh.
+const (
+	defaultPatternType = "LITERAL"
+	defaultACLHost     = "*"
+)
+
+// withDefaults returns a new ACL with those defaults.
 func withDefaults(body api.CreateACLRequest) api.ACLBinding {
 	return api.ACLBinding{
 		ResourceType:   body.ResourceType,
 		ResourceName:   body.ResourceName,
-		PatternType:    valueOr(body.PatternType, "LITERAL"),
+		PatternType:    valueOr(body.PatternType, defaultPatternType),
 		Principal:      body.Principal,
-		Host:           valueOr(body.Host, "*"),
+		Host:           valueOr(body.Host, defaultACLHost),
 		Operation:      body.Operation,
 		PermissionType: body.PermissionType,
 	}

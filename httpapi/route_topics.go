@@ -18,6 +18,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/controller/report"
 	"yakt/httpapi/api"
 	"yakt/httpapi/internal/effective"
 	"yakt/httpapi/internal/rest"
@@ -154,6 +155,7 @@ func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
 			Topic:          toTopic(topic, stateOf, sizes),
 			Offset:         v.image.EndOffset(),
 			Configs:        v.visibleConfigs(v.image, image.ConfigTopic, topic.Name),
+			Owner:          report.OwnerOf(v.image, topic),
 			Guarantee:      v.guaranteeOf(topic, facts),
 			SizesOrigin:    sizes.originForTopics(v.image, topic),
 			AppliedConfigs: applied,

@@ -275,7 +275,9 @@ func TestEachChangeObeysReadOnlyAndRefusesOtherSites(t *testing.T) {
 		if method == "GET" {
 			continue
 		}
-		checkProblem(t, send(testServer(func(c *Config) { c.ReadOnly = true }), method, path, `{"store":true}`), 403)
+		if isAlwaysPreview := strings.HasPrefix(path, "/v1/diff"); !isAlwaysPreview {
+			checkProblem(t, send(testServer(func(c *Config) { c.ReadOnly = true }), method, path, `{"store":true}`), 403)
+		}
 		r, w := httptest.NewRequest(method, "http://localhost"+path, nil), httptest.NewRecorder()
 		r.Header.Set("Sec-Fetch-Site", "cross-site")
 		testServer(nil).ServeHTTP(w, r)

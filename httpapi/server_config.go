@@ -51,6 +51,9 @@ type Admin interface {
 	// PreviewRequest does the same for a request of Kafka's protocol.
 	PreviewRequest(context.Context, access.Caller, kmsg.Request) (controller.Preview, error)
 
+	// PreviewApply does the same for an apply, and returns the operation that makes exactly the previewed change.
+	PreviewApply(context.Context, access.Caller, plan.Apply) (controller.ApplyPreview, error)
+
 	// ForecastReassignments says what some reassignments would cause.
 	ForecastReassignments(context.Context, []report.PartitionOrder) report.Forecast
 
@@ -136,8 +139,7 @@ type Config struct {
 	// It runs before the stack is unwound, so it can call debug.Stack. With nil, net/http closes the connection.
 	OnPanic func(request, principal, host string, value any)
 
-	// MaxBodiesBytes limits the bodies above 4 KiB of all requests together. The default is 32 MiB,
-	// the minimum 1 MiB.
+	// MaxBodiesBytes limits the bodies above 4 KiB of all requests together. The default is 32 MiB.
 	MaxBodiesBytes int64
 
 	// HeaderTimeout limits the time for the header of a request to arrive. The default is 5 s.
@@ -177,10 +179,6 @@ func (c Config) withDefaults() Config {
 	}
 
 	c.MaxBodiesBytes = cmp.Or(c.MaxBodiesBytes, defaultMaxBodiesBytes)
-	if c.MaxBodiesBytes < maxBodyBytes {
-		c.MaxBodiesBytes = maxBodyBytes // Otherwise the largest permitted body would never find room.
-	}
-
 	c.HeaderTimeout = cmp.Or(c.HeaderTimeout, defaultHeaderTimeout)
 	c.BodyTimeout = cmp.Or(c.BodyTimeout, defaultBodyTimeout)
 	c.CommitTimeout = cmp.Or(c.CommitTimeout, defaultCommitTimeout)

@@ -11,6 +11,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -74,7 +75,7 @@ func (s *Server) readHandlerWithoutMetadata(serve readFunc, queryNames ...string
 
 // checkNoBody reads the body of a request, and returns a problem unless it is empty or an object without fields.
 func (s *Server) checkNoBody(w http.ResponseWriter, r *http.Request) *rest.Problem {
-	body, release, p := s.readBody(w, r)
+	body, release, p := s.readBody(w, r, maxBodyBytes)
 	if p != nil {
 		return p
 	}
@@ -108,6 +109,8 @@ type typedChange struct {
 	isPreview func(body []byte) bool
 	// prepare runs on the node that the client has reached, and returns the body to forward or serve. It is optional.
 	prepare func(r *http.Request, body []byte) ([]byte, *rest.Problem)
+	// maxBytes limits the body. Zero means maxBodyBytes.
+	maxBytes int64
 }
 
 // noBody is the body of a request that needs none.
@@ -133,6 +136,28 @@ func changeBy[Body, Result any](serve func(*changeRequest, Body) (Result, error)
 			return serve(r, body)
 		},
 	}
+}
+
+// largeChangeBy is changeBy for a route whose body may have more than maxBodyBytes.
+func largeChangeBy[Body, Result any](serve func(*changeRequest, Body) (Result, error), maxBytes int64) typedChange {
+	change := changeBy(serve)
+	change.maxBytes = maxBytes
+	change.serve = func(r *changeRequest) (any, error) {
+		var body Body
+		var p *rest.Problem
+		runInTurn(func() { p = rest.ParseLargeBody(r.body, &body) })
+		if p != nil {
+			return nil, p
+		}
+		return serve(r, body)
+	}
+	return change
+}
+
+// alwaysPreview declares that a route changes nothing, so that a read-only node serves it too.
+func (c typedChange) alwaysPreview() typedChange {
+	c.isPreview = func([]byte) bool { return true }
+	return c
 }
 
 // previewable is the body of a change that can also be a dry run.
@@ -161,7 +186,7 @@ func (s *Server) changeHandler(row route) http.HandlerFunc {
 			return
 		}
 
-		body, release, p := s.readBody(w, r)
+		body, release, p := s.readBody(w, r, cmp.Or(row.change.maxBytes, maxBodyBytes))
 		if p != nil {
 			rest.WriteProblem(w, p)
 			return

@@ -27,6 +27,7 @@ func (s *Server) routeTable() []route {
 		s.aclRoutes(),
 		s.quotaRoutes(),
 		s.userRoutes(),
+		s.applyRoutes(),
 		s.callerRoutes(),
 		s.featureRoutes(),
 		s.reassignmentRoutes(),

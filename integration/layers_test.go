@@ -141,7 +141,7 @@ var pure = []string{
 	"controller/internal/rules/bestlog", "controller/internal/clients/brokerapis", "records/collections",
 	"controller/internal/rules/dummies", "records/text/errortext", "controller/internal/stored/goals",
 	"controller/internal/rules/minisr", "controller/internal/stored", "controller/internal/balance/planner", "records/text/printed",
-	"records/text/shell", "wire/reply", "controller/internal/balance/workplan",
+	"records/text/shell", "wire/reply", "controller/internal/balance/workplan", "controller/internal/stored/owners",
 	"httpapi/risks", "httpapi/health/guarantee", "httpapi/health", "httpapi/internal/lint", "cmd/internal/migration/combined/election",
 }
 

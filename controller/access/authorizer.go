@@ -20,8 +20,8 @@ const (
 	deny = int8(kmsg.ACLPermissionTypeDeny)
 	// wildcard stands for all resources as the literal name in an ACL, and for all addresses as its host.
 	wildcard = "*"
-	// anyPrincipal stands for all callers as the principal of an ACL.
-	anyPrincipal = "User:*"
+	// AnyPrincipal stands for all callers as the principal of an ACL.
+	AnyPrincipal = "User:*"
 )
 
 // Authorizer decides by ACLs, as Kafka's StandardAuthorizer does. A nil Authorizer allows everything. It never
@@ -212,7 +212,7 @@ func concerns(acl *records.AccessControlEntry, principal string, host Host) bool
 
 // IsFor reports whether an ACL applies to a principal, by its name or as one for everybody.
 func IsFor(acl *records.AccessControlEntry, principal string) bool {
-	return acl.Principal == principal || acl.Principal == anyPrincipal
+	return acl.Principal == principal || acl.Principal == AnyPrincipal
 }
 
 // standsFor reports whether the operation of an ACL is exactly op, or ALL.

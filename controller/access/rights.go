@@ -28,7 +28,7 @@ func NoRights() *image.Image {
 			ResourceType:   int8(t),
 			ResourceName:   wildcard,
 			PatternType:    image.ACLLiteral,
-			Principal:      anyPrincipal,
+			Principal:      AnyPrincipal,
 			Host:           wildcard,
 			Operation:      int8(All),
 			PermissionType: deny,

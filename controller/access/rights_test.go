@@ -45,7 +45,7 @@ func rightsAfter(t *testing.T, committed, others []records.Record) *image.Image 
 // The quorum may have committed any number of the later records, and each such state is the oracle.
 func TestRightsAllowOnlyWhatEachPossibleCommitAllows(t *testing.T) {
 	random := rand.New(rand.NewPCG(testenv.Seed(), 0))
-	principals := []string{"User:alice", "User:bob", anyPrincipal}
+	principals := []string{"User:alice", "User:bob", AnyPrincipal}
 	alice := Caller{Principal: "User:alice", Host: "10.0.0.1"}
 
 	for range 1000 {

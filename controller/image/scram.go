@@ -32,6 +32,14 @@ const (
 	ScramSHA512 int8 = 2
 )
 
+// ScramMechanismName returns the name that SASL has for one of those mechanisms.
+func ScramMechanismName(mechanism int8) string {
+	if mechanism == ScramSHA512 {
+		return "SCRAM-SHA-512"
+	}
+	return "SCRAM-SHA-256"
+}
+
 // ScramCredential is a user's credential for one mechanism (KIP-554). It is immutable.
 type ScramCredential struct {
 	User       string

@@ -179,6 +179,17 @@ func requestedACLContent(c *kmsg.CreateACLsRequestCreation) aclContent {
 	}
 }
 
+// storedACLContent returns the content of an ACL in the image.
+func storedACLContent(acl *records.AccessControlEntry) aclContent {
+	return aclContent{
+		pattern:    aclPattern{resourceType: acl.ResourceType, patternType: acl.PatternType, name: acl.ResourceName},
+		principal:  acl.Principal,
+		host:       acl.Host,
+		operation:  acl.Operation,
+		permission: acl.PermissionType,
+	}
+}
+
 // aclSet finds the duplicates among the ACLs of the image and those of one request. It reads the ACLs of a pattern
 // from the image only when the request first adds one with that pattern.
 type aclSet struct {
@@ -210,13 +221,6 @@ func (s *aclSet) add(acl aclContent) bool {
 func (s *aclSet) load(pattern aclPattern) {
 	s.loadedPatterns[pattern] = true
 	for stored := range s.image.ACLsOf(pattern.resourceType, pattern.patternType, pattern.name) {
-		content := aclContent{
-			pattern:    pattern,
-			principal:  stored.Principal,
-			host:       stored.Host,
-			operation:  stored.Operation,
-			permission: stored.PermissionType,
-		}
-		s.members[content] = true
+		s.members[storedACLContent(stored)] = true
 	}
 }

@@ -25,6 +25,11 @@ import (
 var errGoalsID = refuse(kerr.InvalidRegistration,
 	"YAKt reserves the id %d to store the balancer's state; give the broker another node.id.", stored.BrokerID)
 
+// isReservedID reports whether the configs of a broker with this id hold goals, policies or owners.
+func (v *View) isReservedID(id int32) bool {
+	return id == stored.BrokerID && (goals.Stored(v.Image) || stored.ClaimPages.Any(v.Image))
+}
+
 // StoreGoals replaces the goals of the balancer, unless they have changed since the operator's
 // preview. Only the controller calls it.
 func StoreGoals(v *View, before, after goals.State, growth goals.GrowthChange) Result {

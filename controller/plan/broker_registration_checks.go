@@ -12,8 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/stored"
-	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
 
@@ -74,7 +72,7 @@ func (v *View) checkBrokerIdentity(req *kmsg.BrokerRegistrationRequest, old *ima
 		return refuse(kerr.InvalidRegistration, "%d is not a broker id; set node.id to 0 or more.", id)
 	case v.isController(id):
 		return refuse(kerr.InvalidRegistration, "Id %d belongs to a controller; give the broker another node.id.", id)
-	case id == stored.BrokerID && goals.Stored(v.Image):
+	case v.isReservedID(id):
 		return errGoalsID
 	case old != nil && v.blocksRegistration(old, req):
 		return refuse(kerr.DuplicateBrokerRegistration,

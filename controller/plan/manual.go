@@ -46,6 +46,8 @@ type ManualResponse struct {
 	// PartitionsBefore is the number of its partitions before the change, and ConfigDiffs has its configs that change.
 	PartitionsBefore int
 	ConfigDiffs      []ConfigDiff
+	// Diff is the result of an Apply. It is also set if single objects are refused.
+	Diff *Diff
 	// PartitionID is the id of the new partition.
 	PartitionID int32
 	// ProducerIDStart is the first id of the assigned block of producer ids.

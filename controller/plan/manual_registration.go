@@ -16,8 +16,6 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/stored"
-	"yakt/controller/internal/stored/goals"
 	"yakt/records"
 )
 
@@ -123,7 +121,7 @@ func (v *View) checkManualBroker(m ManualBroker, old *image.Broker) *Refusal {
 		return refuse(kerr.InvalidRegistration, "%d is not a broker id; use 0 or more.", m.BrokerID)
 	case v.isController(m.BrokerID):
 		return refuse(kerr.InvalidRegistration, "Id %d belongs to a controller; use another id.", m.BrokerID)
-	case m.BrokerID == stored.BrokerID && goals.Stored(v.Image):
+	case v.isReservedID(m.BrokerID):
 		return errGoalsID
 	}
 

@@ -237,8 +237,8 @@ func (v *View) changeTopicConfigs(c TopicChange) ([]records.Record, *Refusal) {
 	resources := []configResource{{image.ConfigTopic, c.Name}}
 	changesOf := func(int) ([]configChange, *Refusal) { return changes, nil }
 	answers, recs := v.alterConfigs(resources, changesOf)
-	if answer := answers[0]; answer.errorCode != 0 {
-		return nil, &Refusal{Err: kerr.TypedErrorForCode(answer.errorCode), Message: *answer.errorMessage}
+	if refusal := refusalIn(answers[0].errorCode, answers[0].errorMessage); refusal != nil {
+		return nil, refusal
 	}
 	return recs, nil
 }

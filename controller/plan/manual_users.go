@@ -5,6 +5,7 @@ package plan
 
 import (
 	"crypto/pbkdf2"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,30 +32,38 @@ func (UserChange) OperationName() string { return kmsg.AlterUserSCRAMCredentials
 // Plan sets or deletes credentials of one user like [AlterUserScramCredentials], with the same permission. Unlike
 // several such requests, it does all or nothing.
 func (c UserChange) Plan(v *View) (ManualResponse, Result) {
-	if refusal := v.checkUserChange(c); refusal != nil {
+	recs, refusal := v.changeUser(c)
+	if refusal != nil {
 		return refuseManual(refusal)
 	}
+	return ManualResponse{}, Result{Records: v.WithEndedClaims(recs)}
+}
 
-	var recs []records.Record
+// changeUser returns the records of a change.
+func (v *View) changeUser(c UserChange) (recs []records.Record, _ *Refusal) {
+	if refusal := v.checkUserChange(c); refusal != nil {
+		return nil, refusal
+	}
+
 	for _, mechanism := range c.Delete {
 		if v.hasCredential(c.Name, mechanism) {
 			recs = append(recs, &records.RemoveUserScramCredential{Name: c.Name, Mechanism: mechanism})
 		}
 	}
 	if len(c.Delete) > 0 && len(recs) == 0 {
-		return refuseManual(refuse(kerr.ResourceNotFound,
-			"Cannot delete a user credential that does not exist; check the name and the mechanism."))
+		return nil, refuse(kerr.ResourceNotFound,
+			"Cannot delete a user credential that does not exist; check the name and the mechanism.")
 	}
 
 	for _, upsertion := range c.Set {
 		upsertion.Name = c.Name
 		record, refusal := v.upsertScram(&upsertion)
 		if refusal != nil {
-			return refuseManual(refusal)
+			return nil, refusal
 		}
 		recs = append(recs, record)
 	}
-	return ManualResponse{}, Result{Records: recs}
+	return recs, nil
 }
 
 // checkUserChange checks the permissions, and the condition of CreateOnly.
@@ -70,10 +79,18 @@ func (v *View) checkUserChange(c UserChange) *Refusal {
 	if denied := v.needs(access.Describe, access.Cluster); denied != nil {
 		return denied
 	}
-	if v.hasCredential(c.Name, image.ScramSHA256) || v.hasCredential(c.Name, image.ScramSHA512) {
+	if len(v.mechanismsOf(c.Name)) > 0 {
 		return refuse(kerr.DuplicateResource, "The user already exists, and keeps its password; choose another name.")
 	}
 	return nil
+}
+
+// scramMechanisms has all mechanisms, in order.
+var scramMechanisms = []int8{image.ScramSHA256, image.ScramSHA512}
+
+// mechanismsOf returns the mechanisms for which a user has a credential.
+func (v *View) mechanismsOf(user string) []int8 {
+	return slices.DeleteFunc(slices.Clone(scramMechanisms), func(mechanism int8) bool { return !v.hasCredential(user, mechanism) })
 }
 
 func (v *View) hasCredential(user string, mechanism int8) bool {

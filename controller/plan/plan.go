@@ -19,6 +19,7 @@
 //	acl, user  ACLs; credentials, tokens and quotas
 //	cluster    activation, controllers, features, defaults, policies and producer ids
 //	balancer   goals and throttles
+//	apply      makes topics, users, ACLs and quotas match a list
 //	manual     an operator's changes for which Kafka has no request
 //
 // All of them refuse a request with the errors of refusals.go.
@@ -150,6 +151,8 @@ type View struct {
 	// Denied is the first right that the caller lacked. A plan sets it, for the log.
 	Denied access.Denial
 
+	// assumesChangesAllowed grants the caller each permission but those to describe. It is for a plan whose records are dropped.
+	assumesChangesAllowed bool
 	// survivors is the result of Survivors for the crash that the plan deals with. It is nil if there is no such crash.
 	survivors map[int32]int64
 	// goals remembers the balancer's goals, once an election has asked.
@@ -314,6 +317,9 @@ type Result struct {
 	Refusal *Refusal
 	// Compared describes the logs on which elections among the records rest, for the history.
 	Compared bestlog.Comparisons
+
+	// Indivisible says that the writer must not split the records into steps to shield the brokers from KAFKA-20774.
+	Indivisible bool
 
 	// Rest plans the next step of work that takes several operations. Nil means that the work is
 	// done.

@@ -53,6 +53,19 @@ func refuse(err *kerr.Error, format string, args ...any) *Refusal {
 	return &Refusal{Err: err, Message: errortext.Format(format, args...)}
 }
 
+// refusalIn returns the refusal in those two fields of a response, or nil for a success. A response with many refusals can lack
+// the later messages.
+func refusalIn(code int16, message *string) *Refusal {
+	err := kerr.TypedErrorForCode(code)
+	switch {
+	case err == nil:
+		return nil
+	case message == nil:
+		return &Refusal{Err: err, Message: err.Description}
+	}
+	return &Refusal{Err: err, Message: *message}
+}
+
 // unknownTopic refuses a request for a topic that does not exist.
 func unknownTopic(name string) *Refusal {
 	return refuse(kerr.UnknownTopicOrPartition, "Topic %s does not exist; check the name.", configs.Quote(name))
@@ -83,7 +96,8 @@ func repeated(item string) *Refusal {
 
 // allowed reports whether the caller has a permission.
 func (v *View) allowed(op access.Operation, on access.Resource) bool {
-	return v.Settings.Authorizer.Allowed(v.Image, v.Caller, op, on)
+	describes := op == access.Describe || op == access.DescribeConfigs
+	return v.assumesChangesAllowed && !describes || v.Settings.Authorizer.Allowed(v.Image, v.Caller, op, on)
 }
 
 // allowedOnAllTopics reports whether a permission on the cluster lets the caller do an operation on every topic.

@@ -98,6 +98,8 @@ func createTopics(v *View, req *kmsg.CreateTopicsRequest, limits *partitionLimit
 	return Result{Response: resp, Records: recs, Bucket: creation.quota.finishBucket()}
 }
 
+var errMetadataTopic = refuse(kerr.InvalidRequest, "%s is the metadata log of the controllers; choose another name.", image.MetadataTopic)
+
 // appendRepeatedAndReservedTopics appends one refusal for each name that the request repeats, and one for the name of
 // the metadata log. occurrences counts the names in the request. The function uses it up.
 func appendRepeatedAndReservedTopics(
@@ -112,8 +114,7 @@ func appendRepeatedAndReservedTopics(
 			answers = append(answers, answer)
 			occurrences[name] = 0 // The other entries with this name get no answer.
 		case occurrences[name] == 1 && name == image.MetadataTopic:
-			reserved := refuse(kerr.InvalidRequest, "%s is the metadata log of the controllers; choose another name.", name)
-			answers = append(answers, refusedTopic(name, reserved))
+			answers = append(answers, refusedTopic(name, errMetadataTopic))
 		}
 	}
 	return answers
@@ -294,17 +295,22 @@ func (v *View) checkNewTopicName(name string) *Refusal {
 	if err := image.CheckTopicName(name); err != nil {
 		return invalidTopicName(err)
 	}
+	if name == image.MetadataTopic {
+		return errMetadataTopic
+	}
 
 	canCollide := strings.ContainsAny(name, "._")
 	if !canCollide {
 		return nil
 	}
 	for other := range v.Image.CollidingTopics(name) { // The first collision is enough.
-		otherName := "an existing topic"
 		if v.seesTopic(other) {
-			otherName = strconv.Quote(other)
+			return collision(name, strconv.Quote(other))
 		}
-		return collision(name, otherName)
+		// A caller that only compares must not learn that there is such a topic.
+		if !v.assumesChangesAllowed {
+			return collision(name, "an existing topic")
+		}
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ func AlterClientQuotas(v *View, req *kmsg.AlterClientQuotasRequest) Result {
 	if req.ValidateOnly {
 		recs = nil
 	}
-	return Result{Response: resp, Records: recs}
+	return Result{Response: resp, Records: v.WithEndedClaims(recs)}
 }
 
 // AlterClientQuotasRefusal returns the response that refuses a whole request. It repeats the

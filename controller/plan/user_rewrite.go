@@ -1,12 +1,13 @@
 package plan
 
-// This file repairs the effect of KAFKA-20774 on a running broker that catches up by a snapshot. It applies the snapshot as one
-// delta. If that replaces all users of a mechanism, the broker forgets the new ones, and they cannot log in after its restart.
+// If one delta replaces all users of a mechanism, a broker forgets the new ones, and they cannot log in after its restart (KAFKA-20774).
+// This file recognizes such records. It also repairs a running broker that has caught up by a snapshot, which is one delta.
 
 import (
 	"slices"
 
 	"yakt/controller/image"
+	"yakt/records"
 )
 
 // credentialsPerStep keeps a step of RewriteCredentials short.
@@ -30,4 +31,41 @@ func rewriteCredentials(v *View, pending []*image.ScramCredential) Result {
 		result.Rest = func(v *View) Result { return rewriteCredentials(v, pending[step:]) }
 	}
 	return result
+}
+
+// RemovesCredential reports whether a record removes a SCRAM credential.
+func RemovesCredential(r records.Record) bool {
+	_, removes := r.(*records.RemoveUserScramCredential)
+	return removes
+}
+
+// credentialID names the credential of a user for one mechanism.
+type credentialID struct {
+	user      string
+	mechanism int8
+}
+
+// AddsToEmptyMechanism reports whether some records add a credential of a mechanism that has none, apart from those that the
+// records remove.
+func AddsToEmptyMechanism(before *image.Image, recs []records.Record) bool {
+	removed := map[credentialID]bool{}
+	mayBeEmpty := map[int8]bool{}
+	for _, r := range recs {
+		switch r := r.(type) {
+		case *records.RemoveUserScramCredential:
+			removed[credentialID{r.Name, r.Mechanism}] = true
+		case *records.UserScramCredential:
+			mayBeEmpty[r.Mechanism] = true
+		}
+	}
+
+	for stored := range before.ScramCredentials() {
+		if !removed[credentialID{stored.User, stored.Mechanism}] {
+			delete(mayBeEmpty, stored.Mechanism)
+		}
+		if len(mayBeEmpty) == 0 {
+			break
+		}
+	}
+	return len(mayBeEmpty) > 0
 }

@@ -60,7 +60,7 @@ func AlterUserScramCredentials(v *View, req *kmsg.AlterUserSCRAMCredentialsReque
 
 	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	resp.Results = changes.answers
-	return Result{Response: resp, Records: recs}
+	return Result{Response: resp, Records: v.WithEndedClaims(recs)}
 }
 
 // scramChanges has one outcome for each user of a request, in the order of the users' first entries.

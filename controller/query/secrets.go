@@ -14,15 +14,15 @@ const redacted = "redacted"
 
 // PublicConfig returns the value of a config, or "redacted" if it may be secret. kind is the type of its resource.
 func PublicConfig(kind int8, name, value string) string {
-	if !isPublicConfig(kind, name) {
+	if !IsPublicConfig(kind, name) {
 		return redacted
 	}
 	return value
 }
 
-// isPublicConfig reports whether a config is known to be no secret. Configs of brokers can be passwords and keys. Those of
+// IsPublicConfig reports whether a config is known to be no secret. Configs of brokers can be passwords and keys. Those of
 // plug-ins can have any name, so unknown configs stay hidden.
-func isPublicConfig(kind int8, name string) bool {
+func IsPublicConfig(kind int8, name string) bool {
 	public := false
 	switch kind {
 	case image.ConfigTopic:

@@ -10,6 +10,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/rules/minisr"
 	"yakt/controller/internal/stored/goals"
+	"yakt/controller/internal/stored/owners"
 )
 
 // IsThrottle reports whether a topic config lists the replicas that are throttled while they move.
@@ -27,6 +28,9 @@ func ChosenConfigs(img *image.Image, t *image.Topic) map[string]string {
 	}
 	return chosen
 }
+
+// OwnerOf returns the owner whose apply has listed a topic, or "".
+func OwnerOf(img *image.Image, t *image.Topic) string { return owners.OfTopic(img, t.ID) }
 
 // Factors finds the replication factors of the topics of one image.
 type Factors struct {

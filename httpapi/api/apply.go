@@ -59,7 +59,7 @@ type QuotaSpec struct {
 	Unmanaged bool               `json:"unmanaged,omitempty" doc:"If true, the owner gives up the entity's quotas, which stay as they are."`
 }
 
-// ApplyRequest is the body of POST /v1/apply.
+// ApplyRequest is the body of POST /v1/apply and POST /v1/diff.
 type ApplyRequest struct {
 	Objects
 	Owner    string `json:"owner,omitempty" doc:"The name under which the cluster stores what is listed. Without it, nothing is removed, and no owned object changes."`
@@ -71,14 +71,6 @@ type ApplyRequest struct {
 	Yes         bool         `json:"yes,omitempty" doc:"If true, all risks are accepted except lockouts and MANY_TOPICS_PRUNED."`
 	PruneTopics []string     `json:"pruneTopics,omitempty" doc:"The names of all topics that are pruned. They accept MANY_TOPICS_PRUNED, as a plan does."`
 }
-
-// DiffRequest is the body of POST /v1/diff.
-type DiffRequest struct {
-	ApplyRequest
-}
-
-// IsPreview reports that the request is always a dry run.
-func (DiffRequest) IsPreview() bool { return true }
 
 // The kinds of objects in a diff.
 const (
@@ -121,7 +113,7 @@ const (
 
 // FieldChange has a value before and after an apply.
 type FieldChange struct {
-	Name   string  `json:"name" doc:"numPartitions, replicationFactor, owner, or the name of a config, a quota or a SCRAM mechanism."`
+	Name   string  `json:"name" doc:"numPartitions, replicationFactor, owner, the name of a config, a quota or a SCRAM mechanism, or owner of and such a name or a number of ACLs."`
 	Before *string `json:"before" doc:"Null if it was not set. A password is never shown."`
 	After  *string `json:"after" doc:"Null if it is no longer set. A password is never shown."`
 }
@@ -159,9 +151,6 @@ type Diff struct {
 type SaltsRequest struct {
 	Users []string `json:"users" doc:"The names of the users."`
 }
-
-// IsPreview reports that the request changes nothing.
-func (SaltsRequest) IsPreview() bool { return true }
 
 // Salts is the response to POST /v1/diff/salts.
 type Salts struct {

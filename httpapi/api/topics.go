@@ -53,6 +53,8 @@ type TopicHead struct {
 	Offset  int64             `json:"offset" doc:"The response shows the metadata up to this offset."`
 	Configs map[string]string `json:"configs" nullable:"true" doc:"The configs set for it. Null if the caller lacks DescribeConfigs."`
 
+	Owner string `json:"owner,omitempty" doc:"The owner whose apply has listed the topic. Missing if there is none."`
+
 	Guarantee *guarantee.Report `json:"guarantee" doc:"Whether it is within the durability guarantee. Null if the caller lacks DescribeConfigs."`
 
 	SizesOrigin

@@ -2,11 +2,18 @@ package risks
 
 // This file has the risks of an apply as a whole, and says which risks a request for one accepts.
 
-import "slices"
+import (
+	"slices"
+
+	"yakt/controller/report"
+	"yakt/records/text/printed"
+)
 
 const (
 	// AdoptedObjectDiffers says that an owner changes an object that it did not have before, so somebody else may rely on it.
 	AdoptedObjectDiffers Code = "ADOPTED_OBJECT_DIFFERS"
+	// ReplicasMove says that the balancer copies or drops replicas, for new replication factors.
+	ReplicasMove Code = "REPLICAS_MOVE"
 	// ManyTopicsPruned says that a prune looks like a missing file or a renamed topic.
 	ManyTopicsPruned Code = "MANY_TOPICS_PRUNED"
 )
@@ -29,6 +36,26 @@ func OfPrune(owned, deleted, created int) []Risk {
 		return []Risk{danger(ManyTopicsPruned, "this deletes topics and creates others; a topic that is renamed loses all its records")}
 	}
 	return nil
+}
+
+// OfFactorGoals judges the new replication factors of an apply, by the balancer's preview. That is nil if the caller may not have one.
+func OfFactorGoals(preview *report.Preview) []Risk {
+	if preview == nil {
+		return []Risk{
+			danger(ReplicasMove, "the balancer copies or drops replicas for the new replication factors"),
+			Unchecked("whether the brokers can reach those factors", "that needs ALTER and ALTER_CONFIGS"),
+		}
+	}
+
+	var found []Risk
+	if preview.Moves+preview.Drops > 0 {
+		found = append(found, danger(ReplicasMove, "with the new replication factors, the balancer copies %s and drops %d",
+			printed.Amount(preview.Moves, "replica"), preview.Drops))
+	}
+	for _, note := range preview.Notes {
+		found = append(found, warning(ReplicasMove, "%s", note))
+	}
+	return found
 }
 
 // Consent is what the author of an apply has agreed to.

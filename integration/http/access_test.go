@@ -140,6 +140,10 @@ var routes = map[string]struct {
 	"PUT /v1/users/{name}":    {url: "/v1/users/bob", body: `{"password":"bob-secret"}`},
 	"DELETE /v1/users/{name}": {url: "/v1/users/nobody"},
 
+	"POST /v1/apply":      {url: "/v1/apply", body: `{"topics":[{"name":"t"}]}`},
+	"POST /v1/diff":       {url: "/v1/diff", body: `{"topics":[{"name":"t"}]}`, own: true}, // refuses each object
+	"POST /v1/diff/salts": {url: "/v1/diff/salts", body: `{"users":["bob"]}`},
+
 	"GET /v1/caller":     {url: "/v1/caller", own: true},
 	"GET /v1/features":   {url: "/v1/features", own: true}, // ApiVersions shows the same
 	"PATCH /v1/features": {url: "/v1/features", body: `{"features":{"none":1}}`},

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -116,8 +117,9 @@ func TestHTTPReadModeRefusesChanges(t *testing.T) {
 			t.Errorf("%s: %v %v", path, a, err)
 		}
 	}
+	previews := []string{"POST /v1/goals", "POST /v1/policies/try", "POST /v1/previews/topics", "POST /v1/diff", "POST /v1/diff/salts"}
 	for name, route := range routes {
-		isPreview := name == "POST /v1/goals" || name == "POST /v1/policies/try" || name == "POST /v1/previews/topics"
+		isPreview := slices.Contains(previews, name)
 		if method, _, _ := strings.Cut(name, " "); method != "GET" && !isPreview {
 			expect(t, y, method, route.url, route.body, 403, "--http=read")
 		}

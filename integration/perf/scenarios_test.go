@@ -195,6 +195,9 @@ var readingRoutes = []scenario{
 	{{route("GET /debug/pprof/heap"), nil}},
 	{{route("GET /debug/pprof/symbol"), nil}},
 	{{route(`POST /v1/goals {"add":[{"kind":"drain","broker":101}]}`), nil}},
+	{{route(`POST /v1/diff {"topics":[{"name":"new","numPartitions":6,"replicationFactor":3}]}`), nil}},
+	{{route(`POST /v1/diff/salts {"users":["user-0"]}`), nil}},
+	{{route(`POST /v1/apply {"users":[{"name":"user-0","unmanaged":true}]}`), nil}},
 	{{route(`POST /v1/policies/try {"set":{"repair.after":"30m"},"dead":[101]}`), nil}},
 	{{
 		route(`POST /v1/previews/topics {"topics":[{"name":"new","numPartitions":6,"replicationFactor":3}]}`),

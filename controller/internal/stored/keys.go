@@ -122,6 +122,9 @@ var (
 	DeferredPages = family("policy.deferred.", pageIDFormat, pageFormat)
 )
 
+// ClaimPages has the topics, users, quotas and ACLs that each owner has listed. Package owners reads and writes them.
+var ClaimPages = family("policy.owner.", claimPageFormat, claimsFormat)
+
 // Package image decodes three keys itself, because a restore writes them and its replay keeps them ready. They are JSON:
 //
 //	policy.recovery.restore   image.Restore   the latest loss of metadata, while partitions are in doubt

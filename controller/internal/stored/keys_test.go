@@ -96,6 +96,10 @@ func TestKeysKeepTheirBytes(t *testing.T) {
 	page := pageID{broker: 1, epoch: 8, Assignment: Assignment{From: topic, To: topic}, number: 2}
 	partitions := []image.PartitionKey{{Topic: topic}, at}
 	checkFamily(t, DeferredPages, page, partitions, "policy.deferred.1.8."+id+"."+id+".2", id+":0,7")
+
+	claims := Claims{topic: {"a b", "retention.ms"}, {2}: nil}
+	claimPage := ClaimPage{Kind: TopicClaims, Owner: "team.shop", Number: 2}
+	checkFamily(t, ClaimPages, claimPage, claims, "policy.owner.topic.team.shop.2", id+":a+b,retention.ms AgAAAAAAAAAAAAAAAAAAAA")
 }
 
 func TestFamilyReadsOnlyItsValidKeys(t *testing.T) {

@@ -16,18 +16,13 @@ import (
 // errNeedsOwnDelta keeps the records for which needsOwnDelta holds out of a round's batch.
 var errNeedsOwnDelta = errors.New("the change needs a metadata transaction")
 
-// changesCredentials looks only at the first record, because a change of credentials has no other records.
+// changesCredentials looks only at the first record, because a plan puts credentials before any other records.
 func changesCredentials(recs []records.Record) bool {
 	if len(recs) == 0 {
 		return false
 	}
 	_, adds := recs[0].(*records.UserScramCredential)
-	return adds || removesCredential(recs[0])
-}
-
-func removesCredential(r records.Record) bool {
-	_, removes := r.(*records.RemoveUserScramCredential)
-	return removes
+	return adds || plan.RemovesCredential(recs[0])
 }
 
 // needsOwnDelta reports whether the records of an operation must be a metadata transaction, however small they are.
@@ -36,7 +31,7 @@ func needsOwnDelta(before *image.Image, recs []records.Record) bool {
 		return false
 	}
 	// A removal must not share a delta with the earlier credentials.
-	if slices.ContainsFunc(recs, removesCredential) {
+	if slices.ContainsFunc(recs, plan.RemovesCredential) {
 		return true
 	}
 	// Nor must plan.RewriteCredentials share one with a removal: the broker that needs it has no credential left.
@@ -44,44 +39,13 @@ func needsOwnDelta(before *image.Image, recs []records.Record) bool {
 		return true
 	}
 	// EndTransaction ends no delta, so the first credential of a mechanism could share one with the removal of the last.
-	return addsToEmptyMechanism(before, recs)
-}
-
-// credentialID names the credential of a user for one mechanism.
-type credentialID struct {
-	user      string
-	mechanism int8
-}
-
-// addsToEmptyMechanism reports whether some records add a credential of a mechanism that has none, apart from those that the
-// records remove.
-func addsToEmptyMechanism(before *image.Image, recs []records.Record) bool {
-	removed := map[credentialID]bool{}
-	mayBeEmpty := map[int8]bool{}
-	for _, r := range recs {
-		switch r := r.(type) {
-		case *records.RemoveUserScramCredential:
-			removed[credentialID{r.Name, r.Mechanism}] = true
-		case *records.UserScramCredential:
-			mayBeEmpty[r.Mechanism] = true
-		}
-	}
-
-	for stored := range before.ScramCredentials() {
-		if !removed[credentialID{stored.User, stored.Mechanism}] {
-			delete(mayBeEmpty, stored.Mechanism)
-		}
-		if len(mayBeEmpty) == 0 {
-			break
-		}
-	}
-	return len(mayBeEmpty) > 0
+	return plan.AddsToEmptyMechanism(before, recs)
 }
 
 // postponeRemovals turns a request that replaces all users of a mechanism with others into two steps, of which the second
 // removes the old users. No transaction could separate the records of one step. It returns any other result as it is.
 func postponeRemovals(before *image.Image, result plan.Result) plan.Result {
-	if !changesCredentials(result.Records) || !before.MetadataVersion().HasTransactions() {
+	if result.Indivisible || !changesCredentials(result.Records) || !before.MetadataVersion().HasTransactions() {
 		return result
 	}
 
@@ -99,26 +63,28 @@ func postponeRemovals(before *image.Image, result plan.Result) plan.Result {
 	}
 	// The change of one user stays atomic, or a failover could leave an old password valid.
 	splitsUser := slices.ContainsFunc(removals, func(r *records.RemoveUserScramCredential) bool { return getsCredential[r.Name] })
-	if len(removals) == 0 || splitsUser || !addsToEmptyMechanism(before, result.Records) {
+	if len(removals) == 0 || splitsUser || !plan.AddsToEmptyMechanism(before, result.Records) {
 		return result
 	}
 
+	response := result.Response // If the closure captured result, each operation would allocate one.
 	removeOldUsers := func(v *plan.View) plan.Result {
-		last := plan.Result{Response: result.Response}
+		last := plan.Result{Response: response}
 		for _, r := range removals {
 			// Another request may have removed it between the steps.
 			if _, exists := v.Image.ScramCredential(r.Name, r.Mechanism); exists {
 				last.Records = append(last.Records, r)
 			}
 		}
+		last.Records = v.WithEndedClaims(last.Records)
 		return last
 	}
-	return plan.Result{Response: result.Response, Records: additions, Rest: removeOldUsers}
+	return plan.Result{Response: response, Records: additions, Rest: removeOldUsers}
 }
 
 // warnOfUnshieldedRemoval logs the removal of a credential that could not be a transaction.
 func (w *Writer) warnOfUnshieldedRemoval(op *Operation, recs []records.Record) {
-	if changesCredentials(recs) && slices.ContainsFunc(recs, removesCredential) {
+	if changesCredentials(recs) && slices.ContainsFunc(recs, plan.RemovesCredential) {
 		w.cfg.Logger.Warn("a SCRAM credential is deleted, so a restarted broker can forget other users (KAFKA-20774)", "operation", op,
 			"advice", "raise metadata.version to 3.6-IV1 or later before the next deletion; if a login fails, set its password again")
 	}

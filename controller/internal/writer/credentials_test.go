@@ -16,6 +16,12 @@ import (
 	"yakt/records"
 )
 
+// credentialID names the credential of a user for one mechanism.
+type credentialID struct {
+	user      string
+	mechanism int8
+}
+
 func setCredential(user string, mechanism int8) records.Record {
 	return &records.UserScramCredential{Name: user, Mechanism: mechanism}
 }
@@ -119,6 +125,17 @@ func TestChangeOfCredentialsIsSplitOnlyIfItReplacesAllUsers(t *testing.T) {
 		if got := f.written(from); got != step.want || outcome.Response != response || outcome.End != f.endOffset() {
 			t.Errorf("step %d has written %s with the outcome %+v, want %s", i, got, outcome, step.want)
 		}
+	}
+}
+
+func TestIndivisibleOperationIsOneTransaction(t *testing.T) {
+	f := start(t, nil)
+	f.write(setCredential("old", image.ScramSHA256), setCredential("other", image.ScramSHA256))
+	from := f.endOffset()
+	recs := []records.Record{removeCredential("old", image.ScramSHA256), setCredential("new", image.ScramSHA512), &records.NoOp{}}
+	f.run(&Operation{Name: "test", Plan: func(*plan.View) plan.Result { return plan.Result{Records: recs, Indivisible: true} }})
+	if got, want := f.written(from), "[BeginTransaction RemoveUserScramCredential UserScramCredential NoOp EndTransaction]"; got != want {
+		t.Errorf("the log has %s, want %s", got, want)
 	}
 }
 

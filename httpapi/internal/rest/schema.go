@@ -234,7 +234,10 @@ func NewSchemaBuilder(rules SchemaRules) *SchemaBuilder {
 func (b *SchemaBuilder) OfBody(t reflect.Type) Schema {
 	s := EmptyObjectSchema()
 	s.AdditionalProperties = new(ForbiddenSchema())
-	for field := range t.Fields() {
+	for _, field := range reflect.VisibleFields(t) {
+		if field.Anonymous {
+			continue // The fields of an embedded struct follow.
+		}
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		if field.Type.Kind() == reflect.Slice && field.Type.Elem().Kind() == reflect.Struct {
 			list := Schema{Type: JSONTypes{"array"}, Items: new(b.OfBody(field.Type.Elem()))}

@@ -204,6 +204,9 @@ func (d topicDescription) Text(w io.Writer) {
 	cli.Line(table, "NAME\t%s", t.Name)
 	cli.Line(table, "ID\t%s", t.TopicID)
 	cli.Line(table, "INTERNAL\t%t", t.Internal)
+	if t.Owner != "" {
+		cli.Line(table, "OWNER\t%s", t.Owner)
+	}
 	cli.Line(table, "PARTITIONS\t%d", t.NumPartitions)
 	cli.Line(table, "REPLICAS\t%d", t.ReplicationFactor)
 	cli.Line(table, "STATE\t%s", orDash(string(t.State)))

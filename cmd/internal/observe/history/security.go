@@ -66,11 +66,7 @@ func aclValues(acl *records.AccessControlEntry, created bool) []events.Value {
 
 // credential adds to a user's event that the credential of a SCRAM mechanism is set, or else removed.
 func (op *operation) credential(user string, mechanism int8, isSet bool) {
-	v := events.Value{Name: "SCRAM-SHA-256", Secret: true}
-	if mechanism == image.ScramSHA512 {
-		v.Name = "SCRAM-SHA-512"
-	}
-
+	v := events.Value{Name: image.ScramMechanismName(mechanism), Secret: true}
 	if _, wasSet := op.before().ScramCredential(user, mechanism); wasSet {
 		v.Before = new("")
 	}

@@ -30,8 +30,10 @@ const (
 	// Feature is in the registration of each controller that knows goals.
 	Feature = "yakt.balance"
 	// Level is the version of Feature in this release. Level 2 knows scoped rebalances, returns and moves in two steps, level 3
-	// policies, level 4 exemptions, and level 5 demote.after and max.shutdown.delay.
-	Level = 6
+	// policies, level 4 exemptions, level 5 demote.after and max.shutdown.delay, level 6 goals for disks, and level 7 owners.
+	Level = 7
+	// OwnersLevel is the first level that knows the owners of objects.
+	OwnersLevel = 7
 	// PoliciesLevel is the first level that knows all policies. Raise it with a new one.
 	PoliciesLevel = 5
 	// None stands for no broker.

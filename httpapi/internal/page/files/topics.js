@@ -125,7 +125,7 @@ function describe({ detail, why }) {
     why.stale && h('p.notice', null, 'This node’s metadata may be out of date.'),
     facts([
       ['State', stateBadge(detail)], ['Partitions', number(detail.numPartitions)],
-      ['Replication factor', detail.replicationFactor], ['Topic id', h('span.code', null, detail.topicId)],
+      ['Replication factor', detail.replicationFactor], ['Topic id', h('span.code', null, detail.topicId)], ['Owner', detail.owner],
       ['Size', info.sizeFact((t) => [size(t.sizeBytes), t.diskBytes !== null && [', and ', size(t.diskBytes), ' with all replicas']])],
     ]),
     (why.problem || why.total > 0) && section('Why', notice(why.problem),
