@@ -53,11 +53,17 @@ func startUntilBrokers(t *testing.T, dir string, env []string, args ...string) (
 func TestDevCountsOnlyNodesThatHaveJoined(t *testing.T) {
 	tier.Gate(t)
 	dir, env := harness.TempDir(t), fakeKafka(t, hangs)
-	for _, start := range []struct{ args, want string }{
-		{"--brokers 5", "(?s)Starting 1 controller.*Starting 5 brokers"},
-		{"--brokers 1 --controllers 3", "(?s)Starting 3 controllers.*Starting 1 broker "},
-		{"", "(?s)Starting 3 controllers.*Starting 3 brokers"},
+	for _, start := range []struct{ deleted, args, want string }{
+		{"", "--brokers 5", "(?s)Starting 1 controller.*Starting 5 brokers"},
+		{"", "--brokers 1 --controllers 3", "(?s)Starting 3 controllers.*Starting 1 broker "},
+		{"", "", "(?s)Starting 3 controllers.*Starting 3 brokers"},
+		{"controller-3", "", "Starting 3 controllers"},
 	} {
+		if start.deleted != "" {
+			if err := os.RemoveAll(filepath.Join(dir, start.deleted)); err != nil {
+				t.Fatal(err)
+			}
+		}
 		output, stop := startUntilBrokers(t, dir, env, strings.Fields(start.args)...)
 		stop()
 		if !regexp.MustCompile(start.want).MatchString(output) {

@@ -81,11 +81,11 @@ func (c Cluster) Run(ctx context.Context, report func(text string)) error {
 // start starts the controllers, and then the brokers.
 func (c Cluster) start(ctx context.Context, brokers *Brokers, quorum *controllers) error {
 	dir, release, report := brokers.options.Dir, brokers.release, brokers.report
-	if err := markOwnFolder(dir); err != nil {
-		return err
-	}
 	stored := readStoredCluster(dir)
 	if err := c.fitTo(stored); err != nil {
+		return err
+	}
+	if err := markOwnFolder(dir, c.Brokers, c.Controllers); err != nil {
 		return err
 	}
 	brokers.options.Brokers = c.Brokers

@@ -4,6 +4,7 @@ package dev
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,9 +19,8 @@ import (
 )
 
 const (
-	// markerFile shows that a folder belongs to `yakt dev`.
-	markerFile = "yakt-dev.txt"
-	markerText = "`yakt dev` keeps a cluster in this folder, and overwrites or deletes files in it.\n"
+	// markerFile shows that a folder belongs to `yakt dev`, and contains its ownNodes.
+	markerFile = "yakt-dev.json"
 	lockFile   = "lock"
 )
 
@@ -56,8 +56,32 @@ func checkOwnFolder(dir string) error {
 	return nil
 }
 
-func markOwnFolder(dir string) error {
-	return os.WriteFile(filepath.Join(dir, markerFile), []byte(markerText), 0o600)
+// ownNodes has the highest numbers of nodes that `yakt dev` has ever started in a folder. A user may have added others by hand,
+// whose ids it must not take.
+type ownNodes struct {
+	Brokers     int `json:"brokers"`
+	Controllers int `json:"controllers"`
+}
+
+// readOwnNodes counts the nodes' folders too, because an earlier release wrote no marker. The marker remembers a node whose folder
+// has been deleted.
+func readOwnNodes(dir string) (own ownNodes) {
+	content, _ := os.ReadFile(filepath.Join(dir, markerFile))
+	json.Unmarshal(content, &own) // Without a readable marker, only the folders count.
+	for own.Brokers < MaxBrokers && exists(nodeDir(dir, "broker", firstBrokerID+own.Brokers)) {
+		own.Brokers++
+	}
+	for own.Controllers < MaxControllers && exists(nodeDir(dir, "controller", 1+own.Controllers)) {
+		own.Controllers++
+	}
+	return own
+}
+
+// markOwnFolder writes the markerFile, before a start with some numbers of nodes.
+func markOwnFolder(dir string, brokers, controllers int) error {
+	own := readOwnNodes(dir)
+	content, _ := json.Marshal(ownNodes{max(own.Brokers, brokers), max(own.Controllers, controllers)}) // Numbers cannot fail to encode.
+	return os.WriteFile(filepath.Join(dir, markerFile), content, 0o600)
 }
 
 // storedCluster is what the controllers in a folder have stored. It is zero for a new folder.
@@ -71,7 +95,7 @@ type storedCluster struct {
 
 // readStoredCluster reads the newest metadata in a folder whose cluster is stopped.
 func readStoredCluster(dir string) (stored storedCluster) {
-	newest := new(image.Image)
+	own, newest := readOwnNodes(dir), new(image.Image)
 	for id := 1; id <= MaxControllers; id++ {
 		data := filepath.Join(nodeDir(dir, "controller", id), dataFolder)
 		if datadir.InspectLayout(data).Kind == datadir.New {
@@ -90,15 +114,14 @@ func readStoredCluster(dir string) (stored storedCluster) {
 	}
 
 	stored.exists = stored.exists || newest.MetadataVersion() != 0
-	// A user may have added nodes by hand, which have no folder here.
 	for b := range newest.Brokers() {
-		if number := int(b.ID) - firstBrokerID + 1; number <= MaxBrokers && exists(nodeDir(dir, "broker", int(b.ID))) {
+		if number := int(b.ID) - firstBrokerID + 1; number <= own.Brokers {
 			stored.brokers = max(stored.brokers, number)
 		}
 	}
 	if voters := newest.Voters(); voters != nil {
 		for _, voter := range voters.Voters {
-			if id := int(voter.ID); id <= MaxControllers && exists(nodeDir(dir, "controller", id)) {
+			if id := int(voter.ID); id <= own.Controllers {
 				stored.controllers = max(stored.controllers, id)
 			}
 		}

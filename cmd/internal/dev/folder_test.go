@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,10 +11,10 @@ import (
 func TestOnlyOwnFoldersAreAccepted(t *testing.T) {
 	// A file has content if its name ends with "!".
 	for files, isOwn := range map[string]bool{
-		"":                       true,
-		".DS_Store lost+found/x": true,
-		"yakt-dev.txt notes.txt": true,
-		"lock":                   true,
+		"":                        true,
+		".DS_Store lost+found/x":  true,
+		"yakt-dev.json notes.txt": true,
+		"lock":                    true,
 		"lock controller-1/controller.log notes.txt":          true,
 		"lock controller-1/data/meta.properties broker-101/x": true,
 
@@ -47,6 +48,22 @@ func TestOnlyOwnFoldersAreAccepted(t *testing.T) {
 	}
 	if err := checkOwnFolder(filepath.Join(t.TempDir(), "new")); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestNodeStaysOwnWithoutItsFolder(t *testing.T) {
+	dir := t.TempDir()
+	if err := errors.Join(os.Mkdir(nodeDir(dir, "broker", 101), 0o700), os.Mkdir(nodeDir(dir, "controller", 1), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if got := readOwnNodes(dir); got != (ownNodes{1, 1}) {
+		t.Errorf("a folder without a marker has %+v", got)
+	}
+	if err := errors.Join(markOwnFolder(dir, 4, 3), markOwnFolder(dir, 1, 1)); err != nil {
+		t.Fatal(err)
+	}
+	if got := readOwnNodes(dir); got != (ownNodes{4, 3}) {
+		t.Errorf("after a larger and a smaller start, it has %+v", got)
 	}
 }
 

@@ -32,6 +32,7 @@ const (
 const (
 	authorizerKey = "authorizer.class.name"
 	superUsersKey = "super.users"
+	mechanismsKey = "sasl.enabled.mechanisms"
 	// nodeClientFile has the properties with which the controllers and this process connect to the nodes.
 	nodeClientFile = "node-client.properties"
 )
@@ -131,7 +132,7 @@ func (s Security) listenerProperties(listener string, own User, plainUsers []Use
 		mechanisms = append(mechanisms, sasl.Plain)
 		properties[prefix+"plain.sasl.jaas.config"] = loginModule(sasl.Plain, own, plainUsers...)
 	}
-	properties[prefix+"sasl.enabled.mechanisms"] = strings.Join(mechanisms, ",")
+	properties[prefix+mechanismsKey] = strings.Join(mechanisms, ",")
 	return properties
 }
 
@@ -140,6 +141,11 @@ func (s Security) nodeProperties(listener string, plainUsers []User) map[string]
 	account := s.account()
 	properties := s.listenerProperties(listener, account, append([]User{account}, plainUsers...))
 	if s.demandsLogin() {
+		// Kafka checks the mechanism between brokers against the general key, and a user's properties may override it.
+		ofListener := config.PrefixOf(listener) + mechanismsKey
+		properties[mechanismsKey] = properties[ofListener]
+		delete(properties, ofListener)
+
 		properties["sasl.mechanism.controller.protocol"] = sasl.Plain
 		properties[config.PrefixOf(controllerListener)+"plain.sasl.jaas.config"] = loginModule(sasl.Plain, account, account)
 	}
@@ -200,7 +206,6 @@ func (s Security) brokerProperties(plainUsers []User) map[string]string {
 	properties := s.nodeProperties(s.protocol(), plainUsers)
 	if s.demandsLogin() {
 		properties["sasl.mechanism.inter.broker.protocol"] = sasl.Plain
-		properties["sasl.enabled.mechanisms"] = sasl.Plain // Kafka checks the line above against this key.
 	}
 	return properties
 }
