@@ -6,6 +6,7 @@ package controller
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -54,12 +55,16 @@ func (c *Controller) checkQuorumCanApply(img *image.Image, op plan.Apply) *plan.
 	if op.ComparesOnly {
 		return nil
 	}
-	if img.MetadataVersion().HasControllerRegistration() {
-		if outdated := c.quorum.VotersBelow(img, goals.Feature, goals.OwnersLevel); len(outdated) > 0 {
-			return &plan.Refusal{Err: kerr.UnsupportedVersion, Message: fmt.Sprintf("An apply needs this release on each controller, "+
-				"but the controllers %v have not registered with it. Nothing was changed; finish the upgrade, and check it with "+
-				"`yakt quorum status`.", outdated)}
-		}
+
+	// A voter that has never run must not block all applies.
+	isUnregistered := func(id int32) bool {
+		_, registered := img.Controller(id)
+		return !registered
+	}
+	if outdated := slices.DeleteFunc(c.quorum.VotersBelow(img, goals.Feature, goals.OwnersLevel), isUnregistered); len(outdated) > 0 {
+		const format = "An apply needs this release on each controller, but controller %d has an earlier one. Nothing was changed; " +
+			"finish the upgrade."
+		return &plan.Refusal{Err: kerr.UnsupportedVersion, Message: fmt.Sprintf(format, outdated[0])}
 	}
 	if op.Owner == "" {
 		return nil

@@ -65,6 +65,12 @@ var scope = []part{
 	{dir: "controller", files: []string{"request_permissions.go"}, alsoTestedIn: []string{"httpapi"}},
 	{dir: "httpapi", files: []string{"auth_permissions.go"}},
 
+	// what an apply changes and removes
+	{
+		dir:   "controller/plan",
+		files: []string{"apply.go", "apply_acls.go", "apply_claims.go", "apply_quotas.go", "apply_topics.go", "apply_users.go"},
+	},
+
 	// the risks of changes
 	{dir: "httpapi/risks", alsoTestedIn: []string{"httpapi", "cmd/internal/cli/resources"}},
 }

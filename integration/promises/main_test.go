@@ -9,6 +9,7 @@
 //	data_test.go        data directories, their history, and backups
 //	goals_test.go       goals and running moves
 //	policies_test.go    policies and exemptions
+//	owners_test.go      the owners of objects, on the way back to the previous release
 //	verdicts_test.go    a directory that is set aside
 //	migration_test.go   seals and the notes of a migration
 //	takeover_test.go    the notes of a take-over and of a rollback
