@@ -28,7 +28,7 @@ func read(t *testing.T, file string) string {
 func shell(t *testing.T, overrides, command string) (output string, passed bool) {
 	t.Helper()
 	repository := t.TempDir()
-	for _, file := range []string{".ci/run", ".ci/soak", ".ci/steps.sh", ".ci/install.sh", seedFile} {
+	for _, file := range []string{".ci/run", ".ci/soak", ".ci/steps.sh", ".ci/install.sh", ".ci/record.sh", seedFile} {
 		text := strings.Replace(read(t, "../"+file), "\nstart \"$@\"", "\n"+overrides+"\nstart \"$@\"", 1)
 		copied := filepath.Join(repository, file)
 		if err := os.MkdirAll(filepath.Dir(copied), 0o700); err != nil {
@@ -38,9 +38,11 @@ func shell(t *testing.T, overrides, command string) (output string, passed bool)
 			t.Fatal(err)
 		}
 	}
-	cmd := exec.Command("bash", "-c", "git init -q && "+command)
+	const commitAll = `git init -q && echo /soak-logs >.gitignore && git config user.name test && git config user.email test@example.com &&
+		git add . && git commit -qm scripts && `
+	cmd := exec.Command("bash", "-c", commitAll+command)
 	cmd.Dir = repository
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + repository}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir()}
 	text, err := cmd.CombinedOutput()
 	return string(text), err == nil
 }

@@ -74,7 +74,10 @@ note_failure() {
     awk '/^there were failures$/ { errors = 1 } errors && shown++ < 40 { print "    " substr($0, 1, 300) }' "${3:-/dev/null}"
     echo "    repeat: YAKT_SEED=$seed $2"
   } >>"$work/failures"
+  on_failure
 }
+on_failure() { :; } # A script may replace this.
+count_failures() { grep -cs '^failed: ' "$work/failures" || true; }
 has_failures() { [ -s "$work/failures" ]; }
 
 # attempt WHAT COMMAND FUNCTION [ARGUMENT...] calls a function in its own process. It notes a failure, and goes on.

@@ -82,7 +82,7 @@ func TestRegistryWaitsForASmokeTestThatCannotSkip(t *testing.T) {
 	if err := yaml.Unmarshal([]byte(read(t, "../.github/workflows/release.yml")), &workflow); err != nil {
 		t.Fatal(err)
 	}
-	for _, job := range []string{"check", "soak", "smoke"} {
+	for _, job := range []string{"check", "soak", "qualify", "smoke"} {
 		if !slices.Contains(workflow.Jobs["registry"].Needs, job) {
 			t.Errorf("the job registry does not wait for %s", job)
 		}

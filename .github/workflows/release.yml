@@ -21,6 +21,34 @@ jobs:
       parts: migrations migration_orders offline_migrations combined releases versions platforms packages containers kubernetes publishing
       seed: checked-in
 
+  # The same command that a maintainer runs before the tag. Its record is published with the release.
+  qualify:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 330
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # The compatibility tests build earlier releases.
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "17"
+      - uses: mamba-org/setup-micromamba@v2
+      - name: Run the release's checks as root
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" "YAKT_RECORD=$RUNNER_TEMP/checks.tsv" .ci/soak --release
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: record
+          path: ${{ runner.temp }}/checks.tsv
+
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
@@ -85,7 +113,7 @@ jobs:
 
   # Only this job and the next may write. They run neither the program nor any code of its dependencies.
   registry:
-    needs: [check, soak, smoke]
+    needs: [check, soak, qualify, smoke]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
@@ -161,7 +189,7 @@ jobs:
           path: dist/published
 
   publish:
-    needs: [check, soak, build, registry]
+    needs: [check, soak, qualify, build, registry]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
@@ -173,6 +201,9 @@ jobs:
       - uses: actions/download-artifact@v4
         with:
           name: published
+      - uses: actions/download-artifact@v4
+        with:
+          name: record
       - name: Publish the files
         env:
           GH_TOKEN: ${{ github.token }}
