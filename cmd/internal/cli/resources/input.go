@@ -6,44 +6,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
-	"unicode"
-	"unicode/utf8"
 
 	"golang.org/x/term"
 
-	"yakt/records/properties"
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/cli/password"
 )
 
-const (
-	// standardInput is the name that stands for standard input in the place of a file.
-	standardInput = "-"
-	// maxInputBytes limits a file. It is also the limit of a request.
-	maxInputBytes = 1 << 20
-)
+// maxInputBytes limits a file. It is also the limit of a request.
+const maxInputBytes = 1 << 20
 
-// readText returns the text of a file or of standard input, without a byte order mark, and converted if it is UTF-16.
-func readText(name string) (_ string, err error) {
-	file := os.Stdin
-	if name != standardInput {
-		if file, err = os.Open(name); err != nil {
-			return "", err
-		}
-		defer file.Close()
-	}
-
-	content, err := io.ReadAll(io.LimitReader(file, maxInputBytes+1))
-	if err != nil {
-		return "", err
-	}
-	if len(content) > maxInputBytes {
+// readText is cli.ReadText with that limit.
+func readText(name string) (string, error) {
+	text, err := cli.ReadText(name, maxInputBytes)
+	if errors.Is(err, cli.ErrTooLarge) {
 		return "", errors.New("the input is larger than 1 MiB; check the file, or split it")
 	}
-	return properties.DecodeText(content)
+	return text, err
 }
 
 // interruptibly returns the result of a read, or an error once ctx ends. Nothing can end a read from a terminal.
@@ -66,7 +48,7 @@ func interruptibly(ctx context.Context, read func() ([]byte, error)) ([]byte, er
 
 // readPassword returns the password in a file. Without a file it asks on the terminal, or else reads standard input.
 func readPassword(ctx context.Context, file string) (string, error) {
-	if file == standardInput && term.IsTerminal(int(os.Stdin.Fd())) {
+	if file == cli.StandardInput && term.IsTerminal(int(os.Stdin.Fd())) {
 		return askPassword(ctx)
 	}
 
@@ -74,13 +56,11 @@ func readPassword(ctx context.Context, file string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read the password: %w", err)
 	}
-	password := strings.Trim(text, "\r\n")
-
-	// Editors and `echo` on Windows add such spaces unseen. Keeping or dropping them could both store a wrong password.
-	if password != strings.TrimSpace(password) {
-		return "", errors.New("the password begins or ends with a space; remove it, or type the password at the prompt")
+	found, err := password.InFile(text)
+	if errors.Is(err, password.ErrEmpty) {
+		err = fmt.Errorf("%w; give one at the prompt, on standard input or with --password-file", err)
 	}
-	return password, checkPassword(password)
+	return found, err
 }
 
 // askPassword asks twice for a password on the terminal, without an echo.
@@ -109,21 +89,5 @@ func askPassword(ctx context.Context) (string, error) {
 	if answers[0] != answers[1] {
 		return "", errors.New("the two passwords differ; nothing has changed")
 	}
-	return answers[0], checkPassword(answers[0])
-}
-
-// checkPassword refuses a text that is probably not the intended password. Its errors quote nothing.
-func checkPassword(password string) error {
-	isInvisible := func(r rune) bool { return unicode.IsControl(r) || r == '\ufeff' }
-	switch {
-	case password == "":
-		return errors.New("the password is empty; give one at the prompt, on standard input or with --password-file")
-	case strings.ContainsAny(password, "\r\n"):
-		return errors.New("the input has several lines; give only the password")
-	case strings.ContainsRune(password, utf8.RuneError): // This also finds invalid bytes.
-		return errors.New("the password is not valid UTF-8; save it in that encoding")
-	case strings.ContainsFunc(password, isInvisible):
-		return errors.New("the password contains a control character; remove it")
-	}
-	return nil
+	return answers[0], password.Check(answers[0])
 }

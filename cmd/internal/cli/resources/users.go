@@ -1,6 +1,6 @@
 package resources
 
-// This file has `yakt users`. Like Kafka's tools, the commands salt a password themselves, so it never leaves this machine.
+// This file has `yakt users`.
 
 import (
 	"context"
@@ -17,17 +17,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/cli/password"
 	"yakt/cmd/internal/connect/client"
-	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/httpapi/api"
 	"yakt/records/text/shell"
 )
 
 const usersPath = "/v1/users"
-
-// scramMechanisms has Kafka's number for each mechanism.
-var scramMechanisms = map[string]int8{"SCRAM-SHA-256": image.ScramSHA256, "SCRAM-SHA-512": image.ScramSHA512}
 
 // Users has the subcommands of `yakt users`.
 type Users struct {
@@ -95,7 +92,7 @@ func (c *UserChange) lookUp(ctx context.Context) (*client.Client, iterationsByMe
 	}
 	if c.Mechanism != nil {
 		*c.Mechanism = strings.ToUpper(*c.Mechanism)
-		if scramMechanisms[*c.Mechanism] == 0 {
+		if password.Mechanisms[*c.Mechanism] == 0 {
 			return nil, nil, errors.New("--mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512")
 		}
 	}
@@ -140,13 +137,13 @@ func (c *PasswordChange) credentialsToSet(stored iterationsByMechanism) (iterati
 	}
 
 	wanted := iterationsByMechanism{}
-	for mechanism := range scramMechanisms {
+	for mechanism := range password.Mechanisms {
 		iterations, exists := stored[mechanism]
 		if c.Iterations != nil {
 			iterations = *c.Iterations
 		}
 		if exists || len(stored) == 0 || c.Mechanism != nil {
-			wanted[mechanism] = min(max(iterations, plan.MinScramIterations), plan.MaxScramIterations)
+			wanted[mechanism] = password.AllowedIterations(iterations)
 		}
 	}
 	return c.selected(wanted), nil
@@ -154,14 +151,14 @@ func (c *PasswordChange) credentialsToSet(stored iterationsByMechanism) (iterati
 
 // setPassword returns a change that sets credentials. It reads the terminal or standard input only if it is applied.
 func (c *PasswordChange) setPassword(ctx context.Context, cluster *client.Client, path string, wanted iterationsByMechanism) change {
-	withPassword := func(password string) (change, error) {
-		body, err := wanted.salted(password)
+	withPassword := func(secret string) (change, error) {
+		body, err := wanted.salted(secret)
 		return requestChange(ctx, cluster, "PUT", path, body), err
 	}
 	readOnce := sync.OnceValues(func() (string, error) { return readPassword(ctx, c.PasswordFile) }) // The file may be a pipe.
 	return change{
 		validate: func() (response, error) {
-			if c.PasswordFile != standardInput {
+			if c.PasswordFile != cli.StandardInput {
 				if _, err := readOnce(); err != nil {
 					return response{}, err
 				}
@@ -175,11 +172,11 @@ func (c *PasswordChange) setPassword(ctx context.Context, cluster *client.Client
 			return request.validate()
 		},
 		apply: func() (response, error) {
-			password, err := readOnce()
+			secret, err := readOnce()
 			if err != nil {
 				return response{}, err
 			}
-			request, err := withPassword(password)
+			request, err := withPassword(secret)
 			if err != nil {
 				return response{}, err
 			}
@@ -189,14 +186,13 @@ func (c *PasswordChange) setPassword(ctx context.Context, cluster *client.Client
 }
 
 // salted returns the body of a request that gives these credentials a password.
-func (c iterationsByMechanism) salted(password string) (body api.PutUserRequest, _ error) {
+func (c iterationsByMechanism) salted(secret string) (body api.PutUserRequest, _ error) {
 	for _, mechanism := range slices.Sorted(maps.Keys(c)) {
-		salt := []byte(rand.Text())
-		salted, err := plan.SaltPassword(scramMechanisms[mechanism], password, salt, c[mechanism])
+		salted, err := password.Salt(secret, mechanism, password.NewSalt(), c[mechanism])
 		if err != nil {
 			return body, err
 		}
-		body.Salted = append(body.Salted, api.SaltedCredential{Mechanism: mechanism, Iterations: c[mechanism], Salt: salt, SaltedPassword: salted})
+		body.Salted = append(body.Salted, salted)
 	}
 	return body, nil
 }
