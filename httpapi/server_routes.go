@@ -28,6 +28,7 @@ func (s *Server) routeTable() []route {
 		s.quotaRoutes(),
 		s.userRoutes(),
 		s.applyRoutes(),
+		s.manifestRoutes(),
 		s.callerRoutes(),
 		s.featureRoutes(),
 		s.reassignmentRoutes(),

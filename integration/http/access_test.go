@@ -144,6 +144,8 @@ var routes = map[string]struct {
 	"POST /v1/diff":       {url: "/v1/diff", body: `{"topics":[{"name":"t"}]}`, own: true}, // refuses each object
 	"POST /v1/diff/salts": {url: "/v1/diff/salts", body: `{"users":["bob"]}`},
 
+	"GET /v1/manifests": {url: "/v1/manifests"},
+
 	"GET /v1/caller":     {url: "/v1/caller", own: true},
 	"GET /v1/features":   {url: "/v1/features", own: true}, // ApiVersions shows the same
 	"PATCH /v1/features": {url: "/v1/features", body: `{"features":{"none":1}}`},
