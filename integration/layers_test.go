@@ -100,6 +100,7 @@ var libraries = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kadm": {"integration", "wire"},
 	"github.com/twmb/franz-go/pkg/kmsg": {"cmd", "controller", "httpapi", "integration", "wire"},
 	"github.com/tidwall/btree":          {"controller/image/internal/cow"},
+	"go.yaml.in/yaml/v4":                {"cmd/internal/manifest"},
 	"github.com/xdg-go/scram":           {"wire/sasl"},
 	"github.com/go-jose/go-jose":        {"wire/sasl"},
 

@@ -24,6 +24,7 @@ import (
 	"yakt/cmd/internal/cli/data"
 	"yakt/cmd/internal/cli/dev"
 	"yakt/cmd/internal/cli/events"
+	"yakt/cmd/internal/cli/manifests"
 	"yakt/cmd/internal/cli/manpage"
 	"yakt/cmd/internal/cli/migration"
 	"yakt/cmd/internal/cli/probe"
@@ -70,6 +71,10 @@ type commandLine struct {
 
 	Features resources.Features `cmd:"" group:"resources" help:"List or change the feature levels, such as metadata.version."`
 	Reassign resources.Reassign `cmd:"" group:"resources" help:"List, start or cancel the reassignments of single partitions."`
+
+	Apply     manifests.Apply  `cmd:"" group:"files" help:"Make topics, users, ACLs and quotas follow some files, in one atomic change."`
+	Diff      manifests.Diff   `cmd:"" group:"files" help:"Show how the cluster differs from the files, with the risks of an apply."`
+	Manifests manifests.Export `cmd:"" group:"files" help:"Print the topics, users, ACLs and quotas of a cluster or a backup as such files."`
 
 	Status  status.Status  `cmd:"" group:"check" help:"Show the cluster's health, with a remedy for each problem."`
 	Why     status.Why     `cmd:"" group:"check" help:"Explain why partitions are offline or under-replicated."`
@@ -120,6 +125,7 @@ and then create a topic and check the health from another terminal:
 var commandGroups = kong.Groups{
 	"run":       "Run a controller or a cluster:",
 	"resources": "Administer a cluster:",
+	"files":     "Manage a cluster from files:",
 	"check":     "Check a cluster:",
 	"repair":    "Repair a cluster:",
 	"balance":   "Move replicas and leaders:",

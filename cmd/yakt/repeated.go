@@ -15,6 +15,7 @@ import (
 var targetFlags = map[string][]string{
 	"acls create":    {"resource-pattern-type"},
 	"acls delete":    {"resource-pattern-type"},
+	"apply":          {"cluster", "owner", "plan"},
 	"drain":          {"dir"},
 	"elect":          {"broker"},
 	"migrate in":     {"data-dir"},

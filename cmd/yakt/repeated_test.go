@@ -12,7 +12,7 @@ func TestEachFlagSaysWhatItsRepetitionMeans(t *testing.T) {
 	// These commands only read, or run a server.
 	withoutTargets := []string{
 		"server", "dev", "config", "probe", "signpost", "shadow follow", "shadow report", "migrate check", "backup", "export", "events",
-		"topics list", "acls list", "acls check", "quotas list", "reassign list", "get-kafka",
+		"topics list", "acls list", "acls check", "quotas list", "reassign list", "diff", "manifests", "get-kafka",
 	}
 	// These flags say how a change is made, or give its new value.
 	lastWins := []string{

@@ -43,6 +43,7 @@ var readingCommands = []scenario{
 	{{command("acls check --principal User:user-0 --operation read --topic orders"), nil}},
 	{{command("quotas list"), tool("kafka-configs --describe --entity-type clients")}},
 	{{command("users list"), tool("kafka-configs --describe --entity-type users")}},
+	{{command("manifests"), nil}},
 	{{command("features list"), tool("kafka-features describe")}},
 	{{command("quorum status"), tool("kafka-metadata-quorum describe --status")}},
 	{{command("status"), nil}},
@@ -120,6 +121,7 @@ var changingCommands = []scenario{
 	{{command("policy set repair.after=30m"), nil}, {command("policy set repair.after=off"), nil}},
 	{{command("policy exempt orders"), nil}, {command("policy exempt orders --undo"), nil}},
 	{{command("policy hold 1h"), nil}, {command("policy hold off"), nil}},
+	{{command("apply -f topic.yaml"), nil}, {command("diff -f topic.yaml"), nil}, {command("topics delete applied --yes"), nil}},
 	{{command("protect orders"), nil}, {command("protect orders --undo"), nil}},
 }
 
@@ -173,6 +175,7 @@ var readingRoutes = []scenario{
 		route("GET /v1/users/user-0"),
 		atBroker(&kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "user-0"}}}),
 	}},
+	{{route("GET /v1/manifests"), nil}},
 	{{route("GET /v1/features"), atBroker(&kmsg.ApiVersionsRequest{ClientSoftwareName: "perf", ClientSoftwareVersion: "1", NodeID: -1})}},
 	{{route("GET /v1/health"), nil}},
 	{{route("GET /v1/why/orders"), nil}},
@@ -327,7 +330,8 @@ var withoutRow = map[string]string{
 
 // writeFiles creates the files that the scenarios name.
 func (c *mixedCluster) writeFiles(b *testing.B) {
-	for name, text := range map[string]string{"password": "secret", "moves.json": movesJSON} {
+	const topic = "{apiVersion: kafka.strimzi.io/v1, kind: KafkaTopic, metadata: {name: applied}}"
+	for name, text := range map[string]string{"topic.yaml": topic, "password": "secret", "moves.json": movesJSON} {
 		if err := os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o600); err != nil {
 			b.Fatal(err)
 		}

@@ -128,6 +128,24 @@ func waitForGoals(ctx context.Context, cluster *client.Client, screen io.Writer,
 	}
 }
 
+// StoredGoals returns the goals that the controllers work on.
+func StoredGoals(ctx context.Context, cluster *client.Client) ([]report.Goal, error) {
+	current, err := fetchProgress(ctx, cluster, pollPath)
+	if err != nil {
+		return nil, err
+	}
+	return current.Goals, nil
+}
+
+// Wait is --wait for a command of another group that has set goals. The result is the last progress, or nil.
+func Wait(ctx context.Context, cluster *client.Client, screen io.Writer, goals []report.Goal) (cli.Result, error) {
+	last, err := waitForGoals(ctx, cluster, screen, goals)
+	if last == nil {
+		return nil, err // As a cli.Result, the nil pointer would not be nil.
+	}
+	return last, err
+}
+
 // confirmReached checks that the goals for which the command has waited are really reached, and records that in p.
 //
 // The controller also reports the state "reached" if it has no goals. A goal may be gone because its work is done, but
