@@ -68,6 +68,16 @@ func (c *Controller) ReplicaSizes(ctx context.Context, topic *image.Topic) *repo
 	return c.collector.Summary(ctx, q, topic)
 }
 
+// BrokerSize is ReplicaSizes for a caller who needs only the bytes on one broker.
+func (c *Controller) BrokerSize(ctx context.Context, broker int32) *report.Sizes {
+	cluster := c.clusterView()
+	if cluster.Statuses == nil {
+		return sizesOfStandby(cluster.Image)
+	}
+	q := brokerinfo.SizesQuery{Image: cluster.Image, Now: cluster.Now, Live: cluster.Live}
+	return c.collector.SummaryOfBroker(ctx, q, broker)
+}
+
 func sizesOfStandby(img *image.Image) *report.Sizes {
 	sizes := &report.Sizes{Failures: map[int32]string{}}
 	for b := range img.Brokers() {

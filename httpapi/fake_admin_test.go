@@ -60,6 +60,7 @@ func (idleAdmin) ForecastReassignments(context.Context, []report.PartitionOrder)
 func (idleAdmin) GoalProgress() *report.Progress                           { return new(report.Progress) }
 func (idleAdmin) BrokerLoads() []report.BrokerLoad                         { return nil }
 func (idleAdmin) ReplicaSizes(context.Context, *image.Topic) *report.Sizes { return new(report.Sizes) }
+func (idleAdmin) BrokerSize(context.Context, int32) *report.Sizes          { return new(report.Sizes) }
 func (idleAdmin) BrokerConfigs(context.Context, []int32) *report.ConfigAnswers {
 	return new(report.ConfigAnswers)
 }

@@ -300,7 +300,7 @@ func (s *Server) readBroker(w http.ResponseWriter, r *http.Request) error {
 		Configs:         v.visibleConfigs(v.image, image.ConfigBroker, idText(broker.ID)),
 	}
 	if included.sizes {
-		sizes := s.askSizes(r, nil)
+		sizes := s.askBrokerSize(r, broker.ID)
 		detail.DiskBytes = sizes.ofBroker(broker.ID)
 		detail.SizesOrigin = sizes.originForBrokers(v.image, []int32{broker.ID})
 	}

@@ -35,6 +35,10 @@ func (c *askingController) ReplicaSizes(context.Context, *image.Topic) *report.S
 	return c.sizes
 }
 
+func (c *askingController) BrokerSize(ctx context.Context, _ int32) *report.Sizes {
+	return c.ReplicaSizes(ctx, nil)
+}
+
 func (c *askingController) BrokerConfigs(context.Context, []int32) *report.ConfigAnswers {
 	c.calls++
 	return &c.answers

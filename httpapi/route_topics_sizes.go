@@ -42,6 +42,14 @@ func (s *Server) askSizes(r *http.Request, topic *image.Topic) *shownSizes {
 	return &shownSizes{Sizes: s.config.Admin.ReplicaSizes(r.Context(), topic)}
 }
 
+// askBrokerSize returns recent sizes that have only the bytes on one broker.
+func (s *Server) askBrokerSize(r *http.Request, broker int32) *shownSizes {
+	if s.config.Admin == nil {
+		return s.askSizes(r, nil)
+	}
+	return &shownSizes{Sizes: s.config.Admin.BrokerSize(r.Context(), broker)}
+}
+
 // total returns the size of a topic. It is unknown if the topic has gained partitions since the brokers were asked.
 func (s *shownSizes) total(t *image.Topic) report.Size {
 	topic, measured := s.Topics[t.ID]

@@ -79,6 +79,8 @@ type Admin interface {
 
 	// ReplicaSizes returns recent sizes of the replicas. With a topic, they may count only its replicas.
 	ReplicaSizes(context.Context, *image.Topic) *report.Sizes
+	// BrokerSize is ReplicaSizes for the bytes on one broker.
+	BrokerSize(ctx context.Context, broker int32) *report.Sizes
 	// BrokerConfigs asks some brokers for their configs.
 	BrokerConfigs(ctx context.Context, brokers []int32) *report.ConfigAnswers
 	// BrokersWithoutAuthorizer returns the sorted ids of the brokers that are known to enforce no ACLs.

@@ -45,8 +45,8 @@ type collection struct {
 	readersWaitUntil time.Time
 	// recentImages has the metadata from shortly before its start.
 	recentImages []observedImage
-	// only is the one topic that the brokers are asked for, or nil. Such sizes serve no plan, since they understate each disk.
-	only *image.Topic
+	// scope is nil for a collection of everything.
+	scope *scope
 
 	// mu guards the fields below, and the answers in sizes.
 	mu    sync.Mutex
@@ -167,12 +167,7 @@ func (c *Collector) collect(running, earlier *collection) {
 	sizes := running.sizes
 	img, now, brokers := sizes.image, sizes.collectedAt, sizes.asked
 
-	// This runs while the brokers prepare their answers.
-	addAllTopics := sync.OnceFunc(func() {
-		running.mu.Lock()
-		defer running.mu.Unlock()
-		sizes.addAllTopics()
-	})
+	addTopics := sync.OnceFunc(running.addTopics) // It runs while the brokers prepare their answers.
 
 	// All brokers share one timeout, because their answers share this node's link.
 	ctx, cancel := c.Tasks().WithTimeout(c.Runner.Context(), describeTimeout)
@@ -181,7 +176,7 @@ func (c *Collector) collect(running, earlier *collection) {
 	allAnswered := scheduler.Each(c.Tasks(), brokers, func(id int32) {
 		b, _ := img.Broker(id)
 		resp, err := c.Client.DescribeReplicas(ctx, b)
-		addAllTopics()
+		addTopics()
 		running.addOutcome(id, resp, err)
 		if err == nil && len(resp.Dirs) > 1 && c.Dirs != nil {
 			c.askPermission(ctx, running, b)
@@ -190,7 +185,7 @@ func (c *Collector) collect(running, earlier *collection) {
 			c.Configs.awaitStaticMinISR(ctx, img, b, now) // A plan that waits for the sizes needs this too.
 		}
 	})
-	addAllTopics()
+	addTopics()
 	sizes.moveOffsets = c.askMoveOffsets(img, now)
 	c.Tasks().Wait(allAnswered, nil)
 	sizes.topicsByName = nil

@@ -11,7 +11,7 @@
 //	directories.go the log directories in those answers, with their ids
 //	cordons.go    which of them are cordoned; abandoned.go finds the copies in them whose moves cannot end
 //	dirsettings.go what a broker's file says about them; localmoves.go moves replicas between them
-//	summary.go    the sizes that people see, without estimates; topicsummary.go asks for those of one topic
+//	summary.go    the sizes that people see, without estimates; scoped.go asks for those of one topic or broker
 //	partial.go    the sizes so far, for a preview that must not wait for a hung broker
 //	sample.go     how far a new replica is behind its leader
 //	configs.go    reads a broker's configs; configcache.go asks for them, and keeps the answers
@@ -89,8 +89,8 @@ type Collector struct {
 	latest *collection
 	// collecting is the running collection of sizes. It is nil while none runs.
 	collecting *collection
-	// ofTopic is the last collection of one topic's sizes, which may still run. It is nil before the first.
-	ofTopic *collection
+	// scoped is the last collection for one topic or broker, which may still run. It is nil before the first.
+	scoped *collection
 	// recentImages has the metadata of the last seconds, the oldest first.
 	recentImages []observedImage
 }

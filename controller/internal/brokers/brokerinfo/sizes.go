@@ -32,7 +32,7 @@ type Sizes struct {
 
 	// topics has the sizes of the replicas, by the id of their topic.
 	topics map[records.UUID]*topicSizes
-	// topicsByName has the same while answers about all topics arrive, since those have no ids. Otherwise it is nil.
+	// topicsByName has the same while the answers of a collection arrive, since those have no ids. Otherwise it is nil.
 	topicsByName map[string]*topicSizes
 	// lastRead is the cache of topicOf, and the only field that changes.
 	lastRead atomic.Pointer[topicSizes]

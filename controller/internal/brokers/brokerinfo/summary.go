@@ -39,13 +39,13 @@ func (c *Collector) Summary(ctx context.Context, q SizesQuery, topic *image.Topi
 	if len(brokers) == 0 {
 		return new(report.Sizes)
 	}
-	if latest := c.latestCollection(); latest != nil && latest.suits(q.Now, brokers, topic) {
-		return latest.summary()
-	}
 	if topic != nil {
 		if sizes := c.summaryOfTopic(ctx, q, topic.ID); sizes != nil {
 			return sizes
 		}
+	}
+	if latest := c.latestCollection(); latest != nil && latest.suits(q.Now, brokers, topic) {
+		return latest.summary()
 	}
 
 	var running *collection
@@ -180,14 +180,11 @@ func addBytes(a, b int64) int64 {
 	return min(a+b, maxBytes)
 }
 
-// summarizeTopics returns the sizes of all topics that the brokers were asked for.
+// summarizeTopics returns the sizes of the collection's topics.
 func (c *collection) summarizeTopics() map[records.UUID]report.TopicSizes {
-	if c.only != nil {
-		return map[records.UUID]report.TopicSizes{c.only.ID: c.summarizeTopic(c.only)}
-	}
-
-	all := make(map[records.UUID]report.TopicSizes, c.sizes.image.NumTopics())
-	for t := range c.sizes.image.Topics() {
+	topics, count := c.topics()
+	all := make(map[records.UUID]report.TopicSizes, count)
+	for t := range topics {
 		all[t.ID] = c.summarizeTopic(t)
 	}
 	return all
@@ -259,7 +256,7 @@ func (c *Collector) imagesBefore(now time.Time) []observedImage {
 	images := slices.Clone(c.recentImages)
 
 	// A topic may have lived for less than observeInterval, and still have been measured.
-	for _, measured := range []*collection{c.latest, c.ofTopic} {
+	for _, measured := range []*collection{c.latest, c.scoped} {
 		if measured != nil && now.Sub(measured.sizes.collectedAt).Abs() <= deletionTime {
 			images = append(images, observedImage{measured.sizes.image, measured.sizes.collectedAt})
 		}

@@ -89,13 +89,18 @@ func (t *topicSizes) add(partition, broker int32, dirIndex uint8, size int64) (a
 	return assigned
 }
 
-// addAllTopics makes the places for the answers about all topics, in the order in which passes over the image read them.
+// addTopics makes the places for the answers about a collection's topics, in the order in which passes over the image read them.
 // It also indexes them by name: brokers list their topics in no order, which makes the image's tree slow.
-func (s *Sizes) addAllTopics() {
-	s.topics = make(map[records.UUID]*topicSizes, s.image.NumTopics())
-	s.topicsByName = make(map[string]*topicSizes, s.image.NumTopics())
+func (c *collection) addTopics() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	s := c.sizes
+	topics, count := c.topics()
+	s.topics = make(map[records.UUID]*topicSizes, count)
+	s.topicsByName = make(map[string]*topicSizes, count)
 	var previous *topicSizes
-	for t := range s.image.Topics() {
+	for t := range topics {
 		added := newTopicSizes(t)
 		s.topics[t.ID] = added
 		s.topicsByName[t.Name] = added

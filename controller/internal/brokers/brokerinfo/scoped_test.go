@@ -63,6 +63,26 @@ func TestReaderOfOneTopicAsksOnlyForItsReplicas(t *testing.T) {
 	})
 }
 
+func TestReaderOfOneBrokerAsksOnlyThatOne(t *testing.T) {
+	withTopicLister(t, func(c *sizedCluster, _ *topicLister) {
+		bytesOn := func(broker int32) int64 {
+			q := SizesQuery{Image: c.img, Now: time.Now(), Live: func(int32) bool { return true }}
+			return c.collector.SummaryOfBroker(c.t.Context(), q, broker).Brokers[broker]
+		}
+		if got := []int64{bytesOn(2), bytesOn(2), bytesOn(3)}; !slices.Equal(got, []int64{110, 110, 500}) || c.requests.Load() != 2 {
+			t.Errorf("%d requests have shown %v bytes", c.requests.Load(), got)
+		}
+
+		// The answer about the only topic of a broker is no answer about that broker.
+		other, _ := c.img.TopicByName("u")
+		c.summary(other)
+		c.sizes[4] = 7
+		if got := bytesOn(4); got != 7 {
+			t.Errorf("broker 4 has %d bytes, want 7", got)
+		}
+	})
+}
+
 func TestSizesOfOneTopicServeNoOtherCaller(t *testing.T) {
 	withTopicLister(t, func(c *sizedCluster, _ *topicLister) {
 		c.want(100, 710)
