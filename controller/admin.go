@@ -40,35 +40,35 @@ func (s *manualSteps) forWriter(step manualPlan) func(*plan.View) plan.Result {
 	}
 }
 
-// runManual runs an operation with all its steps, and waits for the commit. name stands for the operation
-// in logs, and as the author of its records.
+// runManual runs an operation with all its steps, and waits for the commit.
 func (c *Controller) runManual(
 	ctx context.Context, from access.Caller, name string, first manualPlan,
 ) (plan.ManualResponse, error) {
-	var steps manualSteps
-	outcomes := make(chan writer.Outcome, 1)
-	op := writer.Operation{
-		Ctx:     ctx,
-		Caller:  from,
-		Name:    name,
-		Plan:    steps.forWriter(first),
-		Done:    func(o writer.Outcome) { outcomes <- o },
-		Arrived: c.clock(),
-	}
-	c.submit(op, writer.ShareClients)
+	responses := make(chan plan.ManualResponse, 1)
+	c.SubmitManual(ctx, from, name, first, func(response plan.ManualResponse) { responses <- response })
 
 	select {
-	case outcome := <-outcomes:
-		if outcome.Err == nil {
-			response := steps.response
-			response.Offset = outcome.End
-			return response, nil
-		}
-		if outcome.Err != writer.ErrGone {
-			return plan.ManualResponse{Refusal: outcome.Refusal()}, nil
-		}
-		// The writer has skipped the operation because ctx had ended, which is the same as the case below.
+	case response := <-responses:
+		return response, nil
 	case <-ctx.Done():
+		return plan.ManualResponse{}, fmt.Errorf("controller: %s: %w", name, ctx.Err())
 	}
-	return plan.ManualResponse{}, fmt.Errorf("controller: %s: %w", name, ctx.Err())
+}
+
+// SubmitManual is Run without the wait. name stands for the operation in logs, and as the author of its records. respond must not
+// block. It is not called if the writer skips the operation because ctx has ended.
+func (c *Controller) SubmitManual(
+	ctx context.Context, from access.Caller, name string, first manualPlan, respond func(plan.ManualResponse),
+) {
+	var steps manualSteps
+	done := func(outcome writer.Outcome) {
+		if outcome.Err == nil {
+			steps.response.Offset = outcome.End
+			respond(steps.response)
+		} else if outcome.Err != writer.ErrGone {
+			respond(plan.ManualResponse{Refusal: outcome.Refusal()})
+		}
+	}
+	op := writer.Operation{Ctx: ctx, Caller: from, Name: name, Plan: steps.forWriter(first), Done: done, Arrived: c.clock()}
+	c.submit(op, writer.ShareClients)
 }

@@ -18,6 +18,7 @@
 //	tasks.go        the goroutines and timers with which a controller asks
 //	follower.go     the copy of the metadata log on a broker
 //	goals.go        an operator who sets goals of the balancer, and their invariants
+//	applies.go      two owners who apply and prune, and their invariants
 //	admins.go       administrators, with their configs (configs.go) and reads (reads.go)
 //
 // These files cause faults of raft, processes, disks, networks, brokers and operators:
@@ -228,6 +229,14 @@
 //
 // In all scenarios, the controller's own code sends the requests, limits them and sets their timeouts. The simulator runs that
 // code in coroutines, and suspends them until a response or a timeout is due in simulated time.
+//
+// # Invariants of applies
+//
+// In TestApplies, two owners apply and prune topics, configs, users, ACLs and quotas, in transactions of several batches.
+//
+//   - applies-are-all-or-nothing: After a committed apply, its owner has exactly the listed objects. A refused one is never committed.
+//   - acknowledged-applies-are-whole: An apply is committed before it is acknowledged.
+//   - owners-keep-their-objects: No other operation changes an owner's objects, not even an apply that lists one of them.
 //
 // # Invariants of restores
 //

@@ -215,7 +215,7 @@ func (o *oracle) replayOperations(e *entry) {
 		if a.Records <= 0 || next+a.Records > len(all) {
 			o.violateOperations(e, len(all))
 		}
-		op := &operation{api: a.API, start: b.BaseOffset() + int64(next), removed: map[records.UUID]bool{}}
+		op := &operation{api: a.API, client: a.Client, start: b.BaseOffset() + int64(next), removed: map[records.UUID]bool{}}
 		if o.transaction != nil && a.Begin != 0 {
 			op = o.transaction.operation
 		}
@@ -246,6 +246,9 @@ func (o *oracle) violateOperations(e *entry, count int) {
 
 // endOperation keeps the state after an operation and checks the topics that it created.
 func (o *oracle) endOperation(op *operation) {
+	if o.w.applies != nil {
+		o.w.applies.check(o.states[len(o.states)-1].Image, o.head, op)
+	}
 	o.states = append(o.states, state{Image: o.head, api: op.api, removed: op.removed})
 	o.w.count("operation " + op.api)
 	if o.w.ledger != nil && strings.HasSuffix(op.api, "AlterConfigs") {

@@ -30,6 +30,8 @@ type Options struct {
 	Time  time.Duration // instead of Steps: simulated time before the faults stop, at the normal pace
 	Goals bool          // an operator sets goals of the balancer
 
+	Applies bool // for Chaos: two owners apply and prune; see applies.go
+
 	Trace bool // record a trace; without it, Run repeats a failed run to get one
 }
 
@@ -124,6 +126,7 @@ type world struct {
 	drains      *diskDrains   // nil outside the scenario DiskDrains
 	rewinds     *rewinds      // nil outside the scenario Rewinds
 	operator    *operator     // nil without goals
+	applies     applies       // nil without Options.Applies
 	calls       []*call       // without a response so far
 	histories   *histories
 	recovery    recovery
@@ -228,6 +231,10 @@ func (w *world) runChaos(o Options) {
 		w.operator.loop()
 		limit, events = 5*limit, 5*events
 	}
+	if o.Applies {
+		w.keepApplying(owners[0], owners[1])
+		w.keepApplying(owners[1], owners[0])
+	}
 	if w.calm() && !o.Goals { // Early fencings begin only after the first session.
 		o.Steps *= 2
 	}
@@ -316,6 +323,9 @@ func newWorld(o Options) *world {
 	}
 	if w.chance(0.3) {
 		w.maxBatch = 60 + w.rand.IntN(400)
+	}
+	if o.Applies {
+		w.prepareApplies()
 	}
 	w.oracle = newOracle(w)
 	w.histories = newHistories(w)

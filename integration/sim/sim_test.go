@@ -267,6 +267,9 @@ func (o Options) command() string {
 	if o.Goals {
 		test, length = "TestGoals", fmt.Sprintf("-steps %d", o.Steps/2)
 	}
+	if o.Applies {
+		test = "TestApplies"
+	}
 	if o.Time > 0 {
 		length = fmt.Sprintf("-minutes %d", int(o.Time.Minutes()))
 	}

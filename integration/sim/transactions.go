@@ -12,6 +12,7 @@ import (
 // operation is an operation that the oracle replays.
 type operation struct {
 	api     string
+	client  string
 	start   int64 // offset
 	created []*records.Topic
 	removed map[records.UUID]bool // topics
@@ -32,6 +33,9 @@ func (o *oracle) countCutOff(e *entry, whole int) {
 		o.w.count("transactions cut off under their leader")
 	default:
 		o.w.count("transactions cut off by the next leader")
+		if first := o.held[0]; o.w.applies != nil && o.w.applies[authorsOf(first.batch, first.authors)[0].Client] != nil {
+			o.w.count("applies cut off by a failover")
+		}
 	}
 }
 
