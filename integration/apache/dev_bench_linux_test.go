@@ -72,6 +72,7 @@ func BenchmarkLocalStart(b *testing.B) {
 	if previous == "" {
 		previous = harness.BinaryOf(b, harness.PreviousRelease())
 	}
+	b.Setenv("KAFKA_HOME", LibsFor(b, Current))
 	b.Setenv("XDG_CACHE_HOME", b.TempDir())
 	timeDevStart(b, today) // These two fill the cache.
 	timeDevStart(b, previous)
@@ -110,7 +111,7 @@ func timeDevStart(b *testing.B, program string, args ...string) (run localRun) {
 	defer t.close()
 	ctx, cancel := context.WithTimeout(b.Context(), 10*time.Minute)
 	defer cancel()
-	common := []string{"dev", "-d", harness.TempDir(t), "--port", "0", "--controller-port", "0", "--kafka", LibsFor(b, Current)}
+	common := []string{"dev", "-d", harness.TempDir(t), "--port", "0", "--controller-port", "0"}
 	cpuBefore, _ := usageOfChildren()
 	startedAt := time.Now()
 

@@ -35,10 +35,8 @@ func TestFrozenControllerIsReplacedAndReturns(t *testing.T) {
 
 	// The thawed controller must be part of the majority now.
 	cluster.Thaw(first)
-	standby := 1 + 2 + 3 - first - second
-	cluster.Freeze(standby)
+	cluster.Kill(second)
 	cluster.Leader()
-	cluster.Restart(standby)
 	create(t, cluster, "orders")
 
 	cluster.Freeze(first) // The end of the test must kill it.

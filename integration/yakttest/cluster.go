@@ -189,7 +189,8 @@ func (c *Cluster) Stop(id int32) {
 }
 
 // Freeze suspends the process of a controller or a real broker. Its connections stay open, as when a machine hangs. So a broker
-// is fenced only when its session expires, and an active controller is replaced after a timeout. It does not work on Windows.
+// is fenced only when its session expires, and an active controller is replaced after a timeout. While a controller is
+// frozen, methods such as Leader take some seconds longer. It does not work on Windows.
 func (c *Cluster) Freeze(id int32) {
 	c.t.Helper()
 	if controller := c.nodes.controller(id); controller != nil {
