@@ -63,7 +63,7 @@ func BenchmarkLocalCluster(b *testing.B) {
 var previousDev = flag.String("previous-dev", "", "the `program` that BenchmarkLocalStart compares with (default: the previous release)")
 
 // BenchmarkLocalStart times `yakt dev` until it is ready, in turns: of the previous release, of the working tree, and with TLS
-// and a user. The cached classes are those of a start without TLS. Use -benchtime 5x.
+// and a user. Use -benchtime 5x.
 //
 // It fails if the start has become slower, or if TLS and the user add more than a half.
 func BenchmarkLocalStart(b *testing.B) {
@@ -74,14 +74,16 @@ func BenchmarkLocalStart(b *testing.B) {
 	}
 	b.Setenv("KAFKA_HOME", LibsFor(b, Current))
 	b.Setenv("XDG_CACHE_HOME", b.TempDir())
-	timeDevStart(b, today) // These two fill the cache.
+	withSecurity := []string{"--tls", "server", "--user", "alice=secret"}
+	timeDevStart(b, today) // These three fill the cache of classes.
+	timeDevStart(b, today, withSecurity...)
 	timeDevStart(b, previous)
 
 	var before, plain, secured []localRun
 	for b.Loop() {
 		before = append(before, timeDevStart(b, previous))
 		plain = append(plain, timeDevStart(b, today))
-		secured = append(secured, timeDevStart(b, today, "--tls", "server", "--user", "alice=secret"))
+		secured = append(secured, timeDevStart(b, today, withSecurity...))
 	}
 
 	fmt.Println("| medians | until it is ready | its CPU time |")

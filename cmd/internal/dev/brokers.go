@@ -138,7 +138,7 @@ func openFolder(ctx context.Context, options Options, report func(line string)) 
 	if err := bs.lockFolder(); err != nil {
 		return nil, err
 	}
-	bs.classes.open(java, release, report)
+	bs.classes.open(java, release, options.Security.TLS, report)
 	return bs, nil
 }
 

@@ -34,10 +34,13 @@ type classCache struct {
 	abort       context.CancelFunc
 }
 
-func (c *classCache) open(java jvm.Java, release jvm.Release, report func(line string)) {
+func (c *classCache) open(java jvm.Java, release jvm.Release, tls TLSMode, report func(line string)) {
 	c.report = report
 	var archive jvm.Archive
 	cache, err := jvm.CacheDir("classes")
+	if tls != NoTLS { // An archive of a start without TLS lacks those classes.
+		cache = filepath.Join(cache, "tls")
+	}
 	if err == nil {
 		archive, err = jvm.FindArchive(cache, java, release)
 	}

@@ -22,6 +22,8 @@ var jvmOptions = []string{
 	"-XX:+UseSerialGC",
 	"-XX:MetaspaceSize=256m", // Otherwise loading the classes causes several full collections.
 	"-Djava.awt.headless=true",
+	// Each of Kafka's network clients puts the PEM key into a store in memory. Its encryption with an empty password protects nothing.
+	"-Dkeystore.pkcs12.keyPbeIterationCount=1",
 	"-Djava.io.tmpdir=" + tempFolder, // A killed JVM leaves the native libraries for compression there.
 }
 
