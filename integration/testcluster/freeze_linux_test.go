@@ -20,7 +20,7 @@ import (
 func TestFrozenControllerIsReplacedAndReturns(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()
-	cluster := startQuorum(t, yakttest.Options{})
+	cluster := yakttest.Start(t, yakttest.Options{Controllers: 3, Binary: harness.Binary(t)})
 	first := cluster.Leader()
 	cluster.Freeze(first)
 	second := cluster.Leader()
