@@ -90,14 +90,17 @@ func TestImportsFollowTheHouse(t *testing.T) {
 	}
 }
 
+// kafkaClientUsers may import a Kafka client: the commands that ask brokers with their caller's credentials, and tests. A node has none.
+var kafkaClientUsers = []string{"cmd/internal/cli/brokeradmin", "cmd/internal/cli/groups", "integration", "wire"}
+
 // libraries lists the folders that may import a library. Their subfolders may import it too.
 var libraries = map[string][]string{
 	"github.com/hashicorp/raft":         {"raftlog"},
 	"github.com/cockroachdb/pebble":     {"raftlog", "cmd/internal/datadir", "cmd/internal/dev", "cmd/jvm"}, // in cmd only for vfs.Default
 	"github.com/go-chi/chi":             {"httpapi"},
 	"github.com/alecthomas/kong":        {"cmd"},
-	"github.com/twmb/franz-go/pkg/kgo":  {"integration", "wire"}, // only for tests, see below
-	"github.com/twmb/franz-go/pkg/kadm": {"integration", "wire"},
+	"github.com/twmb/franz-go/pkg/kgo":  kafkaClientUsers,
+	"github.com/twmb/franz-go/pkg/kadm": kafkaClientUsers,
 	"github.com/twmb/franz-go/pkg/kmsg": {"cmd", "controller", "httpapi", "integration", "wire"},
 	"github.com/tidwall/btree":          {"controller/image/internal/cow"},
 	"go.yaml.in/yaml/v4":                {"cmd/internal/manifest"},
@@ -129,8 +132,8 @@ func TestLibrariesStayInTheirPackage(t *testing.T) {
 				}
 			}
 			client := strings.HasSuffix(p, "/kgo") || strings.HasSuffix(p, "/kadm")
-			if client && !s.test && !strings.HasPrefix(s.dir, "integration") {
-				t.Errorf("%s imports %s; only tests may use a Kafka client", s.file, p)
+			if client && !s.test && isWithin(s.dir, "wire") {
+				t.Errorf("%s imports %s; only the tests of wire may use a Kafka client", s.file, p)
 			}
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"yakt/cmd/internal/cli/data"
 	"yakt/cmd/internal/cli/dev"
 	"yakt/cmd/internal/cli/events"
+	"yakt/cmd/internal/cli/groups"
 	"yakt/cmd/internal/cli/manifests"
 	"yakt/cmd/internal/cli/manpage"
 	"yakt/cmd/internal/cli/migration"
@@ -63,7 +64,8 @@ type commandLine struct {
 	GetKafka dev.GetKafka `cmd:"" group:"run" help:"Download Apache Kafka for yakt dev and yakttest."`
 
 	Topics  resources.Topics    `cmd:"" group:"resources" help:"List, describe, create, alter or delete topics."`
-	Brokers resources.Brokers   `cmd:"" group:"resources" help:"List the registered brokers, or show or change their configs."`
+	Groups  groups.Commands     `cmd:"" group:"resources" help:"List consumer groups with their lag, reset their offsets, or delete them."`
+	Brokers resources.Brokers   `cmd:"" group:"resources" help:"List the registered brokers, or change their configs, log levels or certificates."`
 	Disks   resources.ListDisks `cmd:"" group:"resources" help:"List the log directories of the brokers, with their state, space and replicas."`
 	ACLs    resources.ACLs      `cmd:"" name:"acls" group:"resources" help:"List, create or delete ACLs."`
 	Quotas  resources.Quotas    `cmd:"" group:"resources" help:"List, set or delete client quotas."`

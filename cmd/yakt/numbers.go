@@ -26,6 +26,7 @@ func numberMappers() []kong.Option {
 		kong.TypeMapper(reflect.TypeFor[int](), decimalMapper{}),
 		kong.TypeMapper(reflect.TypeFor[int16](), decimalMapper{}),
 		kong.TypeMapper(reflect.TypeFor[int32](), decimalMapper{}),
+		kong.TypeMapper(reflect.TypeFor[int64](), decimalMapper{}),
 		kong.TypeMapper(reflect.TypeFor[uint32](), decimalMapper{}),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)),
 	}

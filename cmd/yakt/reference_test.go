@@ -21,7 +21,8 @@ This page lists all commands with their arguments and flags, and is generated fr
 
 A command exits with 0 on success, with 2 if a running node uses the directory, with 80 for a mistake in its command line,
 and otherwise with 1. 'status', 'why' and 'can-stop' have [their own exit codes](status.md#exit-codes). The help of 'elect',
-'goals', 'drain', 'rebalance', 'replicas' and 'demote' says when they exit with 1. 'diff' exits with 3 if there is drift.
+'goals', 'drain', 'rebalance', 'replicas' and 'demote' says when they exit with 1. 'diff' exits with 3 if there is drift, and
+'groups' after a [partial answer](broker-commands.md#partial-answers).
 
 Commands that talk to a cluster share the flags below, and most commands have '--json'. See also
 [How a command finds its server](configuration.md#how-a-command-finds-its-server).

@@ -18,6 +18,7 @@ var targetFlags = map[string][]string{
 	"apply":          {"cluster", "owner", "plan"},
 	"drain":          {"dir"},
 	"elect":          {"broker"},
+	"groups reset":   {"to-time", "to-offset", "shift-by", "from-file"},
 	"migrate in":     {"data-dir"},
 	"migrate out":    {"to", "controllers"},
 	"quotas delete":  {"user", "client-id", "ip"},

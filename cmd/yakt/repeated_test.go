@@ -13,11 +13,13 @@ func TestEachFlagSaysWhatItsRepetitionMeans(t *testing.T) {
 	withoutTargets := []string{
 		"server", "dev", "config", "probe", "signpost", "shadow follow", "shadow report", "migrate check", "backup", "export", "events",
 		"topics list", "acls list", "acls check", "quotas list", "reassign list", "diff", "manifests", "get-kafka",
+		"groups list", "groups describe",
 	}
 	// These flags say how a change is made, or give its new value.
 	lastWins := []string{
 		"server", "timeout", "command-config", "partitions", "replicas", "release-version", "password-file", "iterations",
 		"plan", "rate", "disk-limit", "node-id", "advertise", "listener-name", "rollback-file",
+		"listener", "bootstrap-server", "save", "create",
 	}
 
 	found := map[string][]string{}

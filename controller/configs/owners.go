@@ -57,4 +57,4 @@ var kafkaLogger = regexp.MustCompile(`^(root|kafka|state\.change\.logger|org\.ap
 
 var logLevels = nameSet("FATAL ERROR WARN INFO DEBUG TRACE OFF")
 
-const howToSetLogger = "send its level to the broker, with kafka-configs.sh --bootstrap-server and --entity-type broker-loggers."
+const howToSetLogger = "set its level with `yakt brokers log-level ID LOGGER LEVEL`."

@@ -28,6 +28,10 @@ const (
 	connectionsOverrides = "max.connections.per.ip.overrides"
 )
 
+// OnlyBrokerCanCheck begins the refusal of a change that must go through a broker. `yakt brokers alter` recognizes it, also in the
+// responses of other releases, so its wording must stay.
+const OnlyBrokerCanCheck = "Only a broker can check this change"
+
 // checkNodeConfigs refuses changes that a broker or controller would not apply. before has the node's configs
 // without the changes.
 func (v *View) checkNodeConfigs(node string, changes []configChange, before map[string]string) *Refusal {
@@ -170,8 +174,8 @@ func (v *View) checkBrokerConfigChange(node string, change configChange, before 
 	if !allBrokers {
 		brokerToAsk = "broker " + node
 	}
-	return refuse(kerr.InvalidConfig, "Only a broker can check this change of %s, and the request went straight to a controller; "+
-		"send it to %s: run kafka-configs.sh with that broker's address as --bootstrap-server.", configs.Quote(change.key), brokerToAsk)
+	return refuse(kerr.InvalidConfig, OnlyBrokerCanCheck+" of %s, and the request went straight to a controller; "+
+		"send it to %s, as `yakt brokers alter` does.", configs.Quote(change.key), brokerToAsk)
 }
 
 // checkDynamicConfig is configs.CheckDynamic with the limits of the release that the brokers run.

@@ -21,9 +21,9 @@ var internalTopicExpandedCheck = definition{
 		groups and transactional ids to partitions by the number that it read at its start, so after a restart it no longer finds
 		most committed offsets and open transactions. The check relies on the [history](operate/audit-log.md). It clears once all brokers
 		have restarted and the addition is a day old.`,
-	action: `Partitions cannot be removed. Stop the consumers and transactional producers, and save the offsets of each group
-		with {kafka-consumer-groups.sh --reset-offsets --all-topics --to-current --dry-run --export}. Restart all brokers, and
-		load the offsets with {--reset-offsets --from-file FILE --execute}.`,
+	action: `Partitions cannot be removed. Stop the consumers and transactional producers, and save the offsets of all groups
+		with {yakt groups --save FILE}. Restart all brokers, and load the offsets of each group with
+		{yakt groups reset GROUP --from-file FILE --create consumer --yes}.`,
 }
 
 // checkCoordinatorTopics warns while a broker that still uses the old number of partitions runs, because the state can be

@@ -121,8 +121,8 @@ func renewal(found finding) remedy {
 	fix := found.remedyForAll(RenewCertificate)
 	if found.total > 0 && found.objects[0].Kind == kindBroker {
 		fix.ownSentences = map[Action]string{
-			RenewCertificate: "Renew the certificate of NODES, or the CA in its chain that expires first, and load the key store with " +
-				"kafka-configs.sh or by a restart.",
+			RenewCertificate: "Renew the certificate of NODES, or the CA in its chain that expires first, and load it with " +
+				"`yakt brokers reload-tls ID`, or by a restart if it has expired.",
 		}
 	}
 	return fix

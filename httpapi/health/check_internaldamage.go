@@ -24,7 +24,7 @@ var internalTopicDeletedCheck = definition{
 		committed offsets, the state of transactions or share groups, or the list of segments in tiered storage. The check relies
 		on the [history](operate/audit-log.md).`,
 	action: `The records cannot be restored. Running consumers commit their offsets again as they consume. Before you start a stopped
-		one, set its offsets with {kafka-consumer-groups.sh --reset-offsets}; otherwise {auto.offset.reset} decides. Restart
+		one, set its offsets with {yakt groups reset GROUP --topic TOPIC --to-time TIME --create consumer --yes}; otherwise {auto.offset.reset} decides. Restart
 		transactional producers, and look for hanging transactions with {kafka-transactions.sh find-hanging}.
 		{yakt events --topic TOPIC} shows who deleted the topic, and [protection](operate/policies.md#protect-topics-from-deletion) prevents a repeat.`,
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/cli/brokeradmin"
 	"yakt/cmd/internal/connect/client"
 	"yakt/controller/report"
 	"yakt/httpapi/api"
@@ -25,6 +26,9 @@ type Brokers struct {
 	Describe DescribeBroker    `cmd:"" help:"Show the state, disk usage and effective configs of a broker."`
 	Configs  ShowBrokerConfigs `cmd:"" help:"Show the dynamic configs of one broker, or the defaults of all brokers."`
 	Alter    AlterBrokers      `cmd:"" help:"Set or remove dynamic configs of one broker, or defaults of all brokers."`
+
+	LogLevel  brokeradmin.LogLevel  `cmd:"" help:"Show, set or reset the levels of a broker's loggers."`
+	ReloadTLS brokeradmin.ReloadTLS `cmd:"" name:"reload-tls" help:"Have brokers load their key stores and trust stores again."`
 
 	ResumeQueries ResumeQueries `cmd:"" help:"Let the controller query a broker again after its disk has hung."`
 }

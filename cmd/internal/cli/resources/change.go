@@ -154,6 +154,8 @@ func (c Consent) unchanged(original json.RawMessage) outcome {
 type outcome struct {
 	Applied bool     `json:"applied"`
 	Actions []string `json:"actions"`
+	// Next names a command that shows what the controller cannot know.
+	Next string `json:"next,omitempty"`
 	findings
 	// Response is the controller's response to a change that was applied.
 	Response json.RawMessage `json:"response,omitempty"`
@@ -210,6 +212,9 @@ func (o outcome) Text(w io.Writer) {
 		cli.Line(w, "  %s", action)
 	}
 	o.findings.print(w)
+	if o.Next != "" {
+		cli.Line(w, "%s", o.Next)
+	}
 }
 
 func (f findings) print(w io.Writer) {

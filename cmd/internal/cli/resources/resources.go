@@ -13,15 +13,12 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	fastjson "github.com/go-json-experiment/json/v1" // Go 1.27's encoding/json, which decodes a long list twice as fast.
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/connect/client"
-	"yakt/records/text/escape"
 )
 
 // These are the HTTP statuses of a refusal, and of a missing permission.
@@ -89,7 +86,7 @@ func (l list[Fields]) printTable(w io.Writer, noun, header string, cells func(Fi
 	fmt.Fprintln(table, header)
 	var line []byte
 	for _, entry := range l.entries {
-		line = appendRow(line[:0], cells(entry.fields))
+		line = cli.AppendRow(line[:0], cells(entry.fields))
 		table.Write(line)
 	}
 	table.Flush()
@@ -108,39 +105,8 @@ func withQuery(path string, parameters url.Values) string {
 	return path + "?" + parameters.Encode()
 }
 
-// printRow prints the cells of a row. It escapes them, and shows an empty one as a dash.
-func printRow(table io.Writer, cells ...any) {
-	table.Write(appendRow(nil, cells))
-}
-
-// appendRow appends the line that printRow prints.
-func appendRow(line []byte, cells []any) []byte {
-	for i, cell := range cells {
-		if i > 0 {
-			line = append(line, '\t')
-		}
-		switch cell := cell.(type) { // A long list has little else, and fmt would take most of its time.
-		case int:
-			line = strconv.AppendInt(line, int64(cell), 10)
-		case string:
-			line = append(line, safeCell(cell)...)
-		default:
-			line = append(line, safeCell(fmt.Sprint(cell))...)
-		}
-	}
-	return append(line, '\n')
-}
-
-// safeCell returns the cell for a text, which may be a user's.
-func safeCell(text string) string {
-	if strings.Contains(text, "`yakt ") {
-		text = strconv.Quote(text) // Otherwise it would pass for advice, and get --server.
-	}
-	return orDash(escape.Text(text))
-}
-
-// newTable returns a writer that aligns cells which are separated by tabs. The caller flushes it.
-func newTable(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 0, 0, 2, ' ', 0) }
+// All commands print their tables alike.
+var newTable, printRow = cli.NewTable, cli.PrintRow
 
 // orDash returns the text of a cell, which must not be empty if a script is to count the columns.
 func orDash(text string) string {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -16,6 +17,7 @@ import (
 	"yakt/controller/image"
 	"yakt/httpapi/api"
 	"yakt/httpapi/risks"
+	"yakt/records/text/shell"
 )
 
 // CreateTopics creates topics with the same settings.
@@ -261,6 +263,10 @@ func (c *DeleteTopics) preview(ctx context.Context, cluster *client.Client) (cli
 
 	result := newOutcome(actions, risks.Distinct(found))
 	result.addWarnings(skipped)
+	if len(accepted) > 0 {
+		readers := shell.Command("groups", nil, "--topic="+strings.Join(accepted, ","))
+		result.Next = fmt.Sprintf("To see which groups would lose their input, run `%s`.", readers)
+	}
 	if len(accepted) == 0 && err != nil && !c.JSON {
 		return nil, err
 	}

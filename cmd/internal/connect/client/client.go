@@ -5,6 +5,7 @@
 //	commandconfig.go  TLS and SASL from the file of --command-config
 //	namedcluster.go   refuses a change if that file is for another cluster
 //	printed.go        adds --server and --command-config to the commands in advice
+//	brokers.go        connections to brokers
 //	ask.go            tries one server after the other, and retries
 //	probes.go         skips an address that hangs
 //	routes.go         reaches advertised addresses from behind a forwarded port
