@@ -161,7 +161,7 @@ var dataTypes = map[string]string{
 // different images.
 func TestDecisionsArePureFunctions(t *testing.T) {
 	forbidden := []string{
-		"net", "net/http", "os", "os/exec", "sync", "sync/atomic", "context", "log", "log/slog",
+		"net", "net/http", "os", "os/exec", "sync/atomic", "context", "log", "log/slog",
 		"crypto/rand", "math/rand",
 	}
 	localRandom := []string{"Rand", "Source", "PCG", "ChaCha8", "Zipf"}
@@ -194,6 +194,10 @@ func TestDecisionsArePureFunctions(t *testing.T) {
 				}
 				if x.Name == imports["time"] && slices.Contains(clock, n.Sel.Name) {
 					t.Errorf("%s reads the clock: time.%s", s.at(n.Pos()), n.Sel.Name)
+				}
+				// OnceValue only keeps the cost of a constant out of each start of the program.
+				if x.Name == imports["sync"] && n.Sel.Name != "OnceValue" {
+					t.Errorf("%s uses sync.%s", s.at(n.Pos()), n.Sel.Name)
 				}
 				// The types and constructors of math/rand are allowed. Its functions use the global
 				// source.
