@@ -9,9 +9,11 @@ package plan
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"hash"
+	"maps"
 	"regexp"
 	"slices"
 
@@ -107,6 +109,8 @@ type applier struct {
 	diff Diff
 	// fingerprint has the request, and the state of each object that it concerns.
 	fingerprint hash.Hash
+	// encoded is the buffer of witness.
+	encoded []byte
 	// mutations counts the partitions that are created and deleted.
 	mutations int
 }
@@ -199,7 +203,42 @@ var errOutdatedPlan = refuse(kerr.InvalidUpdateVersion, "The input, the options 
 
 // witness adds facts to the fingerprint. They must not include a secret, because the fingerprint would confirm a guess. Nor must they
 // depend on the caller's permissions to change: one caller may review what another applies.
-func (a *applier) witness(facts ...any) { fmt.Fprintf(a.fingerprint, "%#v\n", facts) }
+func (a *applier) witness(facts ...any) {
+	a.encoded = a.encoded[:0]
+	for _, fact := range facts {
+		a.encoded = appendFact(a.encoded, fact)
+	}
+	a.encoded = append(a.encoded, '\n')
+	a.fingerprint.Write(a.encoded)
+}
+
+// appendFact encodes a fact so that its end is unambiguous. The frequent types avoid fmt, which would take a third of the plan's time.
+func appendFact(encoded []byte, fact any) []byte {
+	switch fact := fact.(type) {
+	case string:
+		return appendSized(encoded, fact)
+	case records.UUID:
+		return append(append(encoded, '#'), fact[:]...)
+	case aclContent:
+		encoded = append(encoded, '@', byte(fact.pattern.resourceType), byte(fact.pattern.patternType), byte(fact.operation), byte(fact.permission))
+		return appendSized(encoded, fact.pattern.name, fact.principal, fact.host)
+	case map[string]string:
+		for _, key := range slices.Sorted(maps.Keys(fact)) {
+			encoded = appendSized(encoded, key, fact[key])
+		}
+		return append(encoded, '}')
+	}
+	return fmt.Appendf(encoded, "%#v,", fact)
+}
+
+// appendSized appends some texts, each after its length.
+func appendSized(encoded []byte, texts ...string) []byte {
+	for _, text := range texts {
+		encoded = binary.AppendUvarint(append(encoded, '$'), uint64(len(text)))
+		encoded = append(encoded, text...)
+	}
+	return encoded
+}
 
 // sortedSpecs returns some specs by name, so that neither the diff nor its fingerprint depends on the order of the files.
 // It refuses and drops each repetition of a name.
