@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"yakt/cmd/internal/cli"
-	"yakt/records/properties"
 	"yakt/records/text/shell"
 )
 
@@ -82,22 +81,12 @@ func undoSentence(group, file string, flags ...string) string {
 
 // loadOffsets returns the offsets of one group in a file.
 func loadOffsets(name, group string) (map[partitionID]int64, error) {
-	file, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-
-	content, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(content) > maxFileBytes {
+	text, err := cli.ReadText(name, maxFileBytes)
+	if errors.Is(err, cli.ErrTooLarge) {
 		return nil, errors.New("the file is larger than 64 MiB; check its name")
 	}
-	text, err := properties.DecodeText(content)
 	if err != nil {
-		return nil, err
+		return nil, cli.WithoutPath(err)
 	}
 	return parseOffsets(text, group)
 }
