@@ -61,8 +61,8 @@ func TestReleaseCountsNeitherAnotherSeedNorChangedFiles(t *testing.T) {
 }
 
 func TestReleasePrintsTheAgeOfTheOtherParts(t *testing.T) {
-	output, _ := shell(t, threeParts+"step_load() { :; }", `: >~/second && export YAKT_RECORD=~/record && .ci/soak load &&
-		sed -i "s/\t20[^\t]*Z/\t$(date -u -d '3 days ago' +%FT%TZ)/" ~/record && .ci/soak --release`)
+	output, _ := shell(t, threeParts+"step_load() { :; }", `: >~/second && .ci/soak load &&
+		sed -i "s/\t20[^\t]*Z/\t$(date -u -d '3 days ago' +%FT%TZ)/" ~/.local/state/yakt/soak.tsv && .ci/soak --release`)
 	if got := linesAfter("load  +", output); len(got) != 1 || !strings.HasPrefix(got[0], "passed 3 days ago") {
 		t.Errorf("the part load has the lines %q:\n%s", got, output)
 	}

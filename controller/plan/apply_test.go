@@ -43,7 +43,9 @@ func TestSecondApplyWritesNothing(t *testing.T) {
 func TestOneRefusedObjectStopsTheWholeApply(t *testing.T) {
 	s := newApplyStory(t)
 	s.must(Apply{Topics: []TopicSpec{{Name: "wide", Partitions: 4}}})
-	withTopic := func(specs ...TopicSpec) func(*Apply) { return func(op *Apply) { op.Topics = append(op.Topics, specs...) } }
+	withTopic := func(specs ...TopicSpec) func(*Apply) {
+		return func(op *Apply) { op.Topics = append(op.Topics, specs...) }
+	}
 
 	for _, mistake := range []struct {
 		add  func(*Apply)

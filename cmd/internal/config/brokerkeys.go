@@ -17,7 +17,9 @@ import (
 
 // IsClusterKey reports whether a key from a broker's file belongs into the controllers' files too, because they decide by it.
 // The keys for a node's own listeners, connections and directories do not.
-func IsClusterKey(key string) bool { return strings.HasPrefix(key, "yakt.") || slices.Contains(clusterKeys(), key) }
+func IsClusterKey(key string) bool {
+	return strings.HasPrefix(key, "yakt.") || slices.Contains(clusterKeys(), key)
+}
 
 var clusterKeys = sync.OnceValue(func() []string {
 	return slices.Concat(configs.ControllerKeys(), topicDefaults, groupDefaultKeys(), []string{
