@@ -24,7 +24,7 @@ type GetKafka struct {
 func (*GetKafka) Help() string {
 	return `It checks the archive against a SHA-512 that is built into the program, and unpacks it into
 yakt/kafka in your cache directory. A release that is there already is not downloaded again.
-yakt dev and yakttest use the newest one there, unless you name another or set KAFKA_HOME.`
+A local cluster uses the newest one there, unless you name another or set KAFKA_HOME.`
 }
 
 // Run implements cli.Command.
