@@ -45,7 +45,7 @@ type cost struct {
 }
 
 // timed measures a function.
-func (c *mixedCluster) timed(b *testing.B, f func() error) (cost, error) {
+func (c *cluster) timed(b *testing.B, f func() error) (cost, error) {
 	cpu := c.cpuTime(b)
 	began := time.Now()
 	err := f()

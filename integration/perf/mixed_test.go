@@ -78,10 +78,7 @@ func startMixedCluster(b *testing.B, s system) *mixedCluster {
 	if !known {
 		b.Fatalf("-shape %q is neither dense nor wide", *shapeFlag)
 	}
-	properties := []string{
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
-	}
-	s.start = func(t testing.TB) *apache.Controllers { return s.startWith(t, properties...) }
+	s.start = func(t testing.TB) *apache.Controllers { return s.startWith(t, withAuthorizer...) }
 	c := &mixedCluster{
 		cluster: startControllers(b, s),
 		layout:  layout,
@@ -95,7 +92,7 @@ func startMixedCluster(b *testing.B, s system) *mixedCluster {
 	c.writeFiles(b)
 
 	// Apache's real broker is cordoned. It only answers requests, and spends no time on logs.
-	c.readerProperties = append(properties, "cordoned.log.dirs=*")
+	c.readerProperties = append(withAuthorizer, "cordoned.log.dirs=*")
 	c.readOn(b, true)
 
 	c.brokers = c.newBrokers(b, firstMixedBroker, layout.brokers)

@@ -7,6 +7,8 @@
 //	scenarios_test.go     its rows
 //	actions_test.go       how it runs and times a command, a route, a tool or a request
 //	mixed_test.go         its cluster, with topics of mixed shapes
+//	apply_test.go         yakt apply and yakt diff, beside topicctl and at their limits
+//	applyfiles_test.go    the files of both tools
 //	systems_test.go       the systems to compare: Apache, other commits, the floor
 //	conditions_test.go    the networks and disks on which they run
 //	failover_test.go      a create after the active controller is killed
@@ -90,7 +92,7 @@ func TestMain(m *testing.M) {
 func chooseSmallestSizes() {
 	smallest := map[string]string{
 		"runs": "1", "window": "200ms", "create": "200", "sizes": "10", "kills": "1", "minutes": "1",
-		"fleet": "6", "partitions": "120", "leaders": "10", "fenced-topics": "1000",
+		"fleet": "6", "partitions": "120", "leaders": "10", "fenced-topics": "1000", "objects": "80",
 	}
 	flag.Visit(func(given *flag.Flag) { delete(smallest, given.Name) })
 	for name, value := range smallest {

@@ -236,7 +236,7 @@ func (s *storm) run(record func(row string, figure float64)) {
 	heartbeatsBefore, registrationsBefore := countTimeouts(s.fleet)
 	fencedBefore := s.witness.liveBrokersFenced()
 	controllersBefore, ownBefore := s.cpuTime(s.b), ownCPUTime(s.b)
-	s.takeSlowestHeartbeat() // Those of the set-up do not count.
+	takeSlowestHeartbeat(s.fleet) // Those of the set-up do not count.
 	stopProbing := s.probe()
 	defer stopProbing()
 
@@ -274,7 +274,7 @@ func (s *storm) run(record func(row string, figure float64)) {
 	record(usualWait, waits.median())
 	record(randomWait, withOmitted(waits).median())
 	record(longestWait, slices.Max(waits))
-	record(heartbeatWait, s.takeSlowestHeartbeat().Seconds()*1000)
+	record(heartbeatWait, takeSlowestHeartbeat(s.fleet).Seconds()*1000)
 	heartbeats, registrations := countTimeouts(s.fleet)
 	record(lateHeartbeats, float64(heartbeats-heartbeatsBefore))
 	record(lateRegistrations, float64(registrations-registrationsBefore))
@@ -296,8 +296,8 @@ func countFenced(brokers []*harness.FakeBroker, metadata *image.Image) (fenced i
 }
 
 // takeSlowestHeartbeat returns the longest wait of a serving broker for a heartbeat's response, since the last call.
-func (s *storm) takeSlowestHeartbeat() (slowest time.Duration) {
-	for _, broker := range s.fleet {
+func takeSlowestHeartbeat(brokers []*harness.FakeBroker) (slowest time.Duration) {
+	for _, broker := range brokers {
 		slowest = max(slowest, broker.TakeSlowestHeartbeat())
 	}
 	return slowest
