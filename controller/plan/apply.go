@@ -9,11 +9,7 @@ package plan
 import (
 	"cmp"
 	"crypto/sha256"
-	"encoding/binary"
-	"encoding/hex"
-	"fmt"
 	"hash"
-	"maps"
 	"regexp"
 	"slices"
 
@@ -107,8 +103,8 @@ type applier struct {
 	topics, users, acls, quotas *ledger
 
 	diff Diff
-	// fingerprint has the request, and the state of each object that it concerns.
-	fingerprint hash.Hash
+	// state hashes each object that the request concerns.
+	state hash.Hash
 	// encoded is the buffer of witness.
 	encoded []byte
 	// mutations counts the partitions that are created and deleted.
@@ -120,12 +116,11 @@ func newApplier(op Apply, v *View) *applier {
 	view.assumesChangesAllowed = op.ComparesOnly
 	isEmpty := len(op.Topics)+len(op.Users)+len(op.Principals)+len(op.Quotas) == 0
 
-	a := &applier{op: op, view: &view, prunes: op.Prune && !isEmpty, seesSecrets: v.allowed, fingerprint: sha256.New()}
+	a := &applier{op: op, view: &view, prunes: op.Prune && !isEmpty, seesSecrets: v.allowed, state: sha256.New()}
 	a.topics = newLedger(v.Image, stored.TopicClaims, op.Owner)
 	a.users = newLedger(v.Image, stored.UserClaims, op.Owner)
 	a.acls = newLedger(v.Image, stored.ACLClaims, op.Owner)
 	a.quotas = newLedger(v.Image, stored.QuotaClaims, op.Owner)
-	a.witness(v.Settings.ClusterID, op.Owner, op.Prune, op.TakeOver)
 	return a
 }
 
@@ -145,9 +140,8 @@ func (a *applier) plan() Result {
 		return Result{}
 	}
 
-	a.diff.Fingerprint = hex.EncodeToString(a.fingerprint.Sum(nil)[:fingerprintBytes])
-	if a.op.Fingerprint != "" && a.op.Fingerprint != a.diff.Fingerprint {
-		return Result{Refusal: errOutdatedPlan}
+	if refusal := a.checkFingerprint(); refusal != nil {
+		return Result{Refusal: refusal}
 	}
 	if len(a.diff.Changes) == 0 {
 		return Result{}
@@ -193,51 +187,6 @@ func (a *applier) checkSize(numRecords int) *Refusal {
 			"ACL and quota that changes; apply a part of the objects first.", limit)
 	}
 	return nil
-}
-
-// fingerprintBytes is enough to rule out that two states have the same fingerprint by accident.
-const fingerprintBytes = 16
-
-var errOutdatedPlan = refuse(kerr.InvalidUpdateVersion, "The input, the options or their objects in the cluster have changed since "+
-	"the plan was made. Nothing was changed; review a new diff.")
-
-// witness adds facts to the fingerprint. They must not include a secret, because the fingerprint would confirm a guess. Nor must they
-// depend on the caller's permissions to change: one caller may review what another applies.
-func (a *applier) witness(facts ...any) {
-	a.encoded = a.encoded[:0]
-	for _, fact := range facts {
-		a.encoded = appendFact(a.encoded, fact)
-	}
-	a.encoded = append(a.encoded, '\n')
-	a.fingerprint.Write(a.encoded)
-}
-
-// appendFact encodes a fact so that its end is unambiguous. The frequent types avoid fmt, which would take a third of the plan's time.
-func appendFact(encoded []byte, fact any) []byte {
-	switch fact := fact.(type) {
-	case string:
-		return appendSized(encoded, fact)
-	case records.UUID:
-		return append(append(encoded, '#'), fact[:]...)
-	case aclContent:
-		encoded = append(encoded, '@', byte(fact.pattern.resourceType), byte(fact.pattern.patternType), byte(fact.operation), byte(fact.permission))
-		return appendSized(encoded, fact.pattern.name, fact.principal, fact.host)
-	case map[string]string:
-		for _, key := range slices.Sorted(maps.Keys(fact)) {
-			encoded = appendSized(encoded, key, fact[key])
-		}
-		return append(encoded, '}')
-	}
-	return fmt.Appendf(encoded, "%#v,", fact)
-}
-
-// appendSized appends some texts, each after its length.
-func appendSized(encoded []byte, texts ...string) []byte {
-	for _, text := range texts {
-		encoded = binary.AppendUvarint(append(encoded, '$'), uint64(len(text)))
-		encoded = append(encoded, text...)
-	}
-	return encoded
 }
 
 // sortedSpecs returns some specs by name, so that neither the diff nor its fingerprint depends on the order of the files.

@@ -55,7 +55,7 @@ func (a *applier) planPrincipal(spec PrincipalSpec, action Action) {
 	for i := range spec.ACLs {
 		exists[requestedACLContent(&spec.ACLs[i])] = false
 	}
-	a.witness(spec.Principal, spec.Unmanaged)
+	a.witness(spec.Principal)
 
 	var adopted, released int
 	var shared, foreign []*records.AccessControlEntry
@@ -65,7 +65,7 @@ func (a *applier) planPrincipal(spec PrincipalSpec, action Action) {
 		content := storedACLContent(acl)
 		_, isListed := exists[content]
 		isOwn := a.acls.owns(acl.ID)
-		a.fingerprint.Write(acl.ID[:])
+		a.state.Write(acl.ID[:])
 
 		switch {
 		case spec.Unmanaged && isOwn:
@@ -132,7 +132,6 @@ func (a *applier) addMissingACLs(change *ObjectChange, spec PrincipalSpec, exist
 		acl := a.view.newACL(creation)
 		change.AddedACLs = append(change.AddedACLs, acl)
 		a.acls.after[acl.ID] = nil
-		a.witness(content)
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ func (a *applier) planEntity(spec QuotaSpec) []records.Record {
 	if len(spec.Quotas) == 0 && !a.quotas.owns(listed.id) {
 		return nil
 	}
-	a.witness(change.key(), spec.Quotas, current)
+	a.witness(change.key(), current)
 	switch {
 	case len(spec.Quotas) == 0 && len(foreign) == 0:
 		change.Action = Delete

@@ -135,7 +135,7 @@ func TestListedFactorEndsTheAutomaticOne(t *testing.T) {
 
 func TestFingerprintFollowsOnlyItsObjects(t *testing.T) {
 	changed := shop()
-	changed.Topics[0].Partitions = 2
+	changed.Topics[0].Partitions = 3
 	changed.Prune = true
 	rotate := UserChange{Name: "shop", Set: userSpec("shop", "other salt", "secret").Salted}
 
@@ -168,11 +168,51 @@ func TestFingerprintFollowsOnlyItsObjects(t *testing.T) {
 				s.mustRefuse(applyAdmin, op, kerr.InvalidUpdateVersion, "new diff")
 				return
 			}
-			op.Topics = []TopicSpec{{Name: "orders", Partitions: 3, Configs: changed.Topics[0].Configs}}
+			op.Topics = []TopicSpec{{Name: "orders", Partitions: 4, Configs: changed.Topics[0].Configs}}
 			s.mustRefuse(applyAdmin, op, kerr.InvalidUpdateVersion, "new diff")
 			op.Topics = changed.Topics
 			s.must(op)
 		})
+	}
+}
+
+func TestPlanOfAnApplyThatWasMadeHoldsOnlyForTheSameRequest(t *testing.T) {
+	for name, change := range map[string]func(*Apply){
+		"no prune":          func(op *Apply) { op.Prune = false },
+		"a take-over":       func(op *Apply) { op.TakeOver = true },
+		"no owner":          func(op *Apply) { op.Owner, op.Prune = "", false },
+		"no objects":        func(op *Apply) { *op = Apply{Owner: op.Owner, Prune: true, Fingerprint: op.Fingerprint} },
+		"default of a size": func(op *Apply) { op.Topics[0].Partitions = 0 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newApplyStory(t)
+			op := shop()
+			op.Prune, op.Topics[0].Partitions = true, 2
+			review := op
+			review.ComparesOnly = true
+			op.Fingerprint = s.as(applyAdmin, review).Diff.Fingerprint
+			s.must(op)
+			s.must(op)
+
+			change(&op)
+			s.mustRefuse(applyAdmin, op, kerr.InvalidUpdateVersion, "new diff")
+		})
+	}
+}
+
+func TestDigestOfARequestCoversEachKindOfObject(t *testing.T) {
+	for name, change := range map[string]func(*Apply){
+		"a factor":    func(op *Apply) { op.Topics[0].Factor = 2 },
+		"a config":    func(op *Apply) { op.Topics[0].Configs = map[string]string{"flush.ms": "5"} },
+		"a mechanism": func(op *Apply) { op.Users[0].Mechanisms = nil },
+		"an ACL":      func(op *Apply) { op.Principals[0].ACLs[0].Host = "10.0.0.1" },
+		"a quota":     func(op *Apply) { op.Quotas[0].Quotas = map[string]float64{"producer_byte_rate": 7} },
+	} {
+		op := shop()
+		change(&op)
+		if op.digest("c") == shop().digest("c") {
+			t.Errorf("the digest ignores %s", name)
+		}
 	}
 }
 

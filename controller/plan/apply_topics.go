@@ -100,7 +100,7 @@ func (t *topicApplier) planTopic(spec TopicSpec) {
 	}
 
 	listed.parts = slices.Sorted(maps.Keys(spec.Configs))
-	t.witness(spec.Name, spec.Partitions, spec.Factor, publicConfigs(spec.Configs), listed.id)
+	t.witness(spec.Name, listed.id)
 	if exists {
 		t.changeTopic(spec, topic, listed)
 	} else {

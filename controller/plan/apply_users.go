@@ -63,7 +63,6 @@ func (a *applier) planUser(spec UserSpec) []records.Record {
 	if len(existing) == 0 {
 		change.Action = Create
 	}
-	a.witness(spec.Mechanisms)
 	a.witnessUser(spec.Name)
 	for _, mechanism := range spec.Mechanisms {
 		listed.parts = append(listed.parts, image.ScramMechanismName(mechanism))
