@@ -260,6 +260,12 @@ func (e rewordedError) Unwrap() error { return e.cause }
 // hidePassword says how to give a password to the commands that set one. It keeps the parser from quoting a surplus
 // argument, which is probably the password, into a terminal or the log of a job.
 func hidePassword(err error, args []string) error {
+	isPasswordFlag := func(arg string) bool { return strings.HasPrefix(arg, "--password-") }
+	readsManifests := len(args) > 0 && (args[0] == "apply" || args[0] == "diff")
+	if err != nil && readsManifests && slices.ContainsFunc(args, isPasswordFlag) && strings.HasPrefix(err.Error(), "unexpected argument") {
+		return rewordedError{"unexpected argument; write --password-env USER=VARIABLE or --password-file USER=FILE, and -f before each path", err}
+	}
+
 	setsPassword := len(args) > 1 && args[0] == "users" && (args[1] == "create" || args[1] == "update")
 	if err == nil || !setsPassword {
 		return err

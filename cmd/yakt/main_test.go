@@ -198,3 +198,16 @@ func TestDirectoryInUseHasItsOwnExitCode(t *testing.T) {
 		}
 	}
 }
+
+func TestSurplusArgumentIsNotQuotedWhereItMayBeAPassword(t *testing.T) {
+	for _, line := range []string{
+		"users create alice the-secret",
+		"apply -f kafka --password-env alice the-secret",
+		"diff -f kafka --password-file alice the-secret",
+	} {
+		_, err := parsed(strings.Fields(line))
+		if err == nil || strings.Contains(err.Error(), "the-secret") || !strings.Contains(err.Error(), "--password-file") {
+			t.Errorf("%s: got %v, want advice without the argument", line, err)
+		}
+	}
+}

@@ -223,8 +223,8 @@ func addFactor(c *Cluster, s *goals.State, topic string, factor int) *plan.Refus
 		return refuse(kerr.InvalidReplicationFactor, "Topic %s needs a replication factor of at least 1.", t.Name)
 	}
 	if factor > c.Image.NumBrokers() {
-		return refuse(kerr.InvalidReplicationFactor, "The cluster has too few brokers for %d replicas; "+
-			"add some, or ask for at most %d.", factor, c.Image.NumBrokers())
+		return refuse(kerr.InvalidReplicationFactor, "The cluster has too few brokers for %d replicas of topic %s; "+
+			"add some, or ask for at most %d.", factor, t.Name, c.Image.NumBrokers())
 	}
 
 	collections.Put(&s.Factors, t.ID, factor)

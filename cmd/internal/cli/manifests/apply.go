@@ -65,7 +65,7 @@ func (c *Apply) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	j.request.Yes = c.Yes
+	j.request.Yes = c.Yes || c.DryRun // A dry run fails if the command with --yes would.
 	j.request.PruneTopics = cli.Entries(c.PruneTopics...)
 	for _, code := range cli.Entries(c.Accept...) {
 		j.request.AcceptRisks = append(j.request.AcceptRisks, risks.Code(strings.ToUpper(code)))
@@ -98,11 +98,11 @@ func (c *Apply) attempt(ctx context.Context, j *job, reviewed string) (*result, 
 	switch {
 	case err != nil:
 		return nil, err
-	case len(r.Refusals) > 0, c.DryRun:
+	case len(r.Refusals) > 0:
 		return r, r.refusal()
 	case len(r.Unaccepted) > 0:
 		return r, errors.New("nothing has changed; to accept the risks above, " + r.missingConsent())
-	case len(r.Changes) == 0:
+	case len(r.Changes) == 0, c.DryRun:
 		return r, nil
 	}
 
@@ -130,12 +130,12 @@ func isStale(err error) bool {
 	return ok && problem.Name == kerr.InvalidUpdateVersion.Message
 }
 
-// afterStalePlan returns the present diff. It is no failure if that is empty, as when a pipeline repeats an apply that was made.
+// afterStalePlan returns the present diff, and the error for a plan that does not match it.
 func (j *job) afterStalePlan(ctx context.Context) (*result, error) {
 	j.request.Plan = ""
 	r, err := j.preview(ctx, previewPath)
-	if err != nil || len(r.Changes) == 0 && len(r.Refusals) == 0 {
-		return r, err
+	if err != nil {
+		return nil, err
 	}
 	stale := errors.New("nothing has changed, because the files, the flags or the cluster's objects differ from those of --plan; " +
 		"review a new diff")

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -68,6 +69,9 @@ func TestYesAcceptsNeitherALargePruneNorALockout(t *testing.T) {
 
 	c.write("f.yaml", user("other", "authorization: {acls: [{resource: {type: cluster}, operations: [Alter]}]}"))
 	c.want(1, "apply -f @f.yaml --yes", "--accept CALLER_LOCKED_OUT")
+	if out := c.want(1, "apply -f @f.yaml --dry-run", "--accept CALLER_LOCKED_OUT"); regexp.MustCompile(`Warning \w+_LOCKED_OUT`).MatchString(out) {
+		t.Errorf("what stops the apply is called a warning:\n%s", out)
+	}
 	c.want(0, "apply -f @f.yaml --yes --accept BROKERS_LOCKED_OUT,CALLER_LOCKED_OUT --accept CONTROLLERS_LOCKED_OUT", "Applied")
 }
 
@@ -90,6 +94,21 @@ func TestApplyIsTiedToAReviewedDiff(t *testing.T) {
 	c.want(0, "apply -f @f.yaml --plan @plan.json --yes", "Applied")
 	c.want(0, "apply -f @f.yaml --plan @plan.json --yes", "nothing to change")
 	c.want(1, "apply -f @f.yaml --plan @missing.json", "missing.json")
+}
+
+func TestReviewedPruneIsNotDoneByAnotherRequest(t *testing.T) {
+	c := newCluster(t, "")
+	c.write("f.yaml", topic("a", "")+topic("b", ""))
+	c.want(0, "apply -f @f.yaml --owner o")
+	c.write("f.yaml", topic("a", ""))
+	c.want(exitDrift, "diff -f @f.yaml --owner o --prune --save @plan.json")
+	c.want(1, "apply -f @f.yaml --owner o --plan @plan.json --yes", "review a new diff")
+
+	c.write("f.yaml", "")
+	c.want(1, "apply -f @f.yaml --owner o --prune --yes", "lists no topic")
+	c.want(1, "diff -f @f.yaml --owner o --prune", "lists no topic")
+	c.want(0, "diff -f @f.yaml", "lists no topic")
+	c.wantTopics("a b")
 }
 
 func TestEmptyFlagsAreRefused(t *testing.T) {

@@ -71,6 +71,10 @@ func (f *Files) load(flags client.Flags) (*job, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A job that looks for drift must not pass after a failed checkout.
+	if f.Prune && isEmpty(input.Objects) {
+		return nil, errors.New("the input lists no topic, user, ACL or quota, so --prune deletes nothing; check the paths of --file")
+	}
 	passwords, err := f.passwordsFor(input)
 	if err != nil {
 		return nil, err

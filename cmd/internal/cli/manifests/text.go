@@ -104,7 +104,10 @@ func (r *result) printChanges(w io.Writer) {
 	}
 }
 
-func needsConsent(risk risks.Risk) bool { return risk.NeedsConsent }
+// needsConsent reports whether a risk can stop an apply.
+func needsConsent(risk risks.Risk) bool {
+	return risk.NeedsConsent || slices.Contains(risks.Lockouts(), risk.Code)
+}
 
 // printChange prints an object that comes or goes on one line, and each value that changes on a line of its own.
 func printChange(w io.Writer, sign string, change api.ObjectChange) {
@@ -175,7 +178,7 @@ func (r *result) printRisks(w io.Writer) {
 
 	warnings := map[risks.Code]int{}
 	for _, risk := range all {
-		if risk.NeedsConsent {
+		if needsConsent(risk) {
 			continue
 		}
 		if warnings[risk.Code]++; warnings[risk.Code] <= maxAlike || r.full {
@@ -188,7 +191,7 @@ func (r *result) printRisks(w io.Writer) {
 		}
 	}
 	for _, risk := range all {
-		if risk.NeedsConsent {
+		if needsConsent(risk) {
 			cli.Line(w, "Risk %s.", describe(risk))
 		}
 	}
