@@ -73,7 +73,7 @@ func ChooseRelease(choice string) (Release, error) {
 		}
 	}
 	if choice != "" {
-		return Release{}, fmt.Errorf("Kafka %s has not been downloaded; run `yakt get-kafka %s`", choice, choice)
+		return Release{}, fmt.Errorf("the release %s of Kafka has not been downloaded; run `yakt get-kafka %s`", choice, choice)
 	}
 	return Release{}, errors.New("real brokers need Apache Kafka; download it with `yakt get-kafka`, " +
 		"or set KAFKA_HOME to the folder of an unpacked release")

@@ -80,10 +80,13 @@ func TestDevChangesItsSecurityWithItsOwnFlags(t *testing.T) {
 		_, stop := startUntilBrokers(t, dir, env, args...)
 		stop()
 	}
-	starts("--override", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "--override", "super.users=User:ANONYMOUS")
-	starts("--tls", "server")
-	starts()
-	for _, secured := range [][]string{{"--user", "alice=secret", "--super-user", "alice"}, {"--tls", "mutual"}} {
+	for _, secured := range [][]string{
+		{"--override", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "--override", "super.users=User:ANONYMOUS"},
+		{"--user", "alice=secret", "--super-user", "alice"},
+		{"--tls", "server"},
+		{"--tls", "mutual"},
+	} {
+		starts(secured...)
 		starts(secured...)
 		expectRefusal(t, dir, env, "start once with --insecure")
 		starts("--insecure")

@@ -35,7 +35,11 @@ func banner(brokers *Brokers, quorum *controllers, took time.Duration) string {
 
 	if security.protocol() != config.Plaintext {
 		add("for Java", filepath.Join(dir, javaClientFile))
-		add("for kcat", filepath.Join(dir, librdkafkaFile))
+		forKcat := filepath.Join(dir, librdkafkaFile)
+		if len(brokers.options.plainUsers()) < len(brokers.options.Users) {
+			forKcat += " (with Kafka 4, librdkafka before 2.6.1 needs --tls server)"
+		}
+		add("for kcat", forKcat)
 	}
 
 	var pids []string

@@ -10,10 +10,12 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/datadir"
 	"yakt/records/text/printed"
 )
 
@@ -30,7 +32,7 @@ type Cluster struct {
 	// ControllerPort is that of the first controller, and the others follow. With 0, they get free ports.
 	ControllerPort int
 	Advertised     Advertised
-	// Insecure allows clients without authentication beyond loopback, and in a cluster that has demanded it before.
+	// Insecure allows clients without authentication beyond loopback, and less protection than the last start had.
 	Insecure bool
 }
 
@@ -128,12 +130,26 @@ func (c *Cluster) fitTo(stored storedCluster) (err error) {
 	if c.Controllers, err = countNodes("controller", c.Controllers, stored.controllers, usualControllers); err != nil {
 		return err
 	}
-	// A forgotten flag must not open the data to all users of the machine.
-	if stored.authenticates && !c.Security.authenticates() && !c.Insecure {
-		return errors.New("the cluster has demanded a login or a certificate, which this start would turn off; " +
-			"repeat --user or --tls mutual. If that is intended, start once with --insecure")
+	// A forgotten flag must not open the data to others.
+	if dropped := c.droppedFrom(stored.protection); len(dropped) > 0 && !c.Insecure {
+		return fmt.Errorf("this start would turn off %s; repeat the flags of the last start. If that is intended, start once with --insecure",
+			strings.Join(dropped, " and "))
 	}
 	return nil
+}
+
+// droppedFrom names what an earlier start had and this one lacks, with the flags for it.
+func (c *Cluster) droppedFrom(earlier datadir.Protection) (dropped []string) {
+	if earlier.Authentication && !c.Security.authenticates() {
+		dropped = append(dropped, "logins (--user or --tls mutual)")
+	}
+	if earlier.TLS && c.Security.TLS == NoTLS {
+		dropped = append(dropped, "encryption (--tls)")
+	}
+	if earlier.Authorizer && c.Security.withAuthorizer(c.Properties)[authorizerKey] == "" {
+		dropped = append(dropped, "ACLs (--super-user or --override)")
+	}
+	return dropped
 }
 
 // CheckPorts refuses ports that do not exist, or that two kinds of nodes would share. A number of nodes that is still 0 counts as 1.

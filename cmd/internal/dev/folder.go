@@ -89,8 +89,8 @@ type storedCluster struct {
 	exists bool
 	// brokers and controllers are the numbers of nodes that the cluster needs. A node that has never joined does not count.
 	brokers, controllers int
-	// authenticates says that the last start demanded a login or a certificate.
-	authenticates bool
+	// protection is that of the last start.
+	protection datadir.Protection
 }
 
 // readStoredCluster reads the newest metadata in a folder whose cluster is stopped.
@@ -108,8 +108,7 @@ func readStoredCluster(dir string) (stored storedCluster) {
 			stored.controllers = max(stored.controllers, id)
 		} else if img.EndOffset() > newest.EndOffset() {
 			newest = img
-			protection, _ := datadir.ReadProtection(data) // A controller with a full disk has written none.
-			stored.authenticates = protection.Authentication
+			stored.protection, _ = datadir.ReadProtection(data) // A controller with a full disk has written none.
 		}
 	}
 

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"yakt/cmd/internal/datadir"
 )
 
 func TestOnlyOwnFoldersAreAccepted(t *testing.T) {
@@ -69,7 +71,9 @@ func TestNodeStaysOwnWithoutItsFolder(t *testing.T) {
 
 func TestStoredClusterDecidesWhatTheFlagsLeaveOpen(t *testing.T) {
 	stored := storedCluster{brokers: 2, controllers: 3}
-	secured := storedCluster{brokers: 2, controllers: 3, authenticates: true}
+	secured := storedCluster{brokers: 2, controllers: 3, protection: datadir.Protection{Authentication: true}}
+	encrypted := storedCluster{protection: datadir.Protection{TLS: true}}
+	withACLs := storedCluster{protection: datadir.Protection{Authorizer: true}}
 	for name, test := range map[string]struct {
 		flags  Cluster
 		stored storedCluster
@@ -85,6 +89,11 @@ func TestStoredClusterDecidesWhatTheFlagsLeaveOpen(t *testing.T) {
 		"a forgotten login":      {Cluster{Options: Options{Security: Security{TLS: ServerTLS}}}, secured, [2]int{}},
 		"a login":                {Cluster{Options: Options{Security: Security{User: NodeUser}}}, secured, [2]int{2, 3}},
 		"certificates instead":   {Cluster{Options: Options{Security: Security{TLS: MutualTLS}}}, secured, [2]int{2, 3}},
+		"forgotten TLS":          {Cluster{}, encrypted, [2]int{}},
+		"TLS":                    {Cluster{Options: Options{Security: Security{TLS: ServerTLS}}}, encrypted, [2]int{3, 1}},
+		"forgotten ACLs":         {Cluster{Options: Options{Security: Security{User: NodeUser}}}, withACLs, [2]int{}},
+		"ACLs":                   {Cluster{Options: Options{Security: Security{SuperUsers: []string{"a"}}}}, withACLs, [2]int{3, 1}},
+		"ACLs by a property":     {Cluster{Options: Options{Properties: map[string]string{authorizerKey: "any"}}}, withACLs, [2]int{3, 1}},
 		"no login, with consent": {Cluster{Insecure: true}, secured, [2]int{2, 3}},
 	} {
 		var got [2]int

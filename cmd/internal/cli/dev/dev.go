@@ -42,7 +42,7 @@ type Command struct {
 	User      []string `sep:"none" placeholder:"NAME=PASSWORD" help:"Demand a login, and create this user. The first one gets the client files."`
 	SuperUser []string `sep:"none" placeholder:"NAME" help:"Turn on ACLs, and exempt this --user from them."`
 	TLS       string   `name:"tls" enum:"off,server,mutual" default:"off" placeholder:"off|server|mutual" help:"Create a CA, and use TLS. With mutual, clients need a certificate too."`
-	Insecure  bool     `help:"Allow clients without a login beyond loopback, or in a cluster that has demanded one."`
+	Insecure  bool     `help:"Allow clients without a login beyond loopback, or less security than the last start had."`
 }
 
 // Help implements kong.HelpProvider.
