@@ -267,6 +267,8 @@ var remediesNotRun = map[string]string{
 	"BROKER_DISK_FAILED":       typedElsewhere + "TestDiskGuide",
 	"BROKER_DISK_FILLING":      typedElsewhere + "TestDiskGuide",
 	"BROKER_QUERIES_SUSPENDED": typedElsewhere + "TestSuspensionOfTheReleaseContinues",
+	"CERTIFICATE_EXPIRED":      typedElsewhere + "TestOnCallNeedsNoneOfKafkasTools",
+	"CERTIFICATE_EXPIRING":     typedElsewhere + "TestOnCallNeedsNoneOfKafkasTools",
 	"CONTROLLER_FILES_LOST":    typedElsewhere + "TestOnlyVoterOutlivesItsFiles",
 	"CONTROLLER_MOVED":         typedElsewhere + "TestStatusSaysHowToAdmitAMove",
 	"METADATA_LOST":            typedElsewhere + "TestBrokersOutlastOlderMetadataAndFollowASecondRestore",
