@@ -132,7 +132,7 @@ func TestClientOnAnotherHostNeedsTLSAndItsLogin(t *testing.T) {
 	}
 
 	// The next start has the same brokers, and neither the listener nor TLS.
-	_, banner = start()
+	_, banner = start("--insecure")
 	if got := listenersIn(t, dir); len(got) != 4 || slices.ContainsFunc(got, leavesLoopback) {
 		t.Errorf("without --listen, the nodes listen on %q:\n%s", got, banner)
 	}
