@@ -77,6 +77,7 @@ func startWithAuthorizer(b *testing.B) *cluster {
 
 func compareWithTopicctl(b *testing.B) {
 	topicctl := buildTopicctl(b)
+	b.Setenv("AWS_EC2_METADATA_DISABLED", "true") // topicctl contains AWS's client, which must not look for the machine's credentials.
 	withRealBroker := func(name string, newPipeline func(*testing.B, *cluster) pipeline) (costs pipelineCosts) {
 		b.Run(name, func(b *testing.B) {
 			c := startWithAuthorizer(b)
