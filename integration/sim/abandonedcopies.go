@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"yakt/httpapi/health"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -44,7 +45,7 @@ func (b *broker) adoptCopy(r *replica) {
 // checkNoAbandonedCopy checks a request to move a replica.
 func (b *broker) checkNoAbandonedCopy(r *replica) {
 	if slices.ContainsFunc(b.storage.abandoned, func(c abandonedCopy) bool { return c.key == r.key }) {
-		violate("abandoned-copies-end-their-moves", "broker %d is asked to move %s", b.id, b.w.describePartition(r.key))
+		violate(invariant.AbandonedCopiesEndTheirMoves, "broker %d is asked to move %s", b.id, b.w.describePartition(r.key))
 	}
 }
 
@@ -90,7 +91,7 @@ func (w *world) checkAbandonedCopiesAreNamed() {
 		return
 	}
 	if missing := w.within(5*time.Minute, w.missingAbandonedCopy); missing != "" {
-		violate("abandoned-copies-are-named", "%s", missing)
+		violate(invariant.AbandonedCopiesAreNamed, "%s", missing)
 	}
 }
 

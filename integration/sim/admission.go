@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -25,7 +26,7 @@ const (
 func (b *broker) checkWithholding(n *node, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
 	asked := &req.Topics[0].Partitions[0]
 	if withholds(resp) && !b.mustAwaitAdmission(n.ctl.Image(), asked.FetchOffset > 0) {
-		violate("only-lost-records-make-wait", "node %d lets broker %d wait at %d, epoch %d, with the loss %+v; expected to serve it",
+		violate(invariant.OnlyLostRecordsMakeWait, "node %d lets broker %d wait at %d, epoch %d, with the loss %+v; expected to serve it",
 			n.id, b.id, asked.FetchOffset, asked.LastFetchedEpoch, n.ctl.Image().Loss())
 	}
 }
@@ -67,7 +68,7 @@ func (o *oracle) checkLossRecord(now *image.Image, r *records.Config, by author)
 	}
 	if by.API != beginLossAPI {
 		if now.Loss() == nil {
-			violate("losses-need-a-witness", "%s stores the loss %s, expected none without a restore or a witness", by.API, *r.Value)
+			violate(invariant.LossesNeedAWitness, "%s stores the loss %s, expected none without a restore or a witness", by.API, *r.Value)
 		}
 		return
 	}
@@ -80,7 +81,7 @@ func (o *oracle) checkLossRecord(now *image.Image, r *records.Config, by author)
 		}
 	}
 	if !hasWitness {
-		violate("losses-need-a-witness", "the loss %s begins, expected a broker with lost records that no loss has counted", *r.Value)
+		violate(invariant.LossesNeedAWitness, "the loss %s begins, expected a broker with lost records that no loss has counted", *r.Value)
 	}
 	w.count("losses observed")
 	w.histories.abandonProducerIDs()

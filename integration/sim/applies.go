@@ -18,6 +18,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -87,13 +88,13 @@ func (w *world) sendApply(n *node, o, other owner) {
 		w.tracef("%s: node %d answers: %v", caller.ClientID, n.id, response.Refusal)
 		switch refusal := response.Refusal; {
 		case refusal == nil && !sent.isCommitted:
-			violate("acknowledged-applies-are-whole", "node %d acknowledges %s, expected its commit first", n.id, caller.ClientID)
+			violate(invariant.AcknowledgedAppliesAreWhole, "node %d acknowledges %s, expected its commit first", n.id, caller.ClientID)
 		case refusal == nil:
 			w.count("applies acknowledged")
 		case refusal.Err == kerr.NotController, refusal.Err == kerr.KafkaStorageError: // The next leader may still commit it.
 			w.count("applies without a result")
 		case sent.isCommitted:
-			violate("applies-are-all-or-nothing", "node %d refuses %s, which is committed: %v", n.id, caller.ClientID, refusal)
+			violate(invariant.AppliesAreAllOrNothing, "node %d refuses %s, which is committed: %v", n.id, caller.ClientID, refusal)
 		default:
 			sent.isRefused = true
 			w.count("applies refused with " + refusal.Err.Message)
@@ -202,22 +203,22 @@ func (o owner) objectsIn(img *image.Image) (objects []string) {
 func (all applies) check(before, after *image.Image, op *operation) {
 	sent := all[op.client]
 	if sent != nil && sent.isRefused {
-		violate("applies-are-all-or-nothing", "%s is committed at %d, expected nothing after its refusal", op.client, op.start)
+		violate(invariant.AppliesAreAllOrNothing, "%s is committed at %d, expected nothing after its refusal", op.client, op.start)
 	}
 
 	for _, o := range owners {
 		got := o.objectsIn(after)
 		if sent != nil && sent.owner == o {
 			sent.isCommitted = true
-			compareObjects("applies-are-all-or-nothing", op, got, sent.objects)
+			compareObjects(invariant.AppliesAreAllOrNothing, op, got, sent.objects)
 		} else {
-			compareObjects("owners-keep-their-objects", op, got, o.objectsIn(before))
+			compareObjects(invariant.OwnersKeepTheirObjects, op, got, o.objectsIn(before))
 		}
 	}
 }
 
-func compareObjects(invariant string, op *operation, got, want []string) {
+func compareObjects(broken invariant.Invariant, op *operation, got, want []string) {
 	if !slices.Equal(got, want) {
-		violate(invariant, "%s by %s at %d leaves %q, expected %q", op.api, op.client, op.start, without(got, want), without(want, got))
+		violate(broken, "%s by %s at %d leaves %q, expected %q", op.api, op.client, op.start, without(got, want), without(want, got))
 	}
 }

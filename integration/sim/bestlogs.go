@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -54,7 +55,7 @@ func (c *changeCheck) checkNoWorseLog(now *image.Image) {
 	w.count("leaders displaced by better logs")
 	was, is := displaced.storage.replica(c.key()), winner.storage.replica(c.key())
 	if was != nil && (is == nil || isWorse(is, was)) {
-		c.fail("no-worse-log-wins", fmt.Sprintf("broker %d, with %d records up to epoch %d", id, len(was.log), was.lastEpoch()))
+		c.fail(invariant.NoWorseLogWins, fmt.Sprintf("broker %d, with %d records up to epoch %d", id, len(was.log), was.lastEpoch()))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/integration/sim/invariant"
 )
 
 // conn is a connection of a client to each node. Requests to a node arrive in order.
@@ -107,7 +108,7 @@ func (k *call) submit() {
 	_, isHeartbeat := k.request.(*kmsg.BrokerHeartbeatRequest)
 	k.awaitsMajority = isHeartbeat && n.verifying > verifyingBefore
 	if err != nil {
-		violate("nothing-panics", "node %d cannot handle %v: %v", n.id, k, err)
+		violate(invariant.NothingPanics, "node %d cannot handle %v: %v", n.id, k, err)
 	}
 	n.checkPublished()
 	n.stepSoon()
@@ -118,7 +119,7 @@ func (k *call) respond(resp kmsg.Response) {
 	w := k.conn.w
 	w.tracef("%s #%d: node %d answers: %v", k.conn.name, k.serial, k.node.id, responseText{resp})
 	if k.answered {
-		violate("answered-once", "node %d answers %v twice", k.node.id, k)
+		violate(invariant.AnsweredOnce, "node %d answers %v twice", k.node.id, k)
 	}
 	k.answered, k.response = true, resp
 	w.calls = slices.DeleteFunc(w.calls, func(c *call) bool { return c == k })
@@ -135,7 +136,7 @@ func (k *call) respond(resp kmsg.Response) {
 	default:
 		process := processKey{k.node.id, k.node.incarnation}
 		if last := k.conn.lastAnswered[process]; k.serial < last && !k.mayWaitForLogs() && !k.awaitsMajority {
-			violate("responses-in-order", "node %d answers %v after request #%d", k.node.id, k, last)
+			violate(invariant.ResponsesInOrder, "node %d answers %v after request #%d", k.node.id, k, last)
 		}
 		k.conn.lastAnswered[process] = max(k.conn.lastAnswered[process], k.serial)
 		if k.submitting {

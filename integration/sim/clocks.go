@@ -3,6 +3,8 @@ package sim
 import (
 	"time"
 	"unsafe"
+
+	"yakt/integration/sim/invariant"
 )
 
 // clock returns the time of a node. Like time.Now, the result has two readings. The wall clock
@@ -48,7 +50,7 @@ const maxAhead = 11 * time.Second
 // right and several batches have followed.
 func (w *world) checkLastTimestamp() {
 	if ahead := time.UnixMilli(w.oracle.head.Timestamp()).Sub(epoch.Add(w.now)); ahead > maxAhead {
-		violate("timestamps-return-to-the-clock", "the last batch is %v ahead of all clocks, expected at most %v",
+		violate(invariant.TimestampsReturnToTheClock, "the last batch is %v ahead of all clocks, expected at most %v",
 			ahead, maxAhead)
 	}
 }

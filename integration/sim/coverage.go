@@ -7,6 +7,7 @@ import (
 	"yakt/controller/report"
 	"yakt/httpapi/health"
 	"yakt/httpapi/health/guarantee"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -93,7 +94,7 @@ func (w *world) readCoverage(img *image.Image) {
 		promisesTooMuch := report.Status == "covered" && missing != ""
 		promisesTooLittle := report.Status == "outside" && missing == "" && !isOnlyUnaskable
 		if promisesTooMuch || promisesTooLittle {
-			violate("verdicts-match-the-conditions", "topic %s is reported as %s (%s), but the condition that it lacks is %q",
+			violate(invariant.VerdictsMatchTheConditions, "topic %s is reported as %s (%s), but the condition that it lacks is %q",
 				t.Name, report.Status, report.Summary, missing)
 		}
 
@@ -140,7 +141,7 @@ func (w *world) checkPromises(key partitionKey, lost []acknowledged, cause lossC
 		} else if event != "" && event != startupTimedOut {
 			w.count("promised records lost because " + string(event))
 		} else {
-			violate("covered-topics-lose-nothing", "%s was reported as covered, but has lost offset %d because %s, with the damage %v",
+			violate(invariant.CoveredTopicsLoseNothing, "%s was reported as covered, but has lost offset %d because %s, with the damage %v",
 				w.describePartition(key), a.offset, cause, past.damage)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -126,7 +127,7 @@ func (w brokerClient) Probe(_ context.Context, addr string, done func(string, er
 	n := w.sender
 	i := slices.IndexFunc(w.brokers, func(b *broker) bool { return addr == fmt.Sprintf("broker%d:9092", b.id) })
 	if i < 0 {
-		violate("probes-go-to-brokers", "node %d probes %s, expected a registered listener", n.id, addr)
+		violate(invariant.ProbesGoToBrokers, "node %d probes %s, expected a registered listener", n.id, addr)
 	}
 	n.after(w.between(100*time.Microsecond, 20*time.Millisecond), func() {
 		b := w.brokers[i]
@@ -178,14 +179,14 @@ func (n *node) checkEarlyFencing(key registration, inTransaction bool) {
 	w, g := n.w, &n.guesses
 	switch {
 	case !g.refused[key.broker]:
-		violate("early-fencing-needs-a-refusal", "node %d fences broker %d, expected a refusal of its listener first",
+		violate(invariant.EarlyFencingNeedsARefusal, "node %d fences broker %d, expected a refusal of its listener first",
 			n.id, key.broker)
 	case g.fenced[key]:
-		violate("early-fencing-is-limited", "node %d fences broker %d early again in epoch %d, expected once",
+		violate(invariant.EarlyFencingIsLimited, "node %d fences broker %d early again in epoch %d, expected once",
 			n.id, key.broker, key.epoch)
 	case w.rackOf(key.broker) != "" && w.rackOf(key.broker) == w.rackOf(g.lastBroker): // a rack fails as one
 	case g.lastAt > 0 && g.lastBroker != key.broker && w.now-g.lastAt < w.pace.session:
-		violate("early-fencing-is-limited", "node %d fences broker %d early, %v after broker %d; expected %v",
+		violate(invariant.EarlyFencingIsLimited, "node %d fences broker %d early, %v after broker %d; expected %v",
 			n.id, key.broker, w.now-g.lastAt, g.lastBroker, w.pace.session)
 	}
 	g.fenced[key], g.lastBroker, g.lastAt = true, key.broker, w.now
@@ -224,7 +225,7 @@ func (o *oracle) recordCrashes(now *image.Image, r records.Record, by author) {
 			return
 		}
 		if strings.HasPrefix(by.Client, stranger) {
-			violate("crashed-brokers-keep-their-id",
+			violate(invariant.CrashedBrokersKeepTheirID,
 				"%s registers as broker %d, %v before the end of its session; expected a refusal",
 				by.Client, r.BrokerID, c.sessionEnd-o.w.now)
 		}
@@ -256,7 +257,7 @@ func (c *changeCheck) checkAwaited(now *image.Image) {
 	}
 	for _, id := range c.before.Replicas {
 		if b, ok := now.Broker(id); ok && c.o.awaits(b) {
-			c.fail("unclean-elections-await-the-session", fmt.Sprintf("no election while broker %d may return", id))
+			c.fail(invariant.UncleanElectionsAwaitTheSession, fmt.Sprintf("no election while broker %d may return", id))
 		}
 	}
 }

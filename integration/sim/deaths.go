@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -66,7 +67,7 @@ func (c *changeCheck) checkOrderOfExpiries(now *image.Image) {
 
 		// A leader's own request may have been on its way since before its death.
 		if len(c.isr) > 0 && c.api != "AlterPartition" && !slices.ContainsFunc(c.isr, mayHaveOutlived) {
-			c.fail("steps-keep-the-order-of-deaths",
+			c.fail(invariant.StepsKeepTheOrderOfDeaths,
 				fmt.Sprintf("broker %d stays, because %v died before it, and their fencing has begun", id, c.isr))
 		}
 		if c.api == "BrokerSessionExpiry" && w.now-leaves.heartbeat >= w.pace.session {
@@ -98,7 +99,7 @@ func (c *changeCheck) checkOrderOfDeaths(now *image.Image) {
 			w.count("ISRs that a running broker left early")
 		}
 		if len(c.isr) < 2 {
-			c.fail("early-fencing-leaves-two-copies", fmt.Sprintf("broker %d stays, because only %v would remain", id, c.isr))
+			c.fail(invariant.EarlyFencingLeavesTwoCopies, fmt.Sprintf("broker %d stays, because only %v would remain", id, c.isr))
 		}
 		isHarmless := func(stays int32) bool {
 			successor, ok := now.Broker(stays)
@@ -110,7 +111,7 @@ func (c *changeCheck) checkOrderOfDeaths(now *image.Image) {
 			return hasOutlived || ended < c.o.createdAt[c.key()]
 		}
 		if !slices.ContainsFunc(c.isr, isHarmless) {
-			c.fail("deaths-keep-their-order",
+			c.fail(invariant.DeathsKeepTheirOrder,
 				fmt.Sprintf("broker %d stays, because it vanished at %v, after the end of %v", id, l.vanished, c.isr))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -127,11 +128,11 @@ func (c *changeCheck) checkSidelining() {
 	w := c.o.w
 	sidelined := without(c.before.ISR, c.isr)
 	if len(sidelined) > 0 && len(c.isr) < min(c.rules.minISR, len(c.replicas)) {
-		c.fail("demotions-keep-the-minimum", "an ISR that still takes writes")
+		c.fail(invariant.DemotionsKeepTheMinimum, "an ISR that still takes writes")
 	}
 	if elects {
 		if !c.before.InISR(c.record.Leader) {
-			c.fail("demotions-elect-from-the-isr", "a member of the ISR as the leader")
+			c.fail(invariant.DemotionsElectFromTheISR, "a member of the ISR as the leader")
 		}
 		w.count("elections by " + c.api)
 		sidelined = append(sidelined, c.before.Leader)
@@ -154,7 +155,7 @@ func (w *world) checkDemotions(img *image.Image, api string) {
 			continue
 		}
 		if d.broker != nil {
-			violate("one-broker-is-demoted", "%s demotes broker %d, although broker %d is demoted", api, b.id, d.broker.id)
+			violate(invariant.OneBrokerIsDemoted, "%s demotes broker %d, although broker %d is demoted", api, b.id, d.broker.id)
 		}
 		w.checkNewDemotion(b, api)
 		d.broker = b
@@ -163,7 +164,7 @@ func (w *world) checkDemotions(img *image.Image, api string) {
 
 	for _, id := range d.sidelined {
 		if !isDemoted[id] {
-			violate("one-broker-is-demoted", "%s sidelines broker %d, expected only the demoted one of %v", api, id, isDemoted)
+			violate(invariant.OneBrokerIsDemoted, "%s sidelines broker %d, expected only the demoted one of %v", api, id, isDemoted)
 		}
 	}
 	d.sidelined = nil
@@ -175,16 +176,16 @@ func (w *world) checkNewDemotion(b *broker, api string) {
 	w.tell("%s: broker %d is demoted", api, b.id)
 
 	if lastSick, wasSick := d.lastSick[b.id]; !wasSick || w.now-lastSick > noticeTime {
-		violate("only-sick-brokers-are-demoted", "%s demotes broker %d at %v; %s", api, b.id, w.now, describeLastSickness(lastSick))
+		violate(invariant.OnlySickBrokersAreDemoted, "%s demotes broker %d at %v; %s", api, b.id, w.now, describeLastSickness(lastSick))
 	}
 	for _, other := range w.brokersExcept(b) {
 		if w.now-d.lastUnsuspicious[other.id] > noticeTime {
-			violate("several-suspects-stop-demotions", "%s demotes broker %d at %v, although broker %d has looked sick since %v",
+			violate(invariant.SeveralSuspectsStopDemotions, "%s demotes broker %d at %v, although broker %d has looked sick since %v",
 				api, b.id, w.now, other.id, d.lastUnsuspicious[other.id])
 		}
 	}
 	if w.now < d.heldUntil {
-		violate("windows-stop-demotions", "%s demotes broker %d at %v, in a maintenance window until %v", api, b.id, w.now, d.heldUntil)
+		violate(invariant.WindowsStopDemotions, "%s demotes broker %d at %v, in a maintenance window until %v", api, b.id, w.now, d.heldUntil)
 	}
 
 	if w.sick.crashesBetweenSteps {
@@ -208,6 +209,6 @@ func (w *world) checkEndOfDemotion(b *broker) {
 
 	least := firstWaitFactor*w.sick.demoteAfter - noticeTime
 	if at, wasSick := w.sick.demotions.lastPlainlySick[b.id]; wasSick && w.now-at < least {
-		violate("demotions-outlast-the-sickness", "the demotion of broker %d ends at %v, expected %v of health since %v", b.id, w.now, least, at)
+		violate(invariant.DemotionsOutlastTheSickness, "the demotion of broker %d ends at %v, expected %v of health since %v", b.id, w.now, least, at)
 	}
 }

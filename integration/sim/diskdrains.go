@@ -15,6 +15,7 @@ import (
 	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/httpapi/health"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -56,13 +57,13 @@ func (w *world) runDiskDrains() {
 	// The operator waits until the goal is reached or the status says why not, and only then repairs what is wrong.
 	w.runFor(6 * w.pace.session)
 	if missing := w.within(drainTime, w.missingDrainOrReason); missing != "" {
-		violate("disk-drains-end-or-say-why", "after %v, %s", drainTime, missing)
+		violate(invariant.DiskDrainsEndOrSayWhy, "after %v, %s", drainTime, missing)
 	}
 	if w.missingDiskDrain() != "" {
 		w.count("drains that wait for the operator")
 		w.repairForDrain()
 		if missing := w.within(2*drainTime, w.missingDiskDrain); missing != "" {
-			violate("disk-drains-end", "although all is repaired, %s", missing)
+			violate(invariant.DiskDrainsEnd, "although all is repaired, %s", missing)
 		}
 	}
 	w.count("disks drained")
@@ -171,7 +172,7 @@ func (w *world) watchVolumes() {
 		}
 		for _, dir := range b.dirs.online() {
 			if v := b.volumeOf(dir); b.usedIn(dir) > v.total {
-				violate("drains-fill-no-disk", "%s of broker %d holds %d records, expected at most %d", v.path, b.id, b.usedIn(dir), v.total)
+				violate(invariant.DrainsFillNoDisk, "%s of broker %d holds %d records, expected at most %d", v.path, b.id, b.usedIn(dir), v.total)
 			}
 		}
 	}
@@ -358,7 +359,7 @@ func (w *world) removeDrainedDisk() {
 
 	dir, _ := b.dirAt(d.goal.Dir)
 	if logs, _ := b.logsIn(dir); logs > 0 {
-		violate("reached-means-removable", "the operator removes %s of broker %d with %d logs", d.goal.Dir, b.id, logs)
+		violate(invariant.ReachedMeansRemovable, "the operator removes %s of broker %d with %d logs", d.goal.Dir, b.id, logs)
 	}
 	b.dropAbandonedCopies(func(c abandonedCopy) bool { return c.dir == dir })
 	i := slices.Index(b.dirs.mounted, dir)
@@ -411,7 +412,7 @@ func (w *world) checkReachedDisk() {
 	for _, path := range cordonOf(w.oracle.head, b.id) {
 		w.count("rounds with a cordon")
 		if _, found := b.dirAt(path); !found && b.runsAsRegistered(w.oracle.head) {
-			violate("cordons-name-present-disks", "broker %d has the cordon %s, but not that directory", b.id, path)
+			violate(invariant.CordonsNamePresentDisks, "broker %d has the cordon %s, but not that directory", b.id, path)
 		}
 	}
 
@@ -424,7 +425,7 @@ func (w *world) checkReachedDisk() {
 	for _, r := range b.storage.replicas {
 		_, state := image.PartitionKey{Topic: r.key.topic, ID: r.key.id}.Lookup(w.oracle.head)
 		if state.HasReplica(b.id) && (r.dir == dir || r.future != nil && r.future.dir == dir) {
-			violate("reached-means-removable", "%s is on %s of broker %d", w.describePartition(r.key), d.goal.Dir, b.id)
+			violate(invariant.ReachedMeansRemovable, "%s is on %s of broker %d", w.describePartition(r.key), d.goal.Dir, b.id)
 		}
 	}
 }
@@ -433,16 +434,16 @@ func (w *world) checkReachedDisk() {
 func (b *broker) checkMayGetAlter() {
 	w := b.w
 	if w.drains == nil {
-		violate("local-moves-need-a-goal", "broker %d gets AlterReplicaLogDirs in a scenario with single disks", b.id)
+		violate(invariant.LocalMovesNeedAGoal, "broker %d gets AlterReplicaLogDirs in a scenario with single disks", b.id)
 	}
 	if since, isBad := w.drains.badSince[b.processID]; isBad && w.now-since > lastMoments {
-		violate("bad-disks-get-no-local-moves", "broker %d gets AlterReplicaLogDirs %v after a disk has failed or hung", b.id, w.now-since)
+		violate(invariant.BadDisksGetNoLocalMoves, "broker %d gets AlterReplicaLogDirs %v after a disk has failed or hung", b.id, w.now-since)
 	}
 	if w.drains.lacksFixes && w.drains.goal.LocalMoves != report.LocalMovesAccepted {
-		violate("risky-local-moves-need-consent", "broker %d gets AlterReplicaLogDirs, although it lacks the fixes", b.id)
+		violate(invariant.RiskyLocalMovesNeedConsent, "broker %d gets AlterReplicaLogDirs, although it lacks the fixes", b.id)
 	}
 	if _, isThrottled := w.oracle.head.Config(image.ConfigBroker, "", localRate); !isThrottled {
-		violate("local-moves-are-throttled", "broker %d gets AlterReplicaLogDirs without a rate", b.id)
+		violate(invariant.LocalMovesAreThrottled, "broker %d gets AlterReplicaLogDirs without a rate", b.id)
 	}
 }
 
@@ -451,7 +452,7 @@ func (b *broker) checkCopies() {
 	const most = 4
 	copies := slices.DeleteFunc(slices.Clone(b.storage.replicas), func(r *replica) bool { return r.future == nil })
 	if len(copies) > most {
-		violate("few-local-moves-run", "broker %d copies %d replicas, expected at most %d", b.id, len(copies), most)
+		violate(invariant.FewLocalMovesRun, "broker %d copies %d replicas, expected at most %d", b.id, len(copies), most)
 	}
 }
 
@@ -459,6 +460,6 @@ func (b *broker) checkCopies() {
 func (b *broker) checkMayCancel(f *futureReplica) {
 	b.w.count("local moves cancelled")
 	if b.w.drains.lacksFixes && b.usedIn(f.dir) < b.volumeOf(f.dir).total*7/10 {
-		violate("old-brokers-finish-their-moves", "broker %d discards a copy, although it lacks the fixes", b.id)
+		violate(invariant.OldBrokersFinishTheirMoves, "broker %d discards a copy, although it lacks the fixes", b.id)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/httpapi/health"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -234,7 +235,7 @@ func (w *world) bringBackLeaders() {
 			}
 		}
 	}
-	violate("remedies-end-their-checks", "after %d remedies, partitions are still offline: %s", maxRemedies, remedy)
+	violate(invariant.RemediesEndTheirChecks, "after %d remedies, partitions are still offline: %s", maxRemedies, remedy)
 }
 
 // electCommand is the client id of runElectCommand.
@@ -310,7 +311,7 @@ func (w *world) checkWorthWaiting(key partitionKey, p *image.Partition) {
 		return dir == records.DirectoryUnassigned || slices.Contains(w.broker(id).dirs.mounted, dir)
 	}
 	if len(p.Replicas) == 1 || !slices.ContainsFunc(p.Replicas, hasOldDisk) {
-		violate("only-old-disks-are-awaited", "%s waits for the operator, although no replica could lose a record",
+		violate(invariant.OnlyOldDisksAreAwaited, "%s waits for the operator, although no replica could lose a record",
 			w.describePartition(key))
 	}
 }
@@ -331,7 +332,7 @@ func (c *changeCheck) recordGuess() {
 func (b *broker) checkTruncation(r *replica, from int) {
 	for _, a := range b.w.ledger[r.key] {
 		if a.offset >= from && r.has(a) && !slices.Contains(b.w.pastOf(r.key).guessedAway, a) {
-			violate("empty-disks-wipe-nothing", "broker %d deletes the acknowledged offset %d of %s, which its leader lacks",
+			violate(invariant.EmptyDisksWipeNothing, "broker %d deletes the acknowledged offset %d of %s, which its leader lacks",
 				b.id, a.offset, b.w.describePartition(r.key))
 		}
 	}

@@ -95,7 +95,8 @@
 //
 // # Invariants of all scenarios
 //
-// A failure reports the name of its invariant. Search this package for the name to find the rule. These are examples:
+// A failure reports the name and the kind of its invariant. Package invariant lists them all; search this package for the
+// constant to find the rule. These are examples:
 //
 //   - the log: offsets-dense, one-leader-per-epoch, operations-whole, transactions-are-whole
 //   - nodes: published-is-committed, nodes-agree, checkpoint-restores-the-image

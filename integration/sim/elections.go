@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 )
 
 // In the scenario Elections, all or most brokers go down, and some stay away for longer than an election waits. Some
@@ -154,7 +155,7 @@ func (c *changeCheck) checkHeirsAreHeard() {
 		return !b.onlyOutboundCut || !b.listens() || w.now-w.life(b.processID).heartbeat < limit
 	}
 	if n.sessions.active && n.clock().Sub(n.sessions.since) > limit && !slices.ContainsFunc(c.isr, heard) {
-		c.fail("unheard-brokers-inherit-nothing", fmt.Sprintf("the fencing of %v first", c.isr))
+		c.fail(invariant.UnheardBrokersInheritNothing, fmt.Sprintf("the fencing of %v first", c.isr))
 	}
 }
 
@@ -185,7 +186,7 @@ func (w *world) checkLeftToOperator() {
 			return lacksDirectory(img, p, claimant) && (w.recoveryTimeout == 0 || slices.ContainsFunc(p.Replicas, mayBeBetter))
 		}
 		if !slices.ContainsFunc(candidates(img, p, topicRules{}), needsDecision) {
-			violate("returning-brokers-end-the-outage", "all brokers are back, but %s has no leader: %+v", w.describePartition(key), *p)
+			violate(invariant.ReturningBrokersEndTheOutage, "all brokers are back, but %s has no leader: %+v", w.describePartition(key), *p)
 		}
 		w.count("partitions left to the operator")
 		return true

@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -118,7 +119,7 @@ func (b *broker) handleFetch(n *node, resp *kmsg.FetchResponse) {
 		return
 	}
 	if resp.ErrorCode != 0 || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		violate("observers-read-the-log",
+		violate(invariant.ObserversReadTheLog,
 			"node %d answers the Fetch of broker %d with error %d and %d topics, expected one partition",
 			n.id, b.id, resp.ErrorCode, len(resp.Topics))
 	}
@@ -140,7 +141,7 @@ func raftClient(broker int32) access.Caller {
 func (n *node) answerFetch(ctx context.Context, broker int32, req *kmsg.FetchRequest) *kmsg.FetchResponse {
 	answer, err := n.ctl.Handle(ctx, raftClient(broker), req)
 	if err != nil {
-		violate("observers-read-the-log", "node %d cannot answer the Fetch of broker %d: %v", n.id, broker, err)
+		violate(invariant.ObserversReadTheLog, "node %d cannot answer the Fetch of broker %d: %v", n.id, broker, err)
 	}
 	return answer.(*kmsg.FetchResponse)
 }
@@ -175,7 +176,7 @@ func (b *broker) fetched(n *node, p *kmsg.FetchResponseTopicPartition) {
 	w, f := b.w, &b.follower
 	leader := leaderAndEpoch{p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch}
 	if elected := w.leaders[leader.epoch]; leader.id >= 0 && elected != leader.id {
-		violate("one-leader-per-epoch", "node %d names node %d as the leader of epoch %d, expected node %d",
+		violate(invariant.OneLeaderPerEpoch, "node %d names node %d as the leader of epoch %d, expected node %d",
 			n.id, leader.id, leader.epoch, elected)
 	}
 	if leader.epoch < f.leader.epoch { // the broker knows a later epoch
@@ -186,14 +187,14 @@ func (b *broker) fetched(n *node, p *kmsg.FetchResponseTopicPartition) {
 	}
 	f.learn(leader)
 	if p.ErrorCode != 0 && leader.id >= 0 && leader != f.elected {
-		violate("one-leader-per-epoch", "node %d names node %d as the leader of epoch %d; broker %d knows node %d",
+		violate(invariant.OneLeaderPerEpoch, "node %d names node %d as the leader of epoch %d; broker %d knows node %d",
 			n.id, leader.id, leader.epoch, b.id, f.elected.id)
 	}
 	switch code := p.ErrorCode; {
 	case code == kerr.FencedLeaderEpoch.Code, code == kerr.UnknownLeaderEpoch.Code,
 		code == kerr.NotLeaderForPartition.Code:
 	case code != 0:
-		violate("observers-read-the-log", "node %d answers the Fetch of broker %d with the unexpected error %d",
+		violate(invariant.ObserversReadTheLog, "node %d answers the Fetch of broker %d with the unexpected error %d",
 			n.id, b.id, code)
 	case p.DivergingEpoch.Epoch >= 0:
 		b.truncate(n, p.DivergingEpoch.EndOffset, p.DivergingEpoch.Epoch)
@@ -224,7 +225,7 @@ func (b *broker) truncate(n *node, offset int64, epoch int32) {
 	}
 	f.log = kept
 	if offset, _ = f.position(); offset < f.committed {
-		violate("committed-is-never-truncated",
+		violate(invariant.CommittedIsNeverTruncated,
 			"node %d tells broker %d to truncate from %d, epoch %d, to %d; expected at least its high watermark %d",
 			n.id, b.id, end, last, offset, f.committed)
 	}
@@ -237,11 +238,11 @@ func (b *broker) truncate(n *node, offset int64, epoch int32) {
 
 func (b *broker) checkHighWatermark(n *node, told int64) {
 	if f := &b.follower; told < f.told {
-		violate("high-watermark-never-falls", "node %d tells broker %d the high watermark %d, expected at least %d",
+		violate(invariant.HighWatermarkNeverFalls, "node %d tells broker %d the high watermark %d, expected at least %d",
 			n.id, b.id, told, f.told)
 	}
 	if committed := b.w.oracle.head.EndOffset(); told > committed {
-		violate("published-is-committed", "node %d tells broker %d the high watermark %d, expected at most %d",
+		violate(invariant.PublishedIsCommitted, "node %d tells broker %d the high watermark %d, expected at most %d",
 			n.id, b.id, told, committed)
 	}
 	b.follower.told = told
@@ -251,7 +252,7 @@ func (b *broker) checkHighWatermark(n *node, told int64) {
 func (b *broker) checkHistory(n *node, log []records.Batch, sent string) {
 	if !b.w.oracle.beginsWith(log) {
 		last := log[len(log)-1]
-		violate("histories-never-mix", "node %d sends %s to broker %d, whose batch at %d of epoch %d is lost",
+		violate(invariant.HistoriesNeverMix, "node %d sends %s to broker %d, whose batch at %d of epoch %d is lost",
 			n.id, sent, b.id, last.BaseOffset(), last.LeaderEpoch())
 	}
 }
@@ -263,12 +264,12 @@ func (b *broker) followBatches(n *node, batches []byte) {
 		end, _ := f.position()
 		batch, rest, err := records.ParseBatch(batches)
 		if err != nil {
-			violate("observers-read-the-log",
+			violate(invariant.ObserversReadTheLog,
 				"node %d sends broker %d at %d an invalid batch: %v", n.id, b.id, end, err)
 		}
 		i := len(f.log)
 		if i == len(o.batches) || !slices.Equal(o.batches[i], batch) {
-			violate("observers-read-the-log", "node %d sends broker %d a batch at %d, expected the one committed at %d",
+			violate(invariant.ObserversReadTheLog, "node %d sends broker %d a batch at %d, expected the one committed at %d",
 				n.id, b.id, batch.BaseOffset(), end)
 		}
 		f.log, batches = o.batches[:i+1], rest
@@ -276,7 +277,7 @@ func (b *broker) followBatches(n *node, batches []byte) {
 	f.commit(o)
 	f.stranded = 0
 	if f.committed > f.told {
-		violate("observers-read-the-log",
+		violate(invariant.ObserversReadTheLog,
 			"node %d sends broker %d batches up to %d, expected none above the high watermark %d",
 			n.id, b.id, f.committed, f.told)
 	}
@@ -287,7 +288,7 @@ func (b *broker) fetchSnapshot(n *node) {
 	f := &b.follower
 	answer, err := n.ctl.Handle(context.Background(), raftClient(b.id), b.fetchSnapshotRequest())
 	if err != nil {
-		violate("observers-read-the-log", "node %d cannot answer the FetchSnapshot of broker %d: %v", n.id, b.id, err)
+		violate(invariant.ObserversReadTheLog, "node %d cannot answer the FetchSnapshot of broker %d: %v", n.id, b.id, err)
 	}
 	p := &answer.(*kmsg.FetchSnapshotResponse).Topics[0].Partitions[0]
 	if p.CurrentLeader.LeaderEpoch > f.leader.epoch {
@@ -330,7 +331,7 @@ func (b *broker) loadSnapshot(n *node) {
 	f.snapshot = nil
 	_, known := w.oracle.images[id.EndOffset]
 	if !known && id.EndOffset >= w.oracle.firstImage || id.EndOffset < f.committed {
-		violate("observers-read-the-log", "node %d sends broker %d %s, expected a committed offset of at least %d",
+		violate(invariant.ObserversReadTheLog, "node %d sends broker %d %s, expected a committed offset of at least %d",
 			n.id, b.id, id.FileName(), f.committed)
 	}
 	w.count("checkpoints fetched")

@@ -15,6 +15,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -159,7 +160,7 @@ func (op *operator) checkRecord(now *image.Image, r records.Record, by author) {
 	if p, ok := r.(*records.Partition); ok && !byTopicID(p.TopicID, p.PartitionID).exists(state{Image: now}) {
 		for _, g := range report.Goals(now) {
 			if g.Kind == report.GoalDrain && g.Policy == "" && slices.Contains(p.Replicas, *g.Broker) {
-				violate("drained-brokers-get-nothing", "%s puts a new partition on %v, expected none on %d", by.API, p.Replicas, *g.Broker)
+				violate(invariant.DrainedBrokersGetNothing, "%s puts a new partition on %v, expected none on %d", by.API, p.Replicas, *g.Broker)
 			}
 		}
 	}
@@ -183,25 +184,25 @@ func (c *changeCheck) checkBalancer(now *image.Image) {
 	ends := announced && len(dropped) == 1 && (slices.Contains(pair[:], dropped[0]) || slices.Contains(drained(now), dropped[0]))
 	switch {
 	case c.record.Leader == records.NoLeader || !before.HasLeader() && c.record.Replicas != nil:
-		c.fail("moves-keep-partitions-safe", "a leader before and after")
+		c.fail(invariant.MovesKeepPartitionsSafe, "a leader before and after")
 	case len(dropped) == 0 && len(c.isr) < len(before.ISR):
-		c.fail("moves-keep-partitions-safe", "as many replicas in sync as before")
+		c.fail(invariant.MovesKeepPartitionsSafe, "as many replicas in sync as before")
 	case ends && before.InISR(dropped[0]) && pair[1] >= 0 && len(without(pair[:], c.isr)) > 1:
-		c.fail("moves-keep-partitions-safe", "the other replica of the move in sync")
+		c.fail(invariant.MovesKeepPartitionsSafe, "the other replica of the move in sync")
 	case ends:
 		c.o.w.count("moves ended")
 	case len(dropped) > 0 && len(c.isr) < max(len(c.replicas), c.lowestRecentMinISR(now)):
-		c.fail("moves-keep-partitions-safe", "enough replicas, and all of them in sync")
+		c.fail(invariant.MovesKeepPartitionsSafe, "enough replicas, and all of them in sync")
 	case len(c.removing) > len(c.adding) && !before.Reassigning():
-		c.fail("moves-keep-partitions-safe", "a successor for each replica that goes")
+		c.fail(invariant.MovesKeepPartitionsSafe, "a successor for each replica that goes")
 	case before.Reassigning() && op.foreign[key] && c.record.Replicas != nil:
-		c.fail("others-reassignments-stay", "no change of the replicas")
+		c.fail(invariant.OthersReassignmentsStay, "no change of the replicas")
 	case len(added)+len(dropped) > 0 && (len(report.Goals(now)) == 0 || now.ReplacedAfter(op.asked)):
-		c.fail("nothing-moves-unasked", "a goal that an operator has confirmed in this history")
+		c.fail(invariant.NothingMovesUnasked, "a goal that an operator has confirmed in this history")
 	case len(added) > 0 && (!limited || !slices.Contains(strings.Split(list, ","), fmt.Sprint(key.id, ":", added[0]))):
-		c.fail("moves-are-throttled", "a rate, and the new replica in the list "+list)
+		c.fail(invariant.MovesAreThrottled, "a rate, and the new replica in the list "+list)
 	case len(without(added, drained(now))) < len(added):
-		c.fail("drained-brokers-get-nothing", "another broker")
+		c.fail(invariant.DrainedBrokersGetNothing, "another broker")
 	case len(added) > 0:
 		op.foreign[key] = false
 		if !c.o.w.faultsOver {
@@ -326,16 +327,16 @@ func (op *operator) checkReached(img *image.Image) {
 		}
 		for _, g := range op.final {
 			if g.Kind == report.GoalDrain && p.HasReplica(*g.Broker) || g.Topic == t.Name && len(p.Replicas) != g.Replicas {
-				violate("reached-means-reached", "%s-%d is %+v, expected %s", t.Name, id, *p, goalsText([]report.Goal{g}))
+				violate(invariant.ReachedMeansReached, "%s-%d is %+v, expected %s", t.Name, id, *p, goalsText([]report.Goal{g}))
 			}
 		}
 		if list, ok := img.Config(image.ConfigTopic, t.Name, throttledReplicas); ok {
-			violate("no-throttle-remains", "%s throttles %q, expected no list", t.Name, list)
+			violate(invariant.NoThrottleRemains, "%s throttles %q, expected no list", t.Name, list)
 		}
 		return true
 	})
 	if rate, ok := img.Config(image.ConfigBroker, "", throttledRate); ok {
-		violate("no-throttle-remains", "the brokers have the rate %s, expected none", rate)
+		violate(invariant.NoThrottleRemains, "the brokers have the rate %s, expected none", rate)
 	}
 	if !slices.Contains(op.final, report.Goal{Kind: report.GoalRebalance}) {
 		return
@@ -347,6 +348,6 @@ func (op *operator) checkReached(img *image.Image) {
 		}
 	}
 	if len(counts) > 0 && slices.Max(counts)-slices.Min(counts) > 1 {
-		violate("reached-means-reached", "the brokers have %v replicas after a rebalance, expected even counts", counts)
+		violate(invariant.ReachedMeansReached, "the brokers have %v replicas after a rebalance, expected even counts", counts)
 	}
 }

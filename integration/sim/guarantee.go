@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 )
 
 // This file checks the README's guarantee wherever brokers store records. Whenever a broker begins to lead, its log is
@@ -195,8 +196,8 @@ func (b *broker) checkGuarantee(key partitionKey, leaderEpoch int32) {
 	}
 
 	past := w.pastOf(key)
-	fail := func(invariant string) {
-		violate(invariant, "broker %d leads %s without %d acknowledged records, with min.insync.replicas=%d and the damage %v:\n%s",
+	fail := func(broken invariant.Invariant) {
+		violate(broken, "broker %d leads %s without %d acknowledged records, with min.insync.replicas=%d and the damage %v:\n%s",
 			b.id, w.describePartition(key), len(lost), past.minISR, past.damage, strings.Join(past.changes, "\n"))
 	}
 
@@ -210,11 +211,11 @@ func (b *broker) checkGuarantee(key partitionKey, leaderEpoch int32) {
 		cause = tooManyLostData
 	case cause == operatorElected || cause == moveCancelled:
 	case past.damaged(stoppedUncleanly) < past.minISR && !past.elrCleared:
-		fail("few-crashes-lose-nothing")
+		fail(invariant.FewCrashesLoseNothing)
 	case w.recoveryTimeout == 0:
 		cause = logsNotAsked
 	case cause == "":
-		fail("surviving-records-are-found")
+		fail(invariant.SurvivingRecordsAreFound)
 	}
 
 	w.checkPromises(key, lost, cause)

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"yakt/integration/sim/invariant"
 )
 
 // After a real outage, little works at once. This file has what makes it hard to compare the logs in the scenarios
@@ -175,7 +177,7 @@ func (b *broker) checkNotCalledDown() {
 	for _, check := range w.status().Checks {
 		for _, step := range check.Steps {
 			if step.Action == "start" && slices.Contains(step.IDs, b.id) {
-				violate("fetching-brokers-are-not-down", "broker %d is starting, but the status says: %s %s",
+				violate(invariant.FetchingBrokersAreNotDown, "broker %d is starting, but the status says: %s %s",
 					b.id, check.Summary, check.Remedy)
 			}
 		}
@@ -247,7 +249,7 @@ func (w *world) electUntilAllLead() {
 			return
 		}
 	}
-	violate("operators-end-any-wait", "after %d requests for unclean elections, %s", attempts, w.missingLeader())
+	violate(invariant.OperatorsEndAnyWait, "after %d requests for unclean elections, %s", attempts, w.missingLeader())
 }
 
 // needOperator counts a run in which a partition stays offline until an operator acts.

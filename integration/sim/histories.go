@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/integration/linear/model"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -166,7 +167,7 @@ func (h *histories) check(c *history, last bool) {
 		in, out := op.Input.(model.Input), op.Output.(model.Output)
 		fmt.Fprintf(&text, "\n%d–%d %s", op.Call, op.Return, model.Describe(in, out))
 	}
-	violate("histories-linearizable", "these operations on %v have no sequential order from %+v on, expected one:%s",
+	violate(invariant.HistoriesLinearizable, "these operations on %v have no sequential order from %+v on, expected one:%s",
 		c.object, c.initial, text.String())
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/integration/harness"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -30,7 +31,7 @@ func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start i
 		o.createdAt[partitionKey{r.TopicID, r.PartitionID}] = o.w.now
 		first := now.Lineage().MinLeaderEpoch
 		if r.LeaderEpoch != first || r.PartitionEpoch != 0 {
-			violate("leader-epoch-rule",
+			violate(invariant.LeaderEpochRule,
 				"partition %d of %v begins with leader epoch %d and partition epoch %d, expected %d and 0",
 				r.PartitionID, r.TopicID, r.LeaderEpoch, r.PartitionEpoch, first)
 		}
@@ -57,7 +58,7 @@ func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start i
 		}
 	case *records.ProducerIDs:
 		if r.NextProducerID <= o.nextProducerID {
-			violate("producer-id-blocks-never-overlap", "the block at offset %d ends at id %d, expected more than %d",
+			violate(invariant.ProducerIDBlocksNeverOverlap, "the block at offset %d ends at id %d, expected more than %d",
 				offset, r.NextProducerID, o.nextProducerID)
 		}
 		o.nextProducerID = r.NextProducerID
@@ -72,7 +73,7 @@ func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start i
 		old, known := o.head.Broker(r.BrokerID) // before the operation
 		repeated := known && old.IncarnationID == r.IncarnationID && old.Epoch == r.BrokerEpoch
 		if r.BrokerEpoch != start && !repeated {
-			violate("broker-epoch-is-offset",
+			violate(invariant.BrokerEpochIsOffset,
 				"the registration of broker %d at %d has epoch %d, expected the offset of its operation, %d",
 				r.BrokerID, offset, r.BrokerEpoch, start)
 		}
@@ -123,17 +124,17 @@ func (o *oracle) checkEpochs() {
 	for key := range o.changed {
 		t, ok := o.head.Topic(key.topic)
 		if !ok {
-			violate("records-replayable", "the image at %d lacks topic %v, expected it, because it has partitions",
+			violate(invariant.RecordsReplayable, "the image at %d lacks topic %v, expected it, because it has partitions",
 				o.head.EndOffset(), key.topic)
 		}
 		p, ok := t.Partition(key.id)
 		want := o.epochs[key]
 		if !ok || p.PartitionEpoch != want.partitionEpoch {
-			violate("partition-epoch-plus-one", "%s-%d has partition epoch %d, expected its number of changes, %d",
+			violate(invariant.PartitionEpochPlusOne, "%s-%d has partition epoch %d, expected its number of changes, %d",
 				t.Name, key.id, p.PartitionEpoch, want.partitionEpoch)
 		}
 		if p.LeaderEpoch != want.leaderEpoch || p.Leader != want.leader {
-			violate("leader-epoch-rule", "%s-%d has leader %d and leader epoch %d, expected %d and %d from its changes",
+			violate(invariant.LeaderEpochRule, "%s-%d has leader %d and leader epoch %d, expected %d and %d from its changes",
 				t.Name, key.id, p.Leader, p.LeaderEpoch, want.leader, want.leaderEpoch)
 		}
 	}
@@ -143,21 +144,21 @@ func (o *oracle) checkEpochs() {
 func (o *oracle) checkNewTopic(id records.UUID, operation string) {
 	t, ok := o.head.Topic(id)
 	if !ok {
-		violate("unacknowledged-whole-or-absent", "topic %v does not exist after %s, expected it", id, operation)
+		violate(invariant.UnacknowledgedWholeOrAbsent, "topic %v does not exist after %s, expected it", id, operation)
 	}
 	_, partitions, replicas, err := parseTopicName(t.Name)
 	if err != nil {
-		violate("unacknowledged-whole-or-absent",
+		violate(invariant.UnacknowledgedWholeOrAbsent,
 			"topic %q exists after %s, expected only names of the simulation", t.Name, operation)
 	}
 	if t.NumPartitions() != partitions {
-		violate("unacknowledged-whole-or-absent", "topic %s has %d partitions after %s, expected %d",
+		violate(invariant.UnacknowledgedWholeOrAbsent, "topic %s has %d partitions after %s, expected %d",
 			t.Name, t.NumPartitions(), operation, partitions)
 	}
 	for i := range int32(partitions) {
 		p, ok := t.Partition(i)
 		if !ok || len(p.Replicas) != replicas {
-			violate("unacknowledged-whole-or-absent", "%s-%d has the replicas %v after %s, expected %d replicas",
+			violate(invariant.UnacknowledgedWholeOrAbsent, "%s-%d has the replicas %v after %s, expected %d replicas",
 				t.Name, i, p.Replicas, operation, replicas)
 		}
 	}
@@ -168,7 +169,7 @@ func (o *oracle) checkPartitions() {
 	for t := range o.head.Topics() {
 		for i := range t.NumPartitions() {
 			if _, ok := t.Partition(int32(i)); !ok {
-				violate("unacknowledged-whole-or-absent",
+				violate(invariant.UnacknowledgedWholeOrAbsent,
 					"topic %s at %d has %d partitions but lacks %d, expected ids without gaps",
 					t.Name, o.head.EndOffset(), t.NumPartitions(), i)
 			}
@@ -184,35 +185,35 @@ func (o *oracle) checkPartitions() {
 }
 
 func (o *oracle) checkPartition(t *image.Topic, id int32, p *image.Partition) {
-	fail := func(invariant, expected string) {
-		violate(invariant, "%s-%d at %d is %+v; expected: %s", t.Name, id, o.head.EndOffset(), *p, expected)
+	fail := func(broken invariant.Invariant, expected string) {
+		violate(broken, "%s-%d at %d is %+v; expected: %s", t.Name, id, o.head.EndOffset(), *p, expected)
 	}
 	for i, r := range p.Replicas {
 		if slices.Contains(p.Replicas[:i], r) {
-			fail("isr-within-replicas", "no replica is listed twice")
+			fail(invariant.ISRWithinReplicas, "no replica is listed twice")
 		}
 	}
 	for i, r := range p.ISR {
 		switch {
 		case !slices.Contains(p.Replicas, r) || slices.Contains(p.ISR[:i], r):
-			fail("isr-within-replicas", "the ISR has different replicas")
+			fail(invariant.ISRWithinReplicas, "the ISR has different replicas")
 		case !o.mayLead(r) && (len(p.ISR) > 1 || p.HasLeader()):
-			fail("fenced-brokers-lead-nothing", "active brokers in the ISR, except the last one that was in sync")
+			fail(invariant.FencedBrokersLeadNothing, "active brokers in the ISR, except the last one that was in sync")
 		}
 	}
 	for _, r := range p.ELR {
 		if !slices.Contains(p.Replicas, r) || slices.Contains(p.ISR, r) {
-			fail("elr-outside-isr", "eligible leader replicas are replicas outside the ISR")
+			fail(invariant.ELROutsideISR, "eligible leader replicas are replicas outside the ISR")
 		}
 	}
 	if len(without(p.Adding, p.Removing)) < len(p.Adding) {
-		fail("reassigned-within-replicas", "no replica is both added and removed")
+		fail(invariant.ReassignedWithinReplicas, "no replica is both added and removed")
 	}
 	if len(without(p.Adding, p.Replicas)) > 0 || len(without(p.Removing, p.Replicas)) > 0 {
-		fail("reassigned-within-replicas", "replicas that are added or removed are among the replicas")
+		fail(invariant.ReassignedWithinReplicas, "replicas that are added or removed are among the replicas")
 	}
 	if len(p.ELR) > 0 && !o.head.ELREnabled() {
-		fail("elr-outside-isr", "no eligible leader replicas while the feature is off")
+		fail(invariant.ELROutsideISR, "no eligible leader replicas while the feature is off")
 	}
 	if !p.HasLeader() {
 		eligible := cleanCandidates(p)
@@ -220,20 +221,20 @@ func (o *oracle) checkPartition(t *image.Topic, id int32, p *image.Partition) {
 		inSteps := o.w.settings.StepRecords > 0   // elections then follow in later operations
 		awaitsLogs := hasCrashedMember(o.head, p) // waits.go checks that this wait ends
 		if !inSteps && !awaitsLogs && !o.mayLackLeader[partitionKey{t.ID, id}] && slices.ContainsFunc(eligible, online) {
-			fail("leaderless-only-without-candidate", "a leader, because a replica with every record is online")
+			fail(invariant.LeaderlessOnlyWithoutCandidate, "a leader, because a replica with every record is online")
 		}
 		return
 	}
 	if !slices.Contains(p.ISR, p.Leader) {
-		fail("leader-in-isr", "the leader is in the ISR")
+		fail(invariant.LeaderInISR, "the leader is in the ISR")
 	}
 	if b, ok := o.head.Broker(p.Leader); ok {
 		if dir, _ := p.Directory(p.Leader); !b.HasOnlineDir(dir) {
-			fail("leader-directory-online", "the leader's directory works")
+			fail(invariant.LeaderDirectoryOnline, "the leader's directory works")
 		}
 	}
 	if !o.mayLead(p.Leader) {
-		fail("fenced-brokers-lead-nothing", "the leader is active")
+		fail(invariant.FencedBrokersLeadNothing, "the leader is active")
 	}
 }
 
@@ -245,20 +246,20 @@ func (o *oracle) mayLead(broker int32) bool {
 }
 
 // checkImage compares the image of a node with the oracle's at the same offset.
-func (o *oracle) checkImage(invariant string, n *node, img *image.Image, offset int64) {
+func (o *oracle) checkImage(broken invariant.Invariant, n *node, img *image.Image, offset int64) {
 	if offset < o.firstImage {
 		return
 	}
 	want, ok := o.images[offset]
 	if !ok {
-		violate(invariant, "node %d has an image at %d, expected the end of a committed batch", n.id, offset)
+		violate(broken, "node %d has an image at %d, expected the end of a committed batch", n.id, offset)
 	}
 	if img.EndOffset() != want.EndOffset() || img.Epoch() != want.Epoch() || img.Timestamp() != want.Timestamp() {
-		violate(invariant, "node %d has an image at offset %d, epoch %d, timestamp %d; expected %d, %d, %d", n.id,
+		violate(broken, "node %d has an image at offset %d, epoch %d, timestamp %d; expected %d, %d, %d", n.id,
 			img.EndOffset(), img.Epoch(), img.Timestamp(), want.EndOffset(), want.Epoch(), want.Timestamp())
 	}
 	if diff := harness.DiffImages(img, want); diff != "" {
-		violate(invariant, "the image of node %d at %d has the records -, expected +:\n%s", n.id, offset, diff)
+		violate(broken, "the image of node %d at %d has the records -, expected +:\n%s", n.id, offset, diff)
 	}
 }
 
@@ -275,7 +276,7 @@ func (n *node) applyBatches(batches []records.Batch) {
 		replay.ReplayBatch(b)
 	}
 	if diff := harness.DiffImages(n.ctl.Image(), replay.Image()); diff != "" {
-		violate("adopt-equals-replay", "the image of node %d at %d has the records -, expected + from a replay:\n%s",
+		violate(invariant.AdoptEqualsReplay, "the image of node %d at %d has the records -, expected + from a replay:\n%s",
 			n.id, n.endOffset, diff)
 	}
 }
@@ -287,14 +288,14 @@ func (n *node) checkPublished() {
 		return
 	}
 	if img.InTransaction() {
-		violate("transactions-are-whole",
+		violate(invariant.TransactionsAreWhole,
 			"node %d publishes an image at %d inside a transaction, expected the one before, at %d",
 			n.id, img.EndOffset(), img.Stable().EndOffset())
 	}
 	if img.EndOffset() > n.endOffset {
-		violate("published-is-committed", "node %d publishes an image at %d, expected the applied offset %d",
+		violate(invariant.PublishedIsCommitted, "node %d publishes an image at %d, expected the applied offset %d",
 			n.id, img.EndOffset(), n.endOffset)
 	}
-	n.w.oracle.checkImage("published-is-committed", n, img, n.endOffset)
+	n.w.oracle.checkImage(invariant.PublishedIsCommitted, n, img, n.endOffset)
 	n.compared = img
 }

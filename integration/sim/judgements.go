@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/httpapi/health"
+	"yakt/integration/sim/invariant"
 )
 
 // In the scenario Judgements, an operator asks status, why and can-stop after some faults, believes
@@ -113,7 +114,7 @@ func (w *world) trustVerdict() {
 	asked, change := w.now, w.beginChange()
 	missing := w.within(w.promptly(), func() string { return cmp.Or(w.missingRecord(asked), change()) })
 	if missing != "" {
-		violate("ok-means-it-works", "the verdict was ok at %v, but %s", asked, missing)
+		violate(invariant.OKMeansItWorks, "the verdict was ok at %v, but %s", asked, missing)
 	}
 }
 
@@ -181,7 +182,7 @@ func (w *world) stopAndCheck(ids []int32, episode int) {
 		w.within(w.recoveryTimeout, isMissing)
 	}
 	if missing := change(); missing != "" {
-		violate("yes-means-no-harm", "can-stop %v said yes, but %s", ids, missing)
+		violate(invariant.YesMeansNoHarm, "can-stop %v said yes, but %s", ids, missing)
 	}
 	if stalled := w.stalledPartitions(stopped); len(stalled) > 0 {
 		twin := newWorld(Options{Seed: w.seed, Scenario: Judgements, IgnoreLogs: w.recoveryTimeout == 0})
@@ -189,7 +190,7 @@ func (w *world) stopAndCheck(ids []int32, episode int) {
 		twin.breakAndAsk()
 		twin.runFor(w.pace.session + w.pace.heartbeat)
 		if harmed := without(stalled, twin.stalledPartitions(twin.now-3*round)); len(harmed) > 0 {
-			violate("yes-means-no-harm", "can-stop %v said yes, but %s takes no record; without the stop it is %s",
+			violate(invariant.YesMeansNoHarm, "can-stop %v said yes, but %s takes no record; without the stop it is %s",
 				ids, w.describePartition(harmed[0]), twin.describePartition(harmed[0]))
 		}
 	}

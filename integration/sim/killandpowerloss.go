@@ -1,6 +1,10 @@
 package sim
 
-import "time"
+import (
+	"time"
+
+	"yakt/integration/sim/invariant"
+)
 
 // The scenario KillAndPowerLoss has the two faults in which early fencing could cost records: a broker is killed, and another
 // one loses power within the first one's session.
@@ -55,7 +59,7 @@ func (w *world) checkFailover(killedAt time.Duration) {
 	for _, key := range w.stalledPartitions(killedAt) {
 		t, _ := w.oracle.head.Topic(key.topic)
 		if p, _ := t.Partition(key.id); len(p.Replicas) > 2 {
-			violate("three-replicas-fail-over-early", "%s has acknowledged nothing in the %v since the kill",
+			violate(invariant.ThreeReplicasFailOverEarly, "%s has acknowledged nothing in the %v since the kill",
 				w.describePartition(key), w.now-killedAt)
 		}
 	}

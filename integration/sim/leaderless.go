@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -52,7 +53,7 @@ func (n *node) checkIdle() {
 			}
 		}
 		if i := slices.IndexFunc(all, func(id int32) bool { return replicaOnline(img, p, id) }); i >= 0 {
-			violate("elections-need-no-timer", "node %d is idle at %d while %s-%d is %+v, expected the election of %d",
+			violate(invariant.ElectionsNeedNoTimer, "node %d is idle at %d while %s-%d is %+v, expected the election of %d",
 				n.id, img.EndOffset(), t.Name, id, *p, all[i])
 		}
 		return true

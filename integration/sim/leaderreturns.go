@@ -2,7 +2,10 @@ package sim
 
 // This file checks that the automatic elections return all leaders in the end.
 
-import "yakt/controller/image"
+import (
+	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
+)
 
 // awaitPreferredLeaders waits until the preferred replica leads each partition, if the automatic elections are on.
 // All brokers must be healthy.
@@ -17,6 +20,6 @@ func (w *world) awaitPreferredLeaders() {
 		})
 	})
 	if missing != "" {
-		violate("leaders-return", "after %v, %s", limit, missing)
+		violate(invariant.LeadersReturn, "after %v, %s", limit, missing)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"yakt/controller"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -309,7 +310,7 @@ func (n *node) apply() {
 func (n *node) sequence(e *entry, index int) ([]records.Batch, error) {
 	whole, err := n.seq.Next(e.batch, e.term)
 	if accepted, want := err == nil, n.w.oracle.accepted[index]; accepted != want {
-		violate("nodes-agree",
+		violate(invariant.NodesAgree,
 			"node %d accepts the batch in raft's entry %d: %v, expected %v", n.id, index, accepted, want)
 	}
 	if err != nil {
@@ -438,7 +439,7 @@ func (n *node) Read(offset int64, maxBytes int) ([]byte, error) {
 
 // Wait implements controller.Log. The simulation has one goroutine, so no request may wait.
 func (n *node) Wait(context.Context, int64, int32, int32) error {
-	violate("never-blocks", "node %d: a request waits", n.id)
+	violate(invariant.NeverBlocks, "node %d: a request waits", n.id)
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -94,7 +95,7 @@ func (w *world) countRecords() {
 		}
 		for _, a := range w.lostRecords(key, p.Leader) {
 			if a.leaderEpoch >= past.warned {
-				violate("lost-records-have-an-event", "%s has lost offset %d of leader epoch %d, expected an event in:\n%s",
+				violate(invariant.LostRecordsHaveAnEvent, "%s has lost offset %d of leader epoch %d, expected an event in:\n%s",
 					w.describePartition(key), a.offset, a.leaderEpoch, strings.Join(past.changes, "\n"))
 			}
 			r.Lost = append(r.Lost, a.round)

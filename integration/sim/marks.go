@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 )
 
 // The controller marks a broker whose unclean restart has removed it from an ISR or ELR, and elections then wait for its
@@ -41,7 +42,7 @@ func (b *broker) checkMark() {
 		b.markJustifiedAt = w.now
 	}
 	if w.now-b.markJustifiedAt > reactionTime {
-		violate("marks-are-cleared", "broker %d is still marked at %v, although its partitions have healed at %v",
+		violate(invariant.MarksAreCleared, "broker %d is still marked at %v, although its partitions have healed at %v",
 			b.id, w.now, b.markJustifiedAt)
 	}
 	b.checkMarksOfRecentISR(img)
@@ -67,7 +68,7 @@ func (b *broker) checkMarksOfRecentISR(img *image.Image) {
 		b.departure = departureWatch{value: value, term: img.Epoch(), justifiedAt: w.now}
 	}
 	if calm := w.now - b.departure.justifiedAt; calm > recentSessions*w.pace.session+reactionTime {
-		violate("marks-are-cleared", "broker %d is still marked at %v, after %v without a departure or an outage", b.id, w.now, calm)
+		violate(invariant.MarksAreCleared, "broker %d is still marked at %v, after %v without a departure or an outage", b.id, w.now, calm)
 	}
 }
 

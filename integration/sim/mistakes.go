@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -252,7 +253,7 @@ func (n *node) startSecondCluster() {
 // olderCluster implements controller.Config.OlderCluster.
 func (n *node) olderCluster(witness string) {
 	if !n.w.second {
-		violate("only-second-clusters-stop", "node %d of the real cluster stops because of %s", n.id, witness)
+		violate(invariant.OnlySecondClustersStop, "node %d of the real cluster stops because of %s", n.id, witness)
 	}
 	n.up = false
 }
@@ -272,13 +273,13 @@ func (b *broker) fetchFromImpostor(address *node) {
 	resp := n.answerFetch(context.Background(), b.id, b.fetchRequest())
 	switch {
 	case resp.ErrorCode == 0 && resp.Topics[0].Partitions[0].HighWatermark >= 0:
-		violate("histories-never-mix", "the second cluster at node %d serves broker %d", n.id, b.id)
+		violate(invariant.HistoriesNeverMix, "the second cluster at node %d serves broker %d", n.id, b.id)
 	case !n.up:
 		w.tracef("node %d: its second cluster stops because of broker %d", n.id, b.id)
 		w.count("second clusters stopped")
 		address.impostor = nil
 	case active:
-		violate("only-second-clusters-stop", "the second cluster at node %d continues after a Fetch of broker %d",
+		violate(invariant.OnlySecondClustersStop, "the second cluster at node %d continues after a Fetch of broker %d",
 			n.id, b.id)
 	}
 }

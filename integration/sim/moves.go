@@ -13,6 +13,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/controller/report"
+	"yakt/integration/sim/invariant"
 )
 
 // In the scenario Moves, the balancer works on a goal while two or three faults hit. A producer with acks=1 goes on
@@ -89,7 +90,7 @@ func (w *world) runMoves() {
 		w.count("throttles lifted")
 	}
 	if missing := w.awaitMoves(time.Hour); missing != "" {
-		violate("recovers-within-bound", "after an hour, %s", missing)
+		violate(invariant.RecoversWithinBound, "after an hour, %s", missing)
 	}
 }
 
@@ -178,7 +179,7 @@ func (w *world) watchMoves() {
 	}
 	if n := w.leader(); n != nil {
 		if p := n.ctl.GoalProgress(); p != nil && p.RateNeeded > 0 {
-			violate("sufficient-rates-are-not-blamed", "the progress is %+v", *p)
+			violate(invariant.SufficientRatesAreNotBlamed, "the progress is %+v", *p)
 		}
 	}
 	w.after(round, w.watchMoves)
@@ -283,9 +284,9 @@ func (c *changeCheck) checkHandover() {
 	if w.moves.shy {
 		limit += lagTime * 3 / 2
 	}
-	invariant := "goals-lose-no-records"
+	broken := invariant.GoalsLoseNoRecords
 	if w.slow != nil {
-		invariant = "late-answers-lose-no-records"
+		broken = invariant.LateAnswersLoseNoRecords
 		limit += c.excusedLag()
 	}
 	old, heir := w.broker(c.before.Leader).storage.replica(key), w.broker(c.record.Leader).storage.replica(key)
@@ -293,6 +294,6 @@ func (c *changeCheck) checkHandover() {
 		return // The topic is so new that a broker has yet to create its replica.
 	}
 	if len(heir.log) < len(old.log) && w.now-time.Duration(old.log[len(heir.log)].round)*round > limit {
-		c.fail(invariant, fmt.Sprintf("the leader's %d records on its successor, which has %d", len(old.log), len(heir.log)))
+		c.fail(broken, fmt.Sprintf("the leader's %d records on its successor, which has %d", len(old.log), len(heir.log)))
 	}
 }

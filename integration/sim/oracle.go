@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -105,7 +106,7 @@ func (o *oracle) commitEntry(e *entry) {
 		o.replayBatch(e)
 	}
 	if o.transaction != nil {
-		violate("transactions-are-whole", "the log ends at %d inside the transaction of %s from %d; expected its end",
+		violate(invariant.TransactionsAreWhole, "the log ends at %d inside the transaction of %s from %d; expected its end",
 			o.head.EndOffset(), o.transaction.operation.api, o.transaction.operation.start)
 	}
 }
@@ -114,19 +115,19 @@ func (o *oracle) commitEntry(e *entry) {
 func (o *oracle) replayBatch(e *entry) {
 	b, before := e.batch, o.head
 	if b.BaseOffset() != before.EndOffset() {
-		violate("offsets-dense", "a batch at %d counts, expected the offset %d", b.BaseOffset(), before.EndOffset())
+		violate(invariant.OffsetsDense, "a batch at %d counts, expected the offset %d", b.BaseOffset(), before.EndOffset())
 	}
 	if b.LeaderEpoch() < before.Epoch() || b.LeaderEpoch() != e.term {
-		violate("epochs-monotonic", "the batch at %d has epoch %d, expected its term %d and at least %d",
+		violate(invariant.EpochsMonotonic, "the batch at %d has epoch %d, expected its term %d and at least %d",
 			b.BaseOffset(), b.LeaderEpoch(), e.term, before.Epoch())
 	}
 	// Timestamps return to the clock if they are more than ten seconds ahead of it.
 	if back := before.Timestamp() - b.Timestamp(); back >= 0 && back <= 10_000 {
-		violate("timestamps-increase", "the batch at %d has timestamp %d, expected more than %d",
+		violate(invariant.TimestampsIncrease, "the batch at %d has timestamp %d, expected more than %d",
 			b.BaseOffset(), b.Timestamp(), before.Timestamp())
 	}
 	if err := b.Check(); err != nil {
-		violate("batches-well-formed", "the batch at %d is invalid: %v", b.BaseOffset(), err)
+		violate(invariant.BatchesWellFormed, "the batch at %d is invalid: %v", b.BaseOffset(), err)
 	}
 	if o.transaction == nil {
 		clear(o.changed)
@@ -135,7 +136,7 @@ func (o *oracle) replayBatch(e *entry) {
 		o.replayControl(e)
 	} else {
 		if b.LeaderEpoch() != before.Epoch() {
-			violate("epochs-open-with-their-leader", "the batch at %d opens epoch %d, expected a LeaderChange first",
+			violate(invariant.EpochsOpenWithTheirLeader, "the batch at %d opens epoch %d, expected a LeaderChange first",
 				b.BaseOffset(), b.LeaderEpoch())
 		}
 		o.replayOperations(e)
@@ -156,19 +157,19 @@ func (o *oracle) replayControl(e *entry) {
 	b, before := e.batch, o.head
 	all, err := b.DecodeControl()
 	if err != nil {
-		violate("batches-well-formed", "the control batch at %d is invalid: %v", b.BaseOffset(), err)
+		violate(invariant.BatchesWellFormed, "the control batch at %d is invalid: %v", b.BaseOffset(), err)
 	}
 	edit := before.Edit()
 	for i, r := range all {
 		if c, ok := r.(*records.LeaderChange); ok {
 			// A failed takeover that starts again writes a second LeaderChange in the same epoch.
 			if i != 0 || c.LeaderID != o.w.leaders[e.term] {
-				violate("epochs-open-with-their-leader",
+				violate(invariant.EpochsOpenWithTheirLeader,
 					"record %d of the batch at %d names leader %d for epoch %d, expected record 0 and leader %d",
 					i, b.BaseOffset(), c.LeaderID, b.LeaderEpoch(), o.w.leaders[e.term])
 			}
 		} else if i == 0 && b.LeaderEpoch() != before.Epoch() {
-			violate("epochs-open-with-their-leader", "the batch at %d opens epoch %d with %T, expected a LeaderChange",
+			violate(invariant.EpochsOpenWithTheirLeader, "the batch at %d opens epoch %d with %T, expected a LeaderChange",
 				b.BaseOffset(), b.LeaderEpoch(), r)
 		}
 		edit.ReplayControl(r, b.BaseOffset()+int64(i))
@@ -193,7 +194,7 @@ type author struct {
 func authorsOf(b records.Batch, text []byte) []author {
 	var authors []author
 	if err := json.Unmarshal(text, &authors); err != nil {
-		violate("operations-whole",
+		violate(invariant.OperationsWhole,
 			"the authors of the batch at %d are %q, expected a JSON list: %v", b.BaseOffset(), text, err)
 	}
 	return authors
@@ -205,7 +206,7 @@ func (o *oracle) replayOperations(e *entry) {
 	b := e.batch
 	all, err := b.Decode()
 	if err != nil {
-		violate("batches-well-formed", "the batch at %d is invalid: %v", b.BaseOffset(), err)
+		violate(invariant.BatchesWellFormed, "the batch at %d is invalid: %v", b.BaseOffset(), err)
 	}
 	authors := authorsOf(b, e.authors)
 	o.checkTransaction(e, authors)
@@ -240,7 +241,7 @@ func (o *oracle) replayOperations(e *entry) {
 }
 
 func (o *oracle) violateOperations(e *entry, count int) {
-	violate("operations-whole", "the batch at %d has %d records, expected the sum of its authors: %s",
+	violate(invariant.OperationsWhole, "the batch at %d has %d records, expected the sum of its authors: %s",
 		e.batch.BaseOffset(), count, e.authors)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 )
 
 // The scenario Outages lets a few faults hit a working cluster in quick succession, and counts the
@@ -266,7 +267,7 @@ func (w *world) within(limit time.Duration, missing func() string) string {
 func (w *world) await(what string, missing func() string) {
 	limit := 20 * w.pace.session
 	if m := w.within(limit, missing); m != "" {
-		violate("recovers-within-bound", "after %v, expected that %s: %s", limit, what, m)
+		violate(invariant.RecoversWithinBound, "after %v, expected that %s: %s", limit, what, m)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -56,8 +57,8 @@ func (c *changeCheck) key() partitionKey { return partitionKey{c.topic.ID, c.rec
 // uncleanRequested reports whether an administrator has asked for an unclean election.
 func (c *changeCheck) uncleanRequested() bool { return strings.HasSuffix(c.client, uncleanClient) }
 
-func (c *changeCheck) fail(invariant, expected string) {
-	violate(invariant, "%s at %d changes %s-%d from %+v by %+v, with the configs %+v; expected: %s",
+func (c *changeCheck) fail(broken invariant.Invariant, expected string) {
+	violate(broken, "%s at %d changes %s-%d from %+v by %+v, with the configs %+v; expected: %s",
 		c.api, c.offset, c.topic.Name, c.record.PartitionID, c.before, *c.record, c.rules, expected)
 }
 
@@ -152,11 +153,11 @@ func (c *changeCheck) checkLeader(now *image.Image) (clean bool) {
 	case clean:
 	case c.cancelsToAdded(): // Kafka does not mark this partition as recovering
 	case !recovering:
-		c.fail("elections-are-clean", "a leader with every record, or a partition marked as recovering")
+		c.fail(invariant.ElectionsAreClean, "a leader with every record, or a partition marked as recovering")
 	case c.rules.unclean || c.uncleanRequested():
 	case c.displacesLastKnownLeader(now) || c.electsMovedReplica(now):
 	case len(before.ISR)+len(before.ELR) > candidates || !slices.Equal(before.LastKnownELR, []int32{r.Leader}):
-		c.fail("elections-are-clean", "a leader with every record, because unclean elections are off")
+		c.fail(invariant.ElectionsAreClean, "a leader with every record, because unclean elections are off")
 	}
 	return clean
 }
@@ -187,7 +188,7 @@ func (c *changeCheck) checkPreferredLeader(clean bool) {
 	}
 
 	if !clean || r.Leader != before.Preferred() {
-		c.fail("balance-elects-preferred-leaders", fmt.Sprintf("the preferred leader %d", before.Preferred()))
+		c.fail(invariant.BalanceElectsPreferredLeaders, fmt.Sprintf("the preferred leader %d", before.Preferred()))
 	}
 }
 
@@ -243,9 +244,9 @@ func (c *changeCheck) checkLeaderEpoch(now *image.Image) {
 	mayRaise := dropsActive && (keepsBroker || mayFenceLater) && len(c.isr) >= min(ofController, ofBrokers)
 	switch {
 	case mustRaise && !raises:
-		c.fail("leader-epoch-rule", "a new leader epoch, or the leader would wait for the follower that has left")
+		c.fail(invariant.LeaderEpochRule, "a new leader epoch, or the leader would wait for the follower that has left")
 	case raises && !mayRaise:
-		c.fail("leader-epoch-rule", "no leader, because a new leader epoch would help no write")
+		c.fail(invariant.LeaderEpochRule, "no leader, because a new leader epoch would help no write")
 	}
 }
 
@@ -257,7 +258,7 @@ func (c *changeCheck) checkISR() {
 	}
 	for _, id := range c.isr {
 		if id != c.record.Leader && !slices.Contains(c.before.ISR, id) {
-			c.fail("isr-grows-by-its-leader", fmt.Sprintf("no replica %d, because the leader did not add it", id))
+			c.fail(invariant.ISRGrowsByItsLeader, fmt.Sprintf("no replica %d, because the leader did not add it", id))
 		}
 	}
 }
@@ -269,12 +270,12 @@ func (c *changeCheck) checkCandidateRemains() {
 		lastKnown = c.record.LastKnownELR
 	}
 	if len(lastKnown) > 1 {
-		c.fail("a-candidate-remains", "at most one last known leader")
+		c.fail(invariant.ACandidateRemains, "at most one last known leader")
 	}
 
 	isReplica := func(id int32) bool { return slices.Contains(c.replicas, id) }
 	if !slices.ContainsFunc(slices.Concat(c.isr, c.elr, lastKnown), isReplica) {
-		c.fail("a-candidate-remains", "a replica in the ISR, in the ELR or as the last known leader")
+		c.fail(invariant.ACandidateRemains, "a replica in the ISR, in the ELR or as the last known leader")
 	}
 }
 
@@ -289,7 +290,7 @@ func (c *changeCheck) checkJoiners(now *image.Image) {
 	}
 	for _, id := range without(c.isr, c.before.ISR) {
 		if lacksDirectory(now, &after, id) {
-			c.fail("in-sync-replicas-can-lead", fmt.Sprintf("no replica %d in the ISR, or a directory that it has", id))
+			c.fail(invariant.InSyncReplicasCanLead, fmt.Sprintf("no replica %d in the ISR, or a directory that it has", id))
 		}
 	}
 }
@@ -304,7 +305,7 @@ func (c *changeCheck) checkELR(now *image.Image) {
 	hasLeader := c.record.Leader >= 0 || c.record.Leader == records.LeaderUnchanged && c.before.HasLeader()
 	takesWrites := hasLeader && len(c.isr) >= needed
 	if takesWrites && len(c.elr) > 0 {
-		c.fail("elr-below-min-isr", "no eligible leader replicas, because they would lack the records that the ISR acknowledges")
+		c.fail(invariant.ELRBelowMinISR, "no eligible leader replicas, because they would lack the records that the ISR acknowledges")
 	}
 	if len(c.isr) >= needed || c.api == "BrokerRegistration" {
 		return
@@ -318,7 +319,7 @@ func (c *changeCheck) checkELR(now *image.Image) {
 			continue // it may start again in another directory
 		}
 		if slices.Contains(c.replicas, id) && !slices.Contains(c.isr, id) && !slices.Contains(c.elr, id) {
-			c.fail("elr-keeps-leaving-replicas", fmt.Sprintf("replica %d stays eligible: it has every record", id))
+			c.fail(invariant.ELRKeepsLeavingReplicas, fmt.Sprintf("replica %d stays eligible: it has every record", id))
 		}
 	}
 }
@@ -332,17 +333,17 @@ func (c *changeCheck) checkReassignment() {
 	if ends && !requested {
 		c.o.w.count("reassignments completed")
 	}
-	const invariant = "reassignment-ends-in-its-target"
+	const broken = invariant.ReassignmentEndsInItsTarget
 	switch {
 	case len(c.replicas) == 0:
-		c.fail(invariant, "at least one replica")
+		c.fail(broken, "at least one replica")
 	case requested:
 	case !ends && (r.Replicas != nil || r.AddingReplicas != nil || r.RemovingReplicas != nil):
-		c.fail(invariant, "the same replicas, because no reassignment ends")
+		c.fail(broken, "the same replicas, because no reassignment ends")
 	case ends && !slices.Equal(c.replicas, without(before.Replicas, before.Removing)):
-		c.fail(invariant, "the replicas of the target")
+		c.fail(broken, "the replicas of the target")
 	case ends && !c.electsOutOfSync() && len(without(before.Adding, slices.Concat(c.isr, before.ISR))) > 0:
-		c.fail(invariant, "a reassignment that continues, because a new replica is not in sync")
+		c.fail(broken, "a reassignment that continues, because a new replica is not in sync")
 	}
 }
 
@@ -361,7 +362,7 @@ func (c *changeCheck) checkDirectories(now *image.Image) {
 		return
 	}
 	if len(dirs) != len(c.replicas) {
-		c.fail("directories-stay", "one directory for each replica")
+		c.fail(invariant.DirectoriesStay, "one directory for each replica")
 	}
 	for i, id := range c.replicas {
 		old, ok := c.before.Directory(id)
@@ -371,7 +372,7 @@ func (c *changeCheck) checkDirectories(now *image.Image) {
 		endsOutage := !c.before.HasLeader() && c.record.Leader >= 0
 		locates := c.before.HasLeader() && (c.api == "AlterPartition" || c.api == "LocateReplicas")
 		if !endsOutage && !locates || !lacksDirectory(now, &c.before, id) {
-			c.fail("directories-stay", fmt.Sprintf("replica %d stays in directory %v", id, old))
+			c.fail(invariant.DirectoriesStay, fmt.Sprintf("replica %d stays in directory %v", id, old))
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/integration/sim/invariant"
 )
 
 // partitionCondition is a claim about a partition in a committed state.
@@ -121,7 +122,7 @@ func checkISRResponse(
 	validEpochs := changes >= 0 && changes <= 1 && elections >= 0 && elections <= changes
 	validISR := len(without(told.ISR, isr)) == 0 && (elections > 0 || slices.Equal(told.ISR, isr))
 	if !validEpochs || !validISR {
-		violate("partition-epoch-plus-one",
+		violate(invariant.PartitionEpochPlusOne,
 			"node %d answers %v with %s; expected at most one change and the ISR %v, or a part after a reassignment",
 			k.node.id, k, describeResponse(k.response), isr)
 	}

@@ -11,6 +11,7 @@ import (
 	"yakt/controller/plan"
 	"yakt/controller/report"
 	"yakt/httpapi/health"
+	"yakt/integration/sim/invariant"
 	"yakt/integration/sim/policycheck"
 	"yakt/records"
 )
@@ -104,7 +105,7 @@ func (w *world) runPolicies() {
 		missing = w.within(30*time.Minute, w.missingRest)
 	}
 	if missing != "" {
-		violate("policies-come-to-rest", "after half an hour, %s", missing)
+		violate(invariant.PoliciesComeToRest, "after half an hour, %s", missing)
 	}
 
 	w.policies.over = true

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 )
 
 // In the scenario Rewinds, idempotent producers write the records, one after another. Retention deletes old ones, as the
@@ -70,7 +71,7 @@ func (w *world) checkNoneIsDropped(id int64) {
 	for _, b := range w.brokers {
 		for _, r := range b.storage.replicas {
 			if slices.ContainsFunc(r.log, isOfEarlier) {
-				violate("producers-lose-nothing", "a second producer gets the id %d, so broker %d would drop its records for %s-%d",
+				violate(invariant.ProducersLoseNothing, "a second producer gets the id %d, so broker %d would drop its records for %s-%d",
 					id, b.id, w.histories.names[r.key.topic], r.key.id)
 			}
 		}

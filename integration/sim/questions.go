@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller"
 	"yakt/controller/transport"
+	"yakt/integration/sim/invariant"
 )
 
 const (
@@ -154,7 +155,7 @@ func (b *broker) blockHandler(epoch int32) {
 		limit++
 	}
 	if charged.handlers > limit {
-		violate("hung-disks-block-few-handlers", "the controllers block %d handlers of broker %d, expected at most %d",
+		violate(invariant.HungDisksBlockFewHandlers, "the controllers block %d handlers of broker %d, expected at most %d",
 			charged.handlers, b.id, limit)
 	}
 }

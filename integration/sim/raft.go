@@ -7,6 +7,7 @@ import (
 	"yakt/controller"
 	"yakt/controller/image"
 	"yakt/integration/linear/model"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -288,7 +289,7 @@ func (n *node) lead() {
 	n.w.tracef("node %d: elected in term %d, log %d, committed %d", n.id, n.term, len(n.log), n.committed)
 	n.w.count("elections")
 	if other, ok := n.w.leaders[n.term]; ok {
-		violate("one-leader-per-epoch", "node %d wins term %d, which node %d has already won", n.id, n.term, other)
+		violate(invariant.OneLeaderPerEpoch, "node %d wins term %d, which node %d has already won", n.id, n.term, other)
 	}
 	n.w.leaders[n.term] = n.id
 	n.w.elections = append(n.w.elections, election{n.term, n.w.now})
@@ -511,7 +512,7 @@ func (n *node) setCommitted(committed int) {
 func (w *world) commitEntries(log []*entry) {
 	last := min(len(log), len(w.committed)) - 1
 	if last >= 0 && w.committed[last] != log[last] {
-		violate("acknowledged-survives",
+		violate(invariant.AcknowledgedSurvives,
 			"a quorum commits an entry of term %d at index %d, expected the one of term %d committed before",
 			log[last].term, last, w.committed[last].term)
 	}

@@ -9,6 +9,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/integration/linear/model"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -24,7 +25,7 @@ func (a *admin) readMetadata() {
 	req.Version = 12
 	answer, err := n.ctl.Handle(context.Background(), access.Caller{Principal: "User:" + a.conn.name}, &req)
 	if err != nil {
-		violate("reads-are-of-one-state", "node %d cannot answer the Metadata of %s: %v", n.id, a.conn.name, err)
+		violate(invariant.ReadsAreOfOneState, "node %d cannot answer the Metadata of %s: %v", n.id, a.conn.name, err)
 	}
 	offset := n.ctl.Image().EndOffset()
 	img, ok := w.oracle.images[offset]
@@ -32,13 +33,13 @@ func (a *admin) readMetadata() {
 		return
 	}
 	if !ok {
-		violate("published-is-committed",
+		violate(invariant.PublishedIsCommitted,
 			"node %d publishes offset %d, expected the end of a committed batch", n.id, offset)
 	}
 	var resp kmsg.MetadataResponse
 	resp.Version = req.Version
 	if err := resp.ReadFrom(answer.AppendTo(nil)); err != nil {
-		violate("reads-are-of-one-state", "node %d sends a malformed Metadata response: %v", n.id, err)
+		violate(invariant.ReadsAreOfOneState, "node %d sends a malformed Metadata response: %v", n.id, err)
 	}
 	w.count("reads")
 	listed := map[string]bool{}
@@ -52,7 +53,7 @@ func (a *admin) readMetadata() {
 		}
 		n.reads.NoTopic(name)
 		if _, ok := img.TopicByName(name); ok {
-			violate("reads-are-of-one-state", "node %d at %d does not list topic %s, which exists", n.id, offset, name)
+			violate(invariant.ReadsAreOfOneState, "node %d at %d does not list topic %s, which exists", n.id, offset, name)
 		}
 	}
 }
@@ -61,11 +62,11 @@ func (a *admin) readMetadata() {
 func (n *node) checkRead(img *image.Image, t *kmsg.MetadataResponseTopic) {
 	topic, ok := img.TopicByName(*t.Topic)
 	if !ok {
-		violate("reads-are-of-one-state",
+		violate(invariant.ReadsAreOfOneState,
 			"node %d at %d lists topic %s, which does not exist", n.id, img.EndOffset(), *t.Topic)
 	}
 	if topic.ID != t.TopicID || topic.NumPartitions() != len(t.Partitions) {
-		violate("reads-are-of-one-state",
+		violate(invariant.ReadsAreOfOneState,
 			"node %d at %d lists topic %s with id %x and %d partitions, expected id %x and %d",
 			n.id, img.EndOffset(), *t.Topic, t.TopicID, len(t.Partitions), topic.ID, topic.NumPartitions())
 	}
@@ -78,12 +79,12 @@ func (n *node) checkRead(img *image.Image, t *kmsg.MetadataResponseTopic) {
 		}
 		if p.Leader != want.Leader && want.HasLeader() || p.LeaderEpoch != want.LeaderEpoch ||
 			!slices.Equal(p.Replicas, want.Replicas) || !slices.Equal(p.ISR, want.ISR) {
-			violate("reads-are-of-one-state", "node %d at %d describes %s-%d as %+v, expected %+v",
+			violate(invariant.ReadsAreOfOneState, "node %d at %d describes %s-%d as %+v, expected %+v",
 				n.id, img.EndOffset(), *t.Topic, p.Partition, p, want)
 		}
 		seen = append(seen, model.SeenPartition{ID: p.Partition, LeaderEpoch: p.LeaderEpoch})
 	}
 	if err := n.reads.Topic(*t.Topic, t.TopicID, seen); err != nil {
-		violate("reads-never-go-back", "node %d answers from an earlier state: %v", n.id, err)
+		violate(invariant.ReadsNeverGoBack, "node %d answers from an earlier state: %v", n.id, err)
 	}
 }

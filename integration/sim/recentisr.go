@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 )
 
 // Without ELR, and with a minimum of 1, the guarantee does not apply. The manual still promises that an election keeps the
@@ -66,7 +67,7 @@ func (c *changeCheck) checkRecentReplicasAreAwaited() {
 		isUnknown := b.whyLogIsUnknown(key) != "" || winner.whyLogIsUnknown(key) != ""
 		isUndecided := b.hidesLastEpoch(key) || winner.hidesLastEpoch(key)
 		if len(saved) > 0 && !isUnknown && !isUndecided {
-			c.fail("recent-replicas-are-awaited", fmt.Sprintf("broker %d, which left the ISR at %v, before the outage at %v, and has %d "+
+			c.fail(invariant.RecentReplicasAreAwaited, fmt.Sprintf("broker %d, which left the ISR at %v, before the outage at %v, and has %d "+
 				"acknowledged records that the winner lacks", id, leftAt, past.wait.offlineSince, len(saved)))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -71,7 +72,7 @@ func (w *world) recoverWithin(limit time.Duration, events int) {
 				w.tracef("node %d: up %v, removed %v, leading %v, members %v, term %d, log %d, committed %d",
 					n.id, n.up, n.removed, n.leading, *n.members(), n.term, len(n.log), n.committed)
 			}
-			violate("recovers-within-bound", "%v and %d events after the last fault: %s", limit, events, missing)
+			violate(invariant.RecoversWithinBound, "%v and %d events after the last fault: %s", limit, events, missing)
 		}
 		for range 20 {
 			w.next()

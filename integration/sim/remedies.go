@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/httpapi/health"
+	"yakt/integration/sim/invariant"
 )
 
 // The operator repairs a cluster only by the steps of remedies, one finding at a time.
@@ -32,7 +33,7 @@ func (w *world) followRemedies() {
 			w.followCheck(checks[w.plot.IntN(len(checks))])
 		}
 	}
-	violate("remedies-end-their-checks", "after thirty remedies, the status is still: %s", w.status().Summary)
+	violate(invariant.RemediesEndTheirChecks, "after thirty remedies, the status is still: %s", w.status().Summary)
 }
 
 // followCheck follows the remedy of a check. The check must then let go of all that it has named.
@@ -105,7 +106,7 @@ func (w *world) follow(c health.Check, remains func() (health.Check, bool)) {
 		return ""
 	})
 	if still != "" {
-		violate("remedies-end-their-checks", "the operator has followed %q, but: %s", c.Remedy, still)
+		violate(invariant.RemediesEndTheirChecks, "the operator has followed %q, but: %s", c.Remedy, still)
 	}
 }
 
@@ -148,6 +149,6 @@ func (w *world) do(action string, ids []int32) {
 		elect.Version, elect.ElectionType = 2, 1
 		w.operatorSends(newConn(w, fmt.Sprint("operator-", w.step, uncleanClient)), func() kmsg.Request { return &elect })
 	default:
-		violate("remedies-end-their-checks", "the step %s %v is for a fault that this cluster does not have", action, ids)
+		violate(invariant.RemediesEndTheirChecks, "the step %s %v is for a fault that this cluster does not have", action, ids)
 	}
 }

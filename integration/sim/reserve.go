@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -43,7 +44,7 @@ func (n *node) checkReserve(b records.Batch, authors []byte) {
 	n.w.count("batches on nearly full disks")
 	for _, a := range authorsOf(b, authors) {
 		if a.Begin == 0 && (a.API == "CreateTopics" || a.API == "CreatePartitions") {
-			violate("reserve-is-for-brokers", "node %d writes %s at %d on a nearly full disk, expected a refusal",
+			violate(invariant.ReserveIsForBrokers, "node %d writes %s at %d on a nearly full disk, expected a refusal",
 				n.id, a.API, b.BaseOffset())
 		}
 	}
@@ -58,7 +59,7 @@ func (k *call) checkStorageError() {
 		until = k.node.fullUntil
 	}
 	if k.sentAt >= until {
-		violate("reserve-is-for-brokers", "node %d refuses %v for lack of room, expected enough room since %v",
+		violate(invariant.ReserveIsForBrokers, "node %d refuses %v for lack of room, expected enough room since %v",
 			k.node.id, k, until)
 	}
 	k.conn.w.count("responses KAFKA_STORAGE_ERROR")
@@ -92,7 +93,7 @@ func (w *world) missingFencing() string {
 		}
 		return ""
 	case b.state != brokerDown:
-		violate("reserve-is-for-brokers", "broker %d has been dead for %v, expected it to be fenced", b.id, down)
+		violate(invariant.ReserveIsForBrokers, "broker %d has been dead for %v, expected it to be fenced", b.id, down)
 	}
 	return "the dead broker is not fenced"
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -66,31 +67,31 @@ func (o *oracle) wasTrue(k *call, c condition) bool {
 
 // checkDone checks that an acknowledged change was committed. text is the condition in words.
 func (o *oracle) checkDone(k *call, text string, c condition) {
-	o.require(k, "acknowledged-survives", text, c)
+	o.require(k, invariant.AcknowledgedSurvives, text, c)
 }
 
 // checkClaim checks any other claim of a response, such as the reason of a refusal.
 func (o *oracle) checkClaim(k *call, text string, c condition) {
-	o.require(k, "answers-are-true", text, c)
+	o.require(k, invariant.AnswersAreTrue, text, c)
 }
 
-func (o *oracle) require(k *call, invariant, text string, c condition) {
+func (o *oracle) require(k *call, broken invariant.Invariant, text string, c condition) {
 	if !o.wasTrue(k, c) {
-		violate(invariant, "node %d answers %v with %s; expected at an offset from %d to %d: %s", k.node.id, k,
+		violate(broken, "node %d answers %v with %s; expected at an offset from %d to %d: %s", k.node.id, k,
 			describeResponse(k.response), o.statesSince(k.firstState)[0].EndOffset(), o.head.EndOffset(), text)
 	}
 }
 
 // unexpectedError ends the run. No request of the simulation can cause this error.
 func (o *oracle) unexpectedError(k *call, code int16) {
-	violate("answers-are-expected", "node %d answers %v with the unexpected error %d, %v",
+	violate(invariant.AnswersAreExpected, "node %d answers %v with the unexpected error %d, %v",
 		k.node.id, k, code, kerr.ErrorForCode(code))
 }
 
 // requireItems ends the run unless a response has one item for each item of the request.
 func (o *oracle) requireItems(k *call, got, want int) {
 	if got != want {
-		violate("answers-are-true", "node %d answers %v with %d items, expected %d", k.node.id, k, got, want)
+		violate(invariant.AnswersAreTrue, "node %d answers %v with %d items, expected %d", k.node.id, k, got, want)
 	}
 }
 
@@ -304,7 +305,7 @@ func (o *oracle) checkProducerIDs(
 		first, count := resp.ProducerIDStart, int64(resp.ProducerIDLen)
 		for other, n := range o.blocks {
 			if first < other+n && other < first+count {
-				violate("producer-id-blocks-never-overlap",
+				violate(invariant.ProducerIDBlocksNeverOverlap,
 					"node %d gives %d ids from %d to broker %d, and %d from %d were already allocated",
 					k.node.id, count, first, req.BrokerID, n, other)
 			}

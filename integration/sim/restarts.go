@@ -8,6 +8,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/integration/sim/invariant"
 )
 
 // In the scenario Restarts, the policy max.shutdown.delay is on. A tool first restarts one broker after another, and does
@@ -87,7 +88,7 @@ func (w *world) awaitWhileWritable(done func() bool) {
 		img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 			minISR := w.minISROfBrokers(img, t.Name)
 			if len(p.Replicas) > minISR && (len(p.ISR) < minISR || !p.HasLeader()) {
-				violate("rolling-restarts-refuse-no-writes", "%s needs %d in-sync replicas",
+				violate(invariant.RollingRestartsRefuseNoWrites, "%s needs %d in-sync replicas",
 					w.describePartition(partitionKey{t.ID, id}), minISR)
 			}
 			return true
@@ -190,7 +191,7 @@ func (s *shutdownWatch) everyRound() {
 	}
 	s.overdue += round
 	if s.overdue > shutdownSlack {
-		violate("delayed-shutdowns-end", "broker %d has asked to shut down for %v, and is still in service; the limit is %v",
+		violate(invariant.DelayedShutdownsEnd, "broker %d has asked to shut down for %v, and is still in service; the limit is %v",
 			b.id, w.now-s.askedAt, maxShutdownDelay)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/httpapi/health"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 	"yakt/records/collections"
 )
@@ -239,7 +240,7 @@ func (w *world) followRestoreAdvice() {
 	checks := w.status().Checks
 	i := slices.IndexFunc(checks, func(c health.Check) bool { return c.Code == "RESTORE_AWAITS_LOGS" })
 	if i < 0 || !strings.Contains(checks[i].Remedy, "`yakt elect --restored") {
-		violate("restore-waits-name-their-step", "partitions wait after a restore, but the status has: %+v", checks)
+		violate(invariant.RestoreWaitsNameTheirStep, "partitions wait after a restore, but the status has: %+v", checks)
 	}
 	w.tell("%s %s", checks[i].Summary, checks[i].Remedy)
 
@@ -281,7 +282,7 @@ func (w *world) checkNeedsOperator(key partitionKey, p *image.Partition) {
 	case slices.ContainsFunc(p.Replicas, func(id int32) bool { return w.broker(id).hidesLastEpoch(key) }):
 		w.count("partitions with hidden epochs")
 	default:
-		violate("restore-waits-end", "all brokers are back, and their logs show a winner, but %s has no leader", w.describePartition(key))
+		violate(invariant.RestoreWaitsEnd, "all brokers are back, and their logs show a winner, but %s has no leader", w.describePartition(key))
 	}
 }
 
@@ -308,7 +309,7 @@ func (o *oracle) checkRestoredPartition(now *image.Image, r *records.Partition, 
 		raised.LeaderEpoch, raised.PartitionEpoch = r.LeaderEpoch, r.PartitionEpoch
 		want := now.PartitionRecord(image.PartitionKey{Topic: r.TopicID, ID: r.PartitionID}, &raised)
 		if r.LeaderEpoch <= before.LeaderEpoch || r.PartitionEpoch <= before.PartitionEpoch || fmt.Sprint(r) != fmt.Sprint(want) {
-			violate("partitions-in-doubt-stay", "%s replaces %+v by %+v, expected only higher epochs", by.API, *before, *r)
+			violate(invariant.PartitionsInDoubtStay, "%s replaces %+v by %+v, expected only higher epochs", by.API, *before, *r)
 		}
 		o.w.count("epochs raised for an election")
 		o.raised = before
@@ -335,7 +336,7 @@ func (o *oracle) checkElectionAfterRaise(now *image.Image, r *records.PartitionC
 	c := &changeCheck{o: o, record: r, topic: t, offset: offset, api: by.API, client: by.Client, before: *o.raised}
 	o.raised = nil
 	if r.Leader < 0 {
-		c.fail("partitions-in-doubt-stay", "an election after the raise of the epochs")
+		c.fail(invariant.PartitionsInDoubtStay, "an election after the raise of the epochs")
 	}
 	c.checkChangeInDoubt(now, by)
 	return true
@@ -347,7 +348,7 @@ func (c *changeCheck) checkChangeInDoubt(now *image.Image, by author) {
 	elects := r.Leader >= 0 && now.Restore().AwaitsLogs(&c.before)
 	keepsReplicas := r.Replicas == nil || (elects && c.electionEndsReassignment())
 	if !elects && (r.Leader != records.LeaderUnchanged || r.ISR != nil) || !keepsReplicas {
-		c.fail("partitions-in-doubt-stay", "no change but an election after the review")
+		c.fail(invariant.PartitionsInDoubtStay, "no change but an election after the review")
 	}
 	if elects {
 		c.o.w.count("elections after a restore")
@@ -410,7 +411,7 @@ func (w *world) checkLeaderAfterRestore(key partitionKey, p *image.Partition, le
 			cause = "only new replicas had them after an unseen move"
 		}
 		if cause == "" {
-			violate("restores-lose-nothing", "%s elects broker %d in %s without offset %d of epoch %d, which a surviving replica has",
+			violate(invariant.RestoresLoseNothing, "%s elects broker %d in %s without offset %d of epoch %d, which a surviving replica has",
 				by.API, leader, w.describePartition(key), a.offset, a.leaderEpoch)
 		}
 		w.count("records lost because " + cause)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -161,7 +162,7 @@ func (b *broker) checkMetadataIsNoOlder(n *node) {
 		panic(beyondLimit("a log was discarded before a witness came"))
 	default:
 		last := b.discardedLog[len(b.discardedLog)-1]
-		violate("no-older-metadata-without-consent", "node %d serves broker %d, which has had lost records up to %d of epoch %d; the loss is %+v",
+		violate(invariant.NoOlderMetadataWithoutConsent, "node %d serves broker %d, which has had lost records up to %d of epoch %d; the loss is %+v",
 			n.id, b.id, last.EndOffset(), last.LeaderEpoch(), n.ctl.Image().Loss())
 	}
 	b.discardedLog, b.lossAccepted = nil, false
@@ -189,7 +190,7 @@ func (w *world) checkSnapshotIsNoticed(stranded []*broker) {
 	switch {
 	case slices.ContainsFunc(stranded, canShow):
 		if r.idleSteps++; r.idleSteps > 2 {
-			violate("snapshots-are-noticed", "brokers fetch with lost records, but no loss begins; the stored one is %+v", w.oracle.head.Loss())
+			violate(invariant.SnapshotsAreNoticed, "brokers fetch with lost records, but no loss begins; the stored one is %+v", w.oracle.head.Loss())
 		}
 	case slices.ContainsFunc(w.brokers, func(b *broker) bool { return isWitness(b) && b.follower.hasHalted }):
 		panic(beyondLimit("the witnesses halt at a second leader of their epoch"))
@@ -266,7 +267,7 @@ func (r *rewinds) checkLoss(w *world, now *image.Image, record *records.Config, 
 		}
 	case after.Accepted && !before.Accepted:
 		if by.Client != acceptCommand {
-			violate("no-older-metadata-without-consent", "%s accepts the loss, expected an operator", by.API)
+			violate(invariant.NoOlderMetadataWithoutConsent, "%s accepts the loss, expected an operator", by.API)
 		}
 		r.consented = true
 		for _, b := range w.brokers {
@@ -276,7 +277,7 @@ func (r *rewinds) checkLoss(w *world, now *image.Image, record *records.Config, 
 		for _, b := range w.brokers {
 			registered, _ := now.Broker(b.id)
 			if b.hasLostLog() && !b.lossAccepted && (!registered.Fenced || slices.Contains(before.Ahead, b.id)) {
-				violate("all-wait-while-one-is-ahead", "%s lets brokers follow, although broker %d has a newer log: %+v", by.API, b.id, after)
+				violate(invariant.AllWaitWhileOneIsAhead, "%s lets brokers follow, although broker %d has a newer log: %+v", by.API, b.id, after)
 			}
 		}
 	}
@@ -296,7 +297,7 @@ func (r *rewinds) checkLeaderEpoch(w *world, key partitionKey, leaderEpoch int32
 		}
 	}
 	if leaderEpoch < highest {
-		violate("leader-epochs-never-go-back", "%s gives %s-%d the leader epoch %d, but a log of that name has had %d",
+		violate(invariant.LeaderEpochsNeverGoBack, "%s gives %s-%d the leader epoch %d, but a log of that name has had %d",
 			by.API, names[key.topic], key.id, leaderEpoch, highest)
 	}
 }
@@ -367,12 +368,12 @@ func (w *world) checkNoPartitionVanished() {
 	w.count("runs without consent")
 	for _, b := range w.brokers {
 		if b.hasHadLostLog() {
-			violate("no-older-metadata-without-consent", "broker %d has had records that the log lacks in the end", b.id)
+			violate(invariant.NoOlderMetadataWithoutConsent, "broker %d has had records that the log lacks in the end", b.id)
 		}
 	}
 	for key, all := range w.ledger {
 		if len(all) > 0 && w.partition(key) == nil && !r.deleted[key.topic] {
-			violate("restores-lose-nothing", "a partition with acknowledged records is gone, although nobody has agreed to that")
+			violate(invariant.RestoresLoseNothing, "a partition with acknowledged records is gone, although nobody has agreed to that")
 		}
 	}
 }

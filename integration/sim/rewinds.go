@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/httpapi/health"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -259,7 +260,7 @@ func (w *world) followStatus(preferred reaction) {
 		w.await("a controller is active", w.missingController)
 		preferred = w.takeNextStep(preferred)
 	}
-	violate("loss-waits-end", "after %d steps of the operator, %s; the loss is %+v", maxOperatorSteps, missing(), w.oracle.head.Loss())
+	violate(invariant.LossWaitsEnd, "after %d steps of the operator, %s; the loss is %+v", maxOperatorSteps, missing(), w.oracle.head.Loss())
 }
 
 // takeNextStep does one thing about the brokers that wait, and returns what the operator prefers from then on. A broker that
@@ -328,7 +329,7 @@ func (w *world) checkStatusOfLoss(loss *image.Loss) {
 		return slices.ContainsFunc(checks, func(c health.Check) bool { return c.Code == "METADATA_LOST" && strings.Contains(c.Remedy, command) })
 	}
 	if !names("`yakt accept-loss") || len(loss.Ahead) > 0 && !names("`yakt restore") {
-		violate("loss-waits-name-their-step", "the loss %+v is open, but the status has: %+v", loss, checks)
+		violate(invariant.LossWaitsNameTheirStep, "the loss %+v is open, but the status has: %+v", loss, checks)
 	}
 }
 

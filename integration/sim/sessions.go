@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -75,7 +76,7 @@ func (n *node) checkFencing(b records.Batch, authors []byte) {
 	}
 	all, err := b.Decode()
 	if err != nil {
-		violate("batches-well-formed", "node %d proposes an invalid batch at %d: %v", n.id, b.BaseOffset(), err)
+		violate(invariant.BatchesWellFormed, "node %d proposes an invalid batch at %d: %v", n.id, b.BaseOffset(), err)
 	}
 	s := &n.sessions
 	next := 0
@@ -97,7 +98,7 @@ func (n *node) checkFencing(b records.Batch, authors []byte) {
 			}
 			key := registration{c.BrokerID, c.BrokerEpoch}
 			if !expired[key] {
-				violate("fenced-only-when-silent",
+				violate(invariant.FencedOnlyWhenSilent,
 					"node %d, active since %v, fences broker %d of epoch %d at %v; expected a silence of %v since %v",
 					n.id, s.since, c.BrokerID, c.BrokerEpoch, n.clock(), n.w.pace.session, s.lastHeartbeat[key])
 			}

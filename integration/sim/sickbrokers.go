@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/integration/sim/invariant"
 )
 
 const (
@@ -97,7 +98,7 @@ func (w *world) sickenOneBroker() {
 	w.count("relapses")
 	w.runFor(w.upToOneOf(20 * time.Second))
 	if wait := w.sickenAndHeal(victim, kind); wait < firstWait*3/2 {
-		violate("relapses-wait-longer", "broker %d leads again after %v of health; the first time, that took %v", victim.id, wait, firstWait)
+		violate(invariant.RelapsesWaitLonger, "broker %d leads again after %v of health; the first time, that took %v", victim.id, wait, firstWait)
 	}
 }
 
@@ -120,7 +121,7 @@ func (w *world) sickenAndHeal(victim *broker, kind ailment) (wait time.Duration)
 	w.runFor(4 * round)
 	if kind.stalls {
 		if missing := w.within(deadline-w.now, victim.missingDemotion); missing != "" {
-			violate("sick-brokers-are-demoted", "%s, but %s", kind.name, missing)
+			violate(invariant.SickBrokersAreDemoted, "%s, but %s", kind.name, missing)
 		}
 		if w.sick.demotions.api == demotionAPI { // If it has dropped its followers first, it is not known to be a bad follower.
 			deadline = min(deadline, w.now+handover)
@@ -128,7 +129,7 @@ func (w *world) sickenAndHeal(victim *broker, kind ailment) (wait time.Duration)
 	}
 	since := w.now
 	if missing := w.within(deadline-w.now, func() string { return w.missingWritesWithout(victim, since) }); missing != "" {
-		violate("writes-resume", "%s (broker %d), and %s", kind.name, victim.id, missing)
+		violate(invariant.WritesResume, "%s (broker %d), and %s", kind.name, victim.id, missing)
 	}
 	w.count("outages ended")
 	w.sick.crashesBetweenSteps = false
@@ -145,14 +146,14 @@ func (w *world) sickenAndHeal(victim *broker, kind ailment) (wait time.Duration)
 // the demotion.
 func (w *world) awaitReturn(b *broker) (wait time.Duration) {
 	if missing := w.within(10*time.Minute, w.missingReplica); missing != "" {
-		violate("recovers-within-bound", "ten minutes after the last fault, %s", missing)
+		violate(invariant.RecoversWithinBound, "ten minutes after the last fault, %s", missing)
 	}
 	recovered := w.now
 	w.awaitEndOfDemotion()
 	wait = w.now - recovered
 
 	if missing := w.within(time.Minute, b.missingLeadership); missing != "" {
-		violate("leadership-returns", "a minute after the end of a demotion, %s", missing)
+		violate(invariant.LeadershipReturns, "a minute after the end of a demotion, %s", missing)
 	}
 	w.count("leadership returned")
 	return wait
@@ -320,7 +321,7 @@ func (w *world) makeIdle(isIdle func(*image.Topic, *image.Partition) bool) {
 func (w *world) awaitEndOfDemotion() {
 	s := w.sick
 	if missing := w.within(10*time.Minute, func() string { return cmp.Or(w.missingBroker(), w.missingReplica()) }); missing != "" {
-		violate("recovers-within-bound", "ten minutes after the last fault, %s", missing)
+		violate(invariant.RecoversWithinBound, "ten minutes after the last fault, %s", missing)
 	}
 	demoted := s.demotions.broker
 	if demoted == nil {
@@ -336,7 +337,7 @@ func (w *world) awaitEndOfDemotion() {
 		return ""
 	}
 	if missing := w.within(limit, isOver); missing != "" {
-		violate("leadership-returns", "after %v of health, %s", limit, missing)
+		violate(invariant.LeadershipReturns, "after %v of health, %s", limit, missing)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -71,13 +72,15 @@ type Report struct {
 
 // Failure is a broken invariant.
 type Failure struct {
-	Invariant string
+	Invariant invariant.Invariant
 	Message   string
 	Step      int
 	Tail      []string // the last lines of the trace
 }
 
-func (f *Failure) Error() string { return fmt.Sprintf("invariant %s: %s", f.Invariant, f.Message) }
+func (f *Failure) Error() string {
+	return fmt.Sprintf("the %s invariant %s is broken: %s", f.Invariant.Kind(), f.Invariant, f.Message)
+}
 
 const (
 	clusterID      = "simulated-cluster-id-0"
@@ -157,12 +160,15 @@ type world struct {
 }
 
 // violation is the value of the panic that ends a run with a broken invariant.
-type violation struct{ invariant, message string }
+type violation struct {
+	broken  invariant.Invariant
+	message string
+}
 
 // violate ends the run because an invariant is broken. The message names the values seen and
 // expected.
-func violate(invariant, format string, args ...any) {
-	panic(violation{invariant, fmt.Sprintf(format, args...)})
+func violate(broken invariant.Invariant, format string, args ...any) {
+	panic(violation{broken, fmt.Sprintf(format, args...)})
 }
 
 // Run runs a simulation to its end or to the first broken invariant.
@@ -182,8 +188,8 @@ func run(o Options) (report Report) {
 		report = Report{Options: o, Hash: w.trace.hash.Sum64(), Events: w.step, Elapsed: w.now, Stats: w.stats}
 		report.Records, report.Story = w.records, w.story
 		if p := recover(); p != nil {
-			invariant, message := invariantOf(p)
-			report.Failure = &Failure{Invariant: invariant, Message: message, Step: w.step, Tail: w.trace.tail()}
+			v := violationOf(p)
+			report.Failure = &Failure{Invariant: v.broken, Message: v.message, Step: w.step, Tail: w.trace.tail()}
 		}
 	}()
 	switch o.Scenario {
@@ -247,15 +253,15 @@ func (w *world) runChaos(o Options) {
 	w.checkLastTimestamp()
 }
 
-// invariantOf returns the invariant that a panic breaks.
-func invariantOf(p any) (invariant, message string) {
+// violationOf returns the invariant that a panic breaks.
+func violationOf(p any) violation {
 	switch p := p.(type) {
 	case violation:
-		return p.invariant, p.message
+		return p
 	case *image.ReplayError:
-		return "records-replayable", p.Error() + "\n" + panicStack()
+		return violation{invariant.RecordsReplayable, p.Error() + "\n" + panicStack()}
 	}
-	return "nothing-panics", fmt.Sprint(p) + "\n" + panicStack()
+	return violation{invariant.NothingPanics, fmt.Sprint(p) + "\n" + panicStack()}
 }
 
 // panicStack returns the stack of the panic that is being recovered.

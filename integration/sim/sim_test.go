@@ -235,8 +235,8 @@ func runAll(t *testing.T, options func(seed uint64) Options, mustHappen []string
 func checkReport(t *testing.T, r Report) {
 	t.Helper()
 	if f := r.Failure; f != nil {
-		t.Errorf("%s\nseed %d, step %d: invariant %s is broken: %s\nto repeat it: %s",
-			strings.Join(slices.Concat(f.Tail, r.Story), "\n"), r.Seed, f.Step, f.Invariant, f.Message, r.command())
+		t.Errorf("%s\nseed %d, step %d: %v\nto repeat it: %s",
+			strings.Join(slices.Concat(f.Tail, r.Story), "\n"), r.Seed, f.Step, f, r.command())
 		return
 	}
 	if r.Time >= 10*time.Minute && r.Stats["faults"] < 5 {

@@ -13,6 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/report"
+	"yakt/integration/sim/invariant"
 )
 
 // electionInterval is the default of leader.imbalance.check.interval.seconds.
@@ -128,7 +129,7 @@ func (w *world) restartAndAwaitLeaders(brokers []*broker) {
 	}
 	missing := w.within(2*time.Minute, func() string { return w.firstPartitionThat("lacks its preferred leader", isAway) })
 	if hasCaughtUp := w.missingReplica() == ""; missing != "" && hasCaughtUp {
-		violate("restarted-brokers-lead-early", "two minutes after a restart, %s", missing)
+		violate(invariant.RestartedBrokersLeadEarly, "two minutes after a restart, %s", missing)
 	}
 	w.count("restarts with early returns")
 }
@@ -162,7 +163,7 @@ func (w *world) reachGoalDespite(slow *broker) {
 		missing = w.within(limit, w.missingMoves)
 	}
 	if missing != "" {
-		violate("slow-brokers-hand-over", "after %v, %s", limit, missing)
+		violate(invariant.SlowBrokersHandOver, "after %v, %s", limit, missing)
 	}
 	w.count("goals reached despite a slow broker")
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 )
 
 const (
@@ -99,16 +100,16 @@ func (w *world) expectsElection(p *image.Partition) bool {
 }
 
 func (w *world) checkDueElection(key partitionKey, p *image.Partition, due *dueElection) {
-	invariant := "due-elections-happen"
+	broken := invariant.DueElectionsHappen
 	limit := max(w.broker(p.Leader).handoverTime(), w.broker(p.Preferred()).handoverTime())
 	if w.areQuick(p.Leader, p.Preferred()) {
-		invariant, limit = "handovers-are-independent", quickHandoverTime
+		broken, limit = invariant.HandoversAreIndependent, quickHandoverTime
 	}
 	if due.wasBehind {
 		limit += longestCatchUp
 	}
 	if w.now > due.firesAt+limit {
-		violate(invariant, "%s lacks its preferred leader %v after the timer has fired at %v; the controller reports %+v",
+		violate(broken, "%s lacks its preferred leader %v after the timer has fired at %v; the controller reports %+v",
 			w.describePartition(key), limit, due.firesAt, w.leader().ctl.LeaderReturns())
 	}
 }
@@ -119,7 +120,7 @@ func (c *changeCheck) excusedLag() time.Duration {
 	w := c.o.w
 	leader, successor := w.broker(c.before.Leader), w.broker(c.record.Leader)
 	if leader.load.logsLocked && w.now-leader.load.lockedSince > lastMoments {
-		c.fail("hung-leaders-keep-their-partitions", fmt.Sprintf("no election, since a disk of broker %d hangs", leader.id))
+		c.fail(invariant.HungLeadersKeepTheirPartitions, fmt.Sprintf("no election, since a disk of broker %d hangs", leader.id))
 	}
 
 	isEarly := c.api == "BalanceLeaders" && w.now < w.slow.activeSince+electionInterval

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -25,7 +26,7 @@ func (n *node) loadCheckpoint(s snapshot) {
 	n.w.tracef("node %d: loads %s", n.id, s.id.FileName())
 	n.w.count("checkpoints loaded")
 	if err := n.ctl.Restore(s.id, bytes.NewReader(s.content)); err != nil {
-		violate("checkpoint-restores-the-image", "node %d cannot restore %s: %v", n.id, s.id.FileName(), err)
+		violate(invariant.CheckpointRestoresTheImage, "node %d cannot restore %s: %v", n.id, s.id.FileName(), err)
 	}
 	n.applied, n.committed, n.appliedBatches = s.applied, max(n.committed, s.applied), s.batches
 	n.endOffset, n.held = s.id.EndOffset, nil
@@ -82,7 +83,7 @@ func (n *node) takeCheckpoint() {
 	n.after(n.w.between(0, 80*time.Millisecond), func() {
 		var content bytes.Buffer
 		if err := write(&content, func() {}); err != nil {
-			violate("checkpoint-restores-the-image", "node %d cannot write %s: %v", n.id, id.FileName(), err)
+			violate(invariant.CheckpointRestoresTheImage, "node %d cannot write %s: %v", n.id, id.FileName(), err)
 		}
 		n.keepCheckpoint(snapshot{id: id, applied: applied, batches: batches, content: content.Bytes()})
 	})
@@ -98,9 +99,9 @@ func (n *node) keepCheckpoint(s snapshot) {
 	n.w.count("checkpoints kept")
 	img, err := image.ReadCheckpoint(s.id, bytes.NewReader(s.content))
 	if err != nil {
-		violate("checkpoint-restores-the-image", "node %d cannot read %s: %v", n.id, s.id.FileName(), err)
+		violate(invariant.CheckpointRestoresTheImage, "node %d cannot read %s: %v", n.id, s.id.FileName(), err)
 	}
-	n.w.oracle.checkImage("checkpoint-restores-the-image", n, img, s.id.EndOffset)
+	n.w.oracle.checkImage(invariant.CheckpointRestoresTheImage, n, img, s.id.EndOffset)
 	n.snapshots = append(n.snapshots, s)
 	if len(n.snapshots) > 2 {
 		n.snapshots = n.snapshots[1:]

@@ -9,6 +9,8 @@ import (
 	"iter"
 	"slices"
 	"time"
+
+	"yakt/integration/sim/invariant"
 )
 
 // tasks has the tasks of all controllers.
@@ -75,7 +77,7 @@ func (s *scheduler) Wait(a, b <-chan struct{}) {
 	}
 	t := s.node.w.tasks.running
 	if t == nil {
-		violate("only-tasks-wait", "node %d waits for a broker on its run loop", s.node.id)
+		violate(invariant.OnlyTasksWait, "node %d waits for a broker on its run loop", s.node.id)
 	}
 	t.awaited = [2]<-chan struct{}{a, b}
 	if !t.on.suspend(struct{}{}) {
@@ -210,11 +212,6 @@ func (all *tasks) idleCoroutine() *coroutine {
 		}
 	})
 	return c
-}
-
-func violationOf(p any) violation {
-	invariant, message := invariantOf(p)
-	return violation{invariant, message}
 }
 
 func (t *task) abort() {

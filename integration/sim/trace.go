@@ -7,6 +7,8 @@ import (
 	"hash/fnv"
 	"log/slog"
 	"strings"
+
+	"yakt/integration/sim/invariant"
 )
 
 // traceTail is the number of lines that a trace keeps.
@@ -65,7 +67,7 @@ func (l traceLog) Handle(_ context.Context, r slog.Record) error {
 
 	// The writer catches this panic of a replay, and only refuses the request.
 	if r.Level >= slog.LevelError && strings.Contains(b.String(), "the records cannot be replayed") {
-		violate("records-replayable", "%s", b.String())
+		violate(invariant.RecordsReplayable, "%s", b.String())
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -46,7 +47,7 @@ func (o *oracle) checkTransaction(e *entry, authors []author) {
 		return
 	}
 	if len(authors) != 1 || authors[0].Begin != t.operation.start || e.term != t.term {
-		violate("transactions-are-whole",
+		violate(invariant.TransactionsAreWhole,
 			"the batch at %d of epoch %d is by %s, expected the transaction of %s from %d in epoch %d to continue",
 			e.batch.BaseOffset(), e.term, e.authors, t.operation.api, t.operation.start, t.term)
 	}
@@ -62,7 +63,7 @@ func (o *oracle) observeRecord(r records.Record, e *entry, op *operation) {
 		op.removed[r.TopicID] = true
 	case *records.BeginTransaction:
 		if op.start != e.batch.BaseOffset() {
-			violate("transactions-begin-batches",
+			violate(invariant.TransactionsBeginBatches,
 				"the transaction of %s begins at %d, expected the start of its batch, %d",
 				op.api, op.start, e.batch.BaseOffset())
 		}
@@ -73,7 +74,7 @@ func (o *oracle) observeRecord(r records.Record, e *entry, op *operation) {
 		}
 		o.transaction = nil
 	case *records.AbortTransaction:
-		violate("transactions-are-whole",
+		violate(invariant.TransactionsAreWhole,
 			"%s at %d aborts a transaction, which some brokers cannot replay", op.api, op.start)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -89,7 +90,7 @@ func (n *node) reportWaiting(id int32) {
 	if b.follower.stranded == 0 { // it has heard of a later term before this leader
 		if b.follower.leader.epoch <= n.term {
 			offset, epoch := b.follower.position()
-			violate("only-lost-records-make-wait", "node %d reports that broker %d knows lost records at %d, epoch %d, with the loss %+v",
+			violate(invariant.OnlyLostRecordsMakeWait, "node %d reports that broker %d knows lost records at %d, epoch %d, with the loss %+v",
 				n.id, id, offset, epoch, n.ctl.Image().Loss())
 		}
 		w.count("healthy brokers reported")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/integration/sim/invariant"
 	"yakt/records"
 )
 
@@ -109,7 +110,7 @@ func (w *world) checkWait(img *image.Image, key partitionKey, p *image.Partition
 	}
 
 	if w.now-wait.timeoutStart > w.recoveryTimeout+reactionTime {
-		violate("waits-for-logs-end", "%s has no leader at %v; expected one within %v of %v",
+		violate(invariant.WaitsForLogsEnd, "%s has no leader at %v; expected one within %v of %v",
 			w.describePartition(key), w.now, w.recoveryTimeout, wait.timeoutStart)
 	}
 }
@@ -163,7 +164,7 @@ func (c *changeCheck) checkStartingBrokersAreAwaited(now *image.Image) {
 			continue
 		}
 		if saved := without(lost, b.unexplainedLosses(key, c.before.LeaderEpoch)); len(saved) > 0 {
-			c.fail("starting-brokers-are-awaited", fmt.Sprintf("a wait of %v instead of %v, because broker %d is recovering %d "+
+			c.fail(invariant.StartingBrokersAreAwaited, fmt.Sprintf("a wait of %v instead of %v, because broker %d is recovering %d "+
 				"acknowledged records that the winner lacks", w.recoveryTimeout, waited, id, len(saved)))
 		}
 	}

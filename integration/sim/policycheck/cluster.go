@@ -15,6 +15,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"yakt/integration/sim/invariant"
 )
 
 // The policies of the simulated cluster, and what follows from them.
@@ -130,10 +132,13 @@ func (c *Cluster) hasReplicas(broker int32) bool {
 }
 
 // Violation is a broken invariant.
-type Violation struct{ Invariant, Message string }
+type Violation struct {
+	Invariant invariant.Invariant
+	Message   string
+}
 
-func violation(invariant, format string, args ...any) *Violation {
-	return &Violation{Invariant: invariant, Message: fmt.Sprintf(format, args...)}
+func violation(broken invariant.Invariant, format string, args ...any) *Violation {
+	return &Violation{Invariant: broken, Message: fmt.Sprintf(format, args...)}
 }
 
 // Checker follows one simulation.

@@ -6,6 +6,8 @@ package policycheck
 import (
 	"slices"
 	"time"
+
+	"yakt/integration/sim/invariant"
 )
 
 const (
@@ -86,29 +88,29 @@ func (k *Checker) CheckChange(c *Cluster, before, after Partition) *Violation {
 // checkStart checks the change that adds the new replica of an automatic move.
 func (k *Checker) checkStart(c *Cluster, before, after Partition, target *Broker) *Violation {
 	if before.Exempt {
-		return violation("exempt-topics-stay", "%v moves to broker %d", before, target.ID)
+		return violation(invariant.ExemptTopicsStay, "%v moves to broker %d", before, target.ID)
 	}
 	if before.takesWrites() && !after.takesWrites() {
-		return violation("policies-stop-no-writes", "%v with min.insync.replicas=%d takes no writes while it moves to broker %d",
+		return violation(invariant.PoliciesStopNoWrites, "%v with min.insync.replicas=%d takes no writes while it moves to broker %d",
 			before, before.MinISR, target.ID)
 	}
 
 	sizesAreCurrent := c.Now-max(c.LastFault, target.Disk.LaggedAt) > maxSizesAge
 	if sizesAreCurrent && !target.Disk.fits(before.Size, diskLimit+slack) {
-		return violation("policies-fill-no-disk", "%v moves to broker %d with the disk %+v", before, target.ID, *target.Disk)
+		return violation(invariant.PoliciesFillNoDisk, "%v moves to broker %d with the disk %+v", before, target.ID, *target.Disk)
 	}
 
 	// The controller may not know of a death yet.
 	down := slices.DeleteFunc(c.absentBrokers(), func(b *Broker) bool { return b.FencedFor <= session })
 	if isOutage(down) {
-		return violation("policies-wait-for-outages", "%v moves while broker %d is down", before, down[0].ID)
+		return violation(invariant.PoliciesWaitForOutages, "%v moves while broker %d is down", before, down[0].ID)
 	}
 
 	departures := slices.DeleteFunc(slices.Clone(k.left[replica{before.Name, target.ID}]), func(at time.Duration) bool {
 		return at < c.LastFault
 	})
 	if len(departures) > maxReturns {
-		return violation("nothing-swings-back", "%v returns to broker %d, which it has left at %v, without a new fault",
+		return violation(invariant.NothingSwingsBack, "%v returns to broker %d, which it has left at %v, without a new fault",
 			before, target.ID, departures)
 	}
 	return nil
@@ -124,9 +126,9 @@ func (k *Checker) checkEnd(c *Cluster, from []int32, before, after Partition) *V
 	preferred := from[0]
 	switch {
 	case c.spreadsWorse(from, after.Replicas):
-		return violation("policies-keep-racks", "%v is spread worse over the racks than with %v", after, from)
+		return violation(invariant.PoliciesKeepRacks, "%v is spread worse over the racks than with %v", after, from)
 	case after.Replicas[0] != preferred && slices.Contains(after.Replicas, preferred):
-		return violation("policies-keep-preferred-leaders", "%v had the replicas %v", after, from)
+		return violation(invariant.PoliciesKeepPreferredLeaders, "%v had the replicas %v", after, from)
 	}
 	return checkWrites(before, after)
 }
@@ -134,7 +136,7 @@ func (k *Checker) checkEnd(c *Cluster, from []int32, before, after Partition) *V
 // checkWrites checks that the drop of a replica stops no writes.
 func checkWrites(before, after Partition) *Violation {
 	if before.takesWrites() && !after.takesWrites() {
-		return violation("policies-stop-no-writes", "%v takes no writes, unlike %v", after, before)
+		return violation(invariant.PoliciesStopNoWrites, "%v takes no writes, unlike %v", after, before)
 	}
 	return nil
 }
@@ -143,7 +145,7 @@ func checkWrites(before, after Partition) *Violation {
 // replica that has been in sync while the leader has the only other copy.
 func (k *Checker) checkCancellation(c *Cluster, p Partition, target int32) *Violation {
 	if !p.Reassigning && len(p.ISR) == 1 && p.MinISR > 1 {
-		return violation("second-copies-stay", "%v loses its replica on broker %d, which has been in sync", p, target)
+		return violation(invariant.SecondCopiesStay, "%v loses its replica on broker %d, which has been in sync", p, target)
 	}
 
 	added := replica{p.Name, target}
@@ -153,7 +155,7 @@ func (k *Checker) checkCancellation(c *Cluster, p Partition, target int32) *Viol
 	k.cancelled[added] = times
 
 	if len(times) > maxCancellations {
-		return violation("failed-moves-back-off", "the move of %v to broker %d was taken back at %v", p, target, times)
+		return violation(invariant.FailedMovesBackOff, "the move of %v to broker %d was taken back at %v", p, target, times)
 	}
 	return nil
 }

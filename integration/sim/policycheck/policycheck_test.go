@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"yakt/integration/sim/invariant"
 )
 
 // newCluster returns four brokers that have served for an hour, with half-empty disks and one partition on 1 and 2.
@@ -42,9 +44,9 @@ func addPartitionOn(broker int32) func(*Cluster) {
 	}
 }
 
-func invariantOf(v *Violation) string {
+func invariantOf(v *Violation) invariant.Invariant {
 	if v == nil {
-		return ""
+		return nil
 	}
 	return v.Invariant
 }
@@ -68,28 +70,28 @@ func TestIdlePoliciesAreFoundUnlessTheyMayWait(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		changes changes
-		broken  string
+		broken  invariant.Invariant
 	}{
-		{"all is well", nil, ""},
+		{"all is well", nil, nil},
 		{"a full disk", changes{full}, relief.invariant},
 		{"a dead broker", changes{kill(2)}, repair.invariant},
-		{"two dead brokers", changes{kill(2), addPartitionOn(3), kill(3)}, ""},
-		{"a full disk during an outage", changes{full, addPartitionOn(4), kill(4)}, ""},
+		{"two dead brokers", changes{kill(2), addPartitionOn(3), kill(3)}, nil},
+		{"a full disk during an outage", changes{full, addPartitionOn(4), kill(4)}, nil},
 		{
 			"a full disk during a repair",
 			changes{full, addPartitionOn(4), kill(4), func(c *Cluster) { c.broker(4).UnderRepair = true }},
 			relief.invariant,
 		},
 		{"room on one broker", changes{full, fill(3, 750)}, relief.invariant},
-		{"room on none", changes{full, fill(3, 750), fill(4, 750)}, ""},
-		{"room only in a rack that is taken", changes{kill(2), fill(4, 750)}, ""},
+		{"room on none", changes{full, fill(3, 750), fill(4, 750)}, nil},
+		{"room only in a rack that is taken", changes{kill(2), fill(4, 750)}, nil},
 		{
 			"room only on a broker that cannot fetch",
 			changes{full, fill(3, 750), func(c *Cluster) { c.broker(4).CannotFetchFrom = []int32{1} }},
-			"",
+			nil,
 		},
-		{"a move would stop writes", changes{full, func(c *Cluster) { c.Partitions[0].MinISR = 3 }}, ""},
-		{"an exempt topic", changes{kill(2), func(c *Cluster) { c.Partitions[0].Exempt = true }}, ""},
+		{"a move would stop writes", changes{full, func(c *Cluster) { c.Partitions[0].MinISR = 3 }}, nil},
+		{"an exempt topic", changes{kill(2), func(c *Cluster) { c.Partitions[0].Exempt = true }}, nil},
 	} {
 		c := newCluster()
 		c.broker(1).Warned = true
@@ -97,30 +99,30 @@ func TestIdlePoliciesAreFoundUnlessTheyMayWait(t *testing.T) {
 			change(c)
 		}
 		if v := idle(c, func(int) {}); invariantOf(v) != test.broken {
-			t.Errorf("%s: the result is %+v, expected %q", test.name, v, test.broken)
+			t.Errorf("%s: the result is %+v, expected %v", test.name, v, test.broken)
 		}
 	}
 }
 
 func TestReliefThatCannotMoveHasToWarn(t *testing.T) {
-	const silent = "stalled-reliefs-warn"
+	const silent = invariant.StalledReliefsWarn
 	for _, test := range []struct {
 		name   string
 		each   func(c *Cluster, second int)
-		broken string
+		broken invariant.Invariant
 	}{
 		{"no warning", func(*Cluster, int) {}, silent},
-		{"a warning after three minutes", func(c *Cluster, second int) { c.broker(1).Warned = second > 180 }, ""},
+		{"a warning after three minutes", func(c *Cluster, second int) { c.broker(1).Warned = second > 180 }, nil},
 		{"a warning for a moment in each minute", func(c *Cluster, second int) { c.broker(1).Warned = second%60 == 0 }, silent},
 		{"a warning for another broker", func(c *Cluster, _ int) { c.broker(2).Warned = true }, silent},
-		{"a replica leaves in each minute", func(c *Cluster, second int) { c.Partitions[0].Name = fmt.Sprint("orders-", second/60) }, ""},
-		{"an operator drains the broker", func(c *Cluster, _ int) { c.broker(1).Drained = true }, ""},
+		{"a replica leaves in each minute", func(c *Cluster, second int) { c.Partitions[0].Name = fmt.Sprint("orders-", second/60) }, nil},
+		{"an operator drains the broker", func(c *Cluster, _ int) { c.broker(1).Drained = true }, nil},
 	} {
 		c := newCluster()
 		fill(1, 900)(c)
 		c.Partitions[0].Exempt = true
 		if v := idle(c, func(second int) { test.each(c, second) }); invariantOf(v) != test.broken {
-			t.Errorf("%s: the result is %+v, expected %q", test.name, v, test.broken)
+			t.Errorf("%s: the result is %+v, expected %v", test.name, v, test.broken)
 		}
 	}
 }
@@ -170,7 +172,7 @@ func TestMoveIsOwedOnlyIfItFitsBesideTheCopiesToADiskThatLooksTheSame(t *testing
 }
 
 func TestOnlyServingForLongResetsTheClockOfARepair(t *testing.T) {
-	for serves, broken := range map[time.Duration]string{5 * time.Second: repair.invariant, returnTime: ""} {
+	for serves, broken := range map[time.Duration]invariant.Invariant{5 * time.Second: repair.invariant, returnTime: nil} {
 		c := newCluster()
 		v := idle(c, func(second int) {
 			kill(2)(c)
@@ -180,7 +182,7 @@ func TestOnlyServingForLongResetsTheClockOfARepair(t *testing.T) {
 			}
 		})
 		if invariantOf(v) != broken {
-			t.Errorf("a broker serves for %v between its crashes: the result is %+v, expected %q", serves, v, broken)
+			t.Errorf("a broker serves for %v between its crashes: the result is %+v, expected %v", serves, v, broken)
 		}
 	}
 }
@@ -190,11 +192,11 @@ func TestEarlyRepairIsFound(t *testing.T) {
 	k := New()
 	k.Observe(c)
 	kill(2)(c)
-	for _, broken := range []string{"repairs-wait-their-time", ""} {
+	for _, broken := range []invariant.Invariant{invariant.RepairsWaitTheirTime, nil} {
 		c.Now += RepairAfter / 2
 		k.Observe(c)
 		if v := k.CheckRepair(2); invariantOf(v) != broken {
-			t.Errorf("at %v the result is %+v, expected %q", c.Now, v, broken)
+			t.Errorf("at %v the result is %+v, expected %v", c.Now, v, broken)
 		}
 	}
 }
@@ -235,30 +237,30 @@ func TestHarmfulMovesAreFound(t *testing.T) {
 	for _, test := range []struct {
 		change func(*Cluster)
 		lists  lists
-		broken string
+		broken invariant.Invariant
 	}{
-		{none, from1To3, ""},
-		{none, lists{{1, 2, 3}, {1, 3}}, "policies-keep-racks"},
-		{func(c *Cluster) { c.Partitions[0].Asked = true }, lists{{1, 2, 3}, {1, 3}}, ""},
-		{none, lists{{1, 2, 4}, {4, 1}}, "policies-keep-preferred-leaders"},
-		{none, lists{{1, 2, 3}, {1, 2, 3, 4}, {1, 4, 3}, {3, 4}}, ""},
-		{none, lists{{1, 2, 3}, {1, 2, 3, 4}, {1, 4, 3}, {1, 3}}, "policies-keep-racks"},
-		{none, lists{{2, 1}}, "policies-keep-preferred-leaders"},
-		{func(c *Cluster) { c.Partitions[0].MinISR = 3 }, from1To3, "policies-stop-no-writes"},
-		{func(c *Cluster) { c.Partitions[0].Exempt = true }, from1To3, "exempt-topics-stay"},
-		{sharedDisk, from1To3, "policies-fill-no-disk"},
-		{func(c *Cluster) { c.broker(3).Disk.Reservable = 250 }, from1To3, ""},
-		{kill(2), lists{{1, 2, 4}}, "policies-wait-for-outages"},
-		{none, thereAndBack, ""},
-		{none, slices.Repeat(thereAndBack, 2), "nothing-swings-back"},
-		{func(c *Cluster) { c.LastFault = c.Now + 3*time.Minute }, slices.Repeat(thereAndBack, 2), ""},
-		{none, slices.Repeat(attempt, maxCancellations), ""},
-		{none, slices.Repeat(attempt, maxCancellations+1), "failed-moves-back-off"},
+		{none, from1To3, nil},
+		{none, lists{{1, 2, 3}, {1, 3}}, invariant.PoliciesKeepRacks},
+		{func(c *Cluster) { c.Partitions[0].Asked = true }, lists{{1, 2, 3}, {1, 3}}, nil},
+		{none, lists{{1, 2, 4}, {4, 1}}, invariant.PoliciesKeepPreferredLeaders},
+		{none, lists{{1, 2, 3}, {1, 2, 3, 4}, {1, 4, 3}, {3, 4}}, nil},
+		{none, lists{{1, 2, 3}, {1, 2, 3, 4}, {1, 4, 3}, {1, 3}}, invariant.PoliciesKeepRacks},
+		{none, lists{{2, 1}}, invariant.PoliciesKeepPreferredLeaders},
+		{func(c *Cluster) { c.Partitions[0].MinISR = 3 }, from1To3, invariant.PoliciesStopNoWrites},
+		{func(c *Cluster) { c.Partitions[0].Exempt = true }, from1To3, invariant.ExemptTopicsStay},
+		{sharedDisk, from1To3, invariant.PoliciesFillNoDisk},
+		{func(c *Cluster) { c.broker(3).Disk.Reservable = 250 }, from1To3, nil},
+		{kill(2), lists{{1, 2, 4}}, invariant.PoliciesWaitForOutages},
+		{none, thereAndBack, nil},
+		{none, slices.Repeat(thereAndBack, 2), invariant.NothingSwingsBack},
+		{func(c *Cluster) { c.LastFault = c.Now + 3*time.Minute }, slices.Repeat(thereAndBack, 2), nil},
+		{none, slices.Repeat(attempt, maxCancellations), nil},
+		{none, slices.Repeat(attempt, maxCancellations+1), invariant.FailedMovesBackOff},
 	} {
 		c := newCluster()
 		test.change(c)
 		if v := move(c, test.lists); invariantOf(v) != test.broken {
-			t.Errorf("%v: the result is %+v, expected %q", test.lists, v, test.broken)
+			t.Errorf("%v: the result is %+v, expected %v", test.lists, v, test.broken)
 		}
 	}
 }

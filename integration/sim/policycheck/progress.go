@@ -6,6 +6,8 @@ package policycheck
 import (
 	"slices"
 	"time"
+
+	"yakt/integration/sim/invariant"
 )
 
 const (
@@ -20,13 +22,13 @@ const (
 
 // duty is what a policy owes a broker.
 type duty struct {
-	invariant string
+	invariant invariant.Invariant
 	limit     time.Duration
 }
 
 var (
-	repair = duty{invariant: "dead-brokers-are-repaired", limit: RepairAfter + workTime}
-	relief = duty{invariant: "full-disks-are-relieved", limit: workTime}
+	repair = duty{invariant: invariant.DeadBrokersAreRepaired, limit: RepairAfter + workTime}
+	relief = duty{invariant: invariant.FullDisksAreRelieved, limit: workTime}
 )
 
 // need names a clock.
@@ -164,7 +166,7 @@ func (k *Checker) Owed() (longest time.Duration) {
 func (k *Checker) CheckRepair(broker int32) *Violation {
 	// A broker that is fenced by mistake may serve for a moment longer.
 	if absent := k.absent[broker]; absent < RepairAfter-session {
-		return violation("repairs-wait-their-time", "broker %d is drained after an absence of only %v", broker, absent)
+		return violation(invariant.RepairsWaitTheirTime, "broker %d is drained after an absence of only %v", broker, absent)
 	}
 	return nil
 }

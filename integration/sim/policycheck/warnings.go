@@ -6,6 +6,8 @@ package policycheck
 import (
 	"slices"
 	"time"
+
+	"yakt/integration/sim/invariant"
 )
 
 // maxSilence is how long a disk may stay full without a warning, unless a replica leaves it. It covers the start of a relief, the
@@ -46,7 +48,7 @@ func (k *Checker) observeStall(c *Cluster, b *Broker, elapsed time.Duration) *Vi
 	k.stalls[b.ID] = s
 
 	if s.silence > maxSilence {
-		return violation("stalled-reliefs-warn", "no replica has left broker %d with the disk %+v for %v without a warning",
+		return violation(invariant.StalledReliefsWarn, "no replica has left broker %d with the disk %+v for %v without a warning",
 			b.ID, *b.Disk, maxSilence)
 	}
 	return nil
