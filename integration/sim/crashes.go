@@ -249,7 +249,11 @@ func (o *oracle) awaits(b *image.Broker) bool {
 // because no replica is known to have more. Neither need a replica with a better log than that one, nor
 // one that has kept its claim in a new directory, since all replicas have answered by then.
 func (c *changeCheck) checkAwaited(now *image.Image) {
-	if slices.Equal(c.before.LastKnownELR, []int32{c.record.Leader}) || c.displacesLastKnownLeader(now) {
+	if slices.Equal(c.before.LastKnownELR, []int32{c.record.Leader}) {
+		return
+	}
+	if c.displacesLastKnownLeader(now) {
+		c.o.w.count("last known leaders displaced by " + c.api)
 		return
 	}
 	if c.electsMovedReplica(now) && !c.rules.unclean {

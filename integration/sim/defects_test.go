@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"yakt/integration/harness"
@@ -13,11 +15,13 @@ import (
 	"yakt/integration/sim/invariant"
 )
 
-// defects lists deliberate mistakes, each with the invariant that it breaks.
-var defects = []struct {
+// defect is a deliberate mistake, with the invariant that it breaks.
+type defect struct {
 	harness.Defect
 	invariant invariant.Invariant
-}{
+}
+
+var defects = []defect{
 	{harness.PublishBeforeCommit, invariant.PublishedIsCommitted},
 	{harness.Defect{
 		Name: "skip-offset-check", // a batch counts at any offset
@@ -446,33 +450,63 @@ var defects = []struct {
 		Old:  "lineage.MinLeaderEpoch = restore.Epoch + 1\n",
 		New:  "restore.Epoch, lineage.MinLeaderEpoch = img.HighestPartitionEpoch()+1, 0\n",
 	}, invariant.LeaderEpochsNeverGoBack},
+	{harness.Defect{
+		Name: "believe-new-brokers", // a broker that registers before its first Fetch counts as a witness
+		File: "controller/broker_heartbeats.go",
+		Old:  "c.observers.RecordNewBroker(id)",
+		New:  "",
+	}, invariant.OnlyLostRecordsMakeWait},
+	{harness.Defect{
+		Name: "shrink-before-the-loss", // a leader that the lost records have deposed changes its ISR before its first Fetch
+		File: "controller/internal/observers/waiting.go",
+		Old:  "now) || s.mayPrecedeLoss(req.BrokerID, from)",
+		New:  "now)",
+	}, invariant.RestoresLoseNothing},
+	{harness.Defect{
+		Name: "await-blocked-moves", // a repair waits for a move to a disk that looks like its target's, although that never ends
+		File: "controller/internal/balance/tasks.go",
+		Old:  "moves > r.moveCounts[blocked],",
+		New:  "moves > 0,",
+	}, invariant.DeadBrokersAreRepaired},
+	{harness.Defect{
+		Name: "plan-without-a-goal", // the report of a disk's drain counts after its goal has ended
+		File: "controller/internal/balance/progress.go",
+		Old:  "len(s.DiskDrains) > 0 && last",
+		New:  "last",
+	}, invariant.DiskDrainsEndOrSayWhy},
+	{harness.Defect{
+		Name: "trail-in-silence", // a move without offsets may only keep up with its leader for an hour
+		File: "controller/internal/balance/pace.go",
+		Old:  "const maxTrailTime = 4 * time.Minute",
+		New:  "const maxTrailTime = time.Hour",
+	}, invariant.StalledReliefsWarn},
 }
 
-// testOf has the test that is meant to break an invariant, unless that is TestSeeds.
+// testOf has the suite that is meant to break an invariant, unless that is TestSeeds or the defect has a pinned seed.
 var testOf = map[invariant.Invariant]string{
-	invariant.NoOlderMetadataWithoutConsent: tests[Rewinds], invariant.AllWaitWhileOneIsAhead: tests[Rewinds],
-	invariant.SnapshotsAreNoticed: tests[Rewinds], invariant.LossesNeedAWitness: tests[Rewinds],
-	invariant.ProducersLoseNothing: tests[Rewinds], invariant.LeaderEpochsNeverGoBack: tests[Rewinds],
-	invariant.DeathsKeepTheirOrder: tests[Outages], invariant.LostRecordsHaveAnEvent: tests[Outages],
-	invariant.OKMeansItWorks: tests[Judgements], invariant.YesMeansNoHarm: tests[Judgements],
-	invariant.RemediesEndTheirChecks: tests[Judgements],
+	invariant.NoOlderMetadataWithoutConsent: "TestRewinds", invariant.AllWaitWhileOneIsAhead: "TestRewinds",
+	invariant.SnapshotsAreNoticed: "TestRewinds", invariant.LossesNeedAWitness: "TestRewinds",
+	invariant.ProducersLoseNothing: "TestRewinds", invariant.LeaderEpochsNeverGoBack: "TestRewinds",
+	invariant.DeathsKeepTheirOrder: "TestOutages", invariant.LostRecordsHaveAnEvent: "TestOutages",
+	invariant.OKMeansItWorks: "TestJudgements", invariant.YesMeansNoHarm: "TestJudgements",
+	invariant.RemediesEndTheirChecks: "TestJudgements",
 	invariant.NoThrottleRemains:      "TestGoals",
-	invariant.GoalsLoseNoRecords:     tests[Moves], invariant.SufficientRatesAreNotBlamed: tests[Moves],
-	invariant.EmptyDisksWipeNothing: tests[Disks], invariant.OnlyOldDisksAreAwaited: tests[Disks],
-	invariant.FullDisksAreRelieved: tests[Policies], invariant.DeadBrokersAreRepaired: tests[Policies],
-	invariant.StalledReliefsWarn: tests[Policies],
-	invariant.PoliciesFillNoDisk: tests[Policies], invariant.FailedMovesBackOff: tests[Policies], invariant.SecondCopiesStay: tests[Policies],
-	invariant.UnheardBrokersInheritNothing: tests[Elections], invariant.SurvivingRecordsAreFound: tests[Elections],
-	invariant.NoWorseLogWins: tests[Elections], invariant.WaitsForLogsEnd: tests[Elections],
-	invariant.StepsKeepTheOrderOfDeaths: tests[Elections], invariant.MarksAreCleared: tests[Outages],
-	invariant.FetchingBrokersAreNotDown: tests[Outages], invariant.DelayedShutdownsEnd: tests[Restarts],
-	invariant.OnlySickBrokersAreDemoted: tests[Sickness], invariant.SeveralSuspectsStopDemotions: tests[Sickness],
-	invariant.RelapsesWaitLonger: tests[Sickness], invariant.StartingBrokersAreAwaited: "TestPinnedSeedsWithAndWithoutEarlyFencing",
-	invariant.DueElectionsHappen: tests[Slowness], invariant.HandoversAreIndependent: tests[Slowness],
-	invariant.LateAnswersLoseNoRecords: tests[Slowness], invariant.RestartedBrokersLeadEarly: tests[Slowness],
-	invariant.HungDisksBlockFewHandlers: tests[Slowness], invariant.VerdictsMatchTheConditions: tests[Outages],
-	invariant.RecentReplicasAreAwaited:    tests[Elections],
-	invariant.EarlyFencingLeavesTwoCopies: tests[KillAndPowerLoss], invariant.ThreeReplicasFailOverEarly: tests[KillAndPowerLoss],
+	invariant.GoalsLoseNoRecords:     "TestMoves", invariant.SufficientRatesAreNotBlamed: "TestMoves",
+	invariant.EmptyDisksWipeNothing: "TestDisks", invariant.OnlyOldDisksAreAwaited: "TestDisks",
+	invariant.FullDisksAreRelieved: "TestPolicies", invariant.DeadBrokersAreRepaired: "TestPolicies",
+	invariant.StalledReliefsWarn: "TestPolicies",
+	invariant.PoliciesFillNoDisk: "TestPolicies", invariant.FailedMovesBackOff: "TestPolicies", invariant.SecondCopiesStay: "TestPolicies",
+	invariant.UnheardBrokersInheritNothing: "TestElections", invariant.SurvivingRecordsAreFound: "TestElections",
+	invariant.NoWorseLogWins: "TestElections", invariant.WaitsForLogsEnd: "TestElections",
+	invariant.StepsKeepTheOrderOfDeaths: "TestElections", invariant.MarksAreCleared: "TestOutages",
+	invariant.FetchingBrokersAreNotDown: "TestOutages", invariant.DelayedShutdownsEnd: "TestRestarts",
+	invariant.OnlySickBrokersAreDemoted: "TestSickness", invariant.SeveralSuspectsStopDemotions: "TestSickness",
+	invariant.RelapsesWaitLonger: "TestSickness",
+	invariant.DueElectionsHappen: "TestSlowness", invariant.HandoversAreIndependent: "TestSlowness",
+	invariant.LateAnswersLoseNoRecords: "TestSlowness", invariant.RestartedBrokersLeadEarly: "TestSlowness",
+	invariant.HungDisksBlockFewHandlers: "TestSlowness", invariant.VerdictsMatchTheConditions: "TestOutages",
+	invariant.RecentReplicasAreAwaited:    "TestElections",
+	invariant.EarlyFencingLeavesTwoCopies: "TestKillAndPowerLoss", invariant.ThreeReplicasFailOverEarly: "TestKillAndPowerLoss",
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be
@@ -489,35 +523,62 @@ func TestDefectsMatchTheSources(t *testing.T) {
 // course, so a rare fault moves from seed to seed.
 const defectSeeds = 300
 
-// TestDefectsAreCaught builds the simulator with one defect at a time. One of the first seeds must
-// break the invariant. Earlier ones may break another.
+// TestDefectsAreCaught builds the simulator with one defect at a time. Its pinned seed must break the invariant, or if it has none,
+// one of the first seeds. With a higher -seeds, it searches further.
 func TestDefectsAreCaught(t *testing.T) {
 	tier.Soak(t, "defects")
-	named := regexp.MustCompile(`seed (\d+), step \d+: the \w+ invariant ([a-z-]+) is broken`)
 	for _, d := range defects {
 		t.Run(d.Name, func(t *testing.T) {
 			overlay, err := d.Overlay(t.TempDir())
 			if err != nil {
 				t.Fatal(err)
 			}
-			test := cmp.Or(testOf[d.invariant], tests[Chaos])
-			for done := 0; done < defectSeeds; {
-				out, err := exec.Command("go", "test", "-vet=off", "-overlay", overlay, "-run", "^"+test+"$", ".",
-					"-from", strconv.Itoa(done+1), "-seeds", strconv.Itoa(defectSeeds-done)).CombinedOutput()
-				if err == nil {
-					break
-				}
-				m := named.FindStringSubmatch(string(out))
-				if m == nil {
-					t.Fatalf("the run fails without the name of an invariant:\n%s", out)
-				}
-				if m[2] == fmt.Sprint(d.invariant) {
+
+			name := cmp.Or(testOf[d.invariant], "TestSeeds")
+			if p, isPinned := pinOf(d.Name); isPinned {
+				name = p.suite
+				if seedThatBreaks(t, d.invariant, overlay, name, p.seed, p.seed) != 0 {
 					return
 				}
-				t.Log(m[0])
-				done, _ = strconv.Atoi(m[1])
+				t.Errorf("the pinned seed %d no longer catches the defect; pin another one", p.seed)
 			}
-			t.Errorf("no seed breaks %s", d.invariant)
+
+			last := uint64(max(defectSeeds, *seedsFlag))
+			seed := seedThatBreaks(t, d.invariant, overlay, name, 1, last)
+			if seed == 0 {
+				t.Fatalf("no seed up to %d breaks %s; -seeds raises that limit", last, d.invariant)
+			}
+			t.Logf("seed %d breaks %s", seed, d.invariant)
 		})
 	}
+}
+
+var failureLine = regexp.MustCompile(`seed (\d+), step \d+: the \w+ invariant ([a-z-]+) is broken`)
+
+// seedThatBreaks runs some seeds of a suite with an overlay, and returns the first that breaks an invariant, or 0. Earlier ones may
+// break another.
+func seedThatBreaks(t *testing.T, wanted invariant.Invariant, overlay, suite string, first, last uint64) uint64 {
+	test := strings.Fields(suite)
+	for first <= last {
+		args := []string{"test", "-vet=off", "-timeout", "0", "-overlay", overlay, "-run", "^" + test[0] + "$", "."}
+		seeds := []string{"-from", fmt.Sprint(first), "-seeds", fmt.Sprint(last - first + 1)}
+		out, err := exec.Command("go", slices.Concat(args, test[1:], seeds)...).CombinedOutput()
+		if err == nil {
+			break
+		}
+
+		failures := failureLine.FindAllStringSubmatch(string(out), -1)
+		if failures == nil {
+			t.Fatalf("the run fails without the name of an invariant:\n%s", out)
+		}
+		for _, failure := range failures {
+			seed, _ := strconv.ParseUint(failure[1], 10, 64)
+			if failure[2] == fmt.Sprint(wanted) {
+				return seed
+			}
+			t.Log(failure[0])
+			first = seed + 1
+		}
+	}
+	return 0
 }

@@ -91,6 +91,9 @@
 //     timeouts.
 //   - -step-records N sets the partitions in one step of a mass change. By default, even seeds have steps of one to three.
 //   - -ignore-logs turns unclean recovery off, so that elections use only the metadata.
+//   - -late-fencing turns early fencing off.
+//   - -find NAME with -v lists the seeds that count a statistic.
+//   - -duration sets the time of TestSearch, which begins at -from or else at YAKT_SEED.
 //   - -v counts the losses by cause, the seeds that need an operator, and the time offline in rounds of 250 ms.
 //
 // # Invariants of all scenarios
@@ -116,7 +119,8 @@
 //
 //   - deaths-keep-their-order: If a broker leaves an ISR before its session ends, one that stays has outlived it, or died
 //     before the partition was created.
-//   - early-fencing-leaves-two-copies: A broker leaves no ISR to a single replica before its session ends.
+//   - early-fencing-leaves-two-copies: A broker leaves no ISR to a single replica before its session ends. If it is shutting down,
+//     an unclean election may drop it when another member registers again.
 //   - three-replicas-fail-over-early: Two seconds after a kill, each partition with three replicas has acknowledged a record.
 //   - steps-keep-the-order-of-deaths: Between the steps of a fencing, no broker that died later leaves an ISR to the broker
 //     that is being fenced.

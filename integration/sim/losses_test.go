@@ -25,12 +25,13 @@ func compareFencing(scenario Scenario, seed uint64) comparison {
 // of its brokers have failed. Each acknowledged record counts, even if the other run has never acknowledged it.
 func (c comparison) check(t *testing.T, minFailures int) {
 	t.Helper()
-	checkReport(t, c.early)
-	checkReport(t, c.late)
+	command := fmt.Sprintf("%s=soak go test -v ./integration/sim -run %s -seed %d", tier.Variable, t.Name(), c.early.Seed)
+	checkReport(t, c.early, command)
+	checkReport(t, c.late, command)
 	for name, early := range c.early.Records {
 		if more := len(early.Lost) - len(c.late.Records[name].Lost); more > 0 && early.FailedReplicas < minFailures {
 			t.Errorf("seed %d: with %d failed replicas, early fencing costs %s %d records:\n%s\nto repeat it: %s",
-				c.early.Seed, early.FailedReplicas, name, more, story(c.early, c.late), c.late.command())
+				c.early.Seed, early.FailedReplicas, name, more, story(c.early, c.late), command)
 		}
 	}
 }
@@ -75,15 +76,6 @@ func compareSeeds(t *testing.T, scenario Scenario, minFailures int) (worse, bett
 func TestKillAndPowerLoss(t *testing.T) {
 	tier.Gate(t)
 	compareSeeds(t, KillAndPowerLoss, 3)
-}
-
-// TestPinnedSeedsWithAndWithoutEarlyFencing runs seeds that have failed before. In 1058367967, the active controller crashes
-// while an unclean election waits for the broker with the best log.
-func TestPinnedSeedsWithAndWithoutEarlyFencing(t *testing.T) {
-	tier.Gate(t)
-	for _, seed := range []uint64{1058367728, 1058367967} {
-		compareFencing(Outages, seed).check(t, 2)
-	}
 }
 
 // TestEarlyFencingAgainstSessions runs the outages of each seed twice. The runs diverge at the first early fencing, so after

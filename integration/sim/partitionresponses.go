@@ -221,6 +221,9 @@ func (o *oracle) checkDeferred(k *call, broker int32, partition findPartition) {
 		p, ok := partition(s)
 		// The lost records may have moved even a sole replica to another broker.
 		mayHaveOthers := len(p.Replicas) > 1 || s.Restore().Doubts(&p)
+		if mayHaveOthers && len(p.Replicas) == 1 {
+			o.w.count("assignments of sole replicas deferred")
+		}
 		return ok && !p.HasLeader() && mayHaveOthers && lacksDirectory(s.Image, &p, broker)
 	})
 }
@@ -314,6 +317,9 @@ func (o *oracle) checkElection(k *call, unclean bool, partition findPartition, c
 			// A demoted broker replaces only a leader that is demoted too.
 			demoted := report.Demoted(s.Image)
 			yields := p.HasLeader() && demoted[p.Preferred()] && !demoted[p.Leader]
+			if eligible && yields && !spared {
+				o.w.count("preferred elections refused for a demoted broker")
+			}
 			return ok && p.Leader != p.Preferred() && (!eligible || spared || awaitsLogs || yields)
 		})
 	case kerr.EligibleLeadersNotAvailable.Code:

@@ -50,6 +50,7 @@ func (c *changeCheck) checkRecentReplicasAreAwaited() {
 	// Between the steps of its fencing, a dead process can be elected once more. It never leads, and the log on its disk belongs
 	// to the next process, whose own election is checked.
 	if winner.isRegisteredProcessGone() {
+		w.count("winners that died before their election")
 		return
 	}
 

@@ -159,6 +159,7 @@ func (w *world) reachGoalDespite(slow *broker) {
 	// The sizes of a very slow broker come too late. The moves then wait for the operator, and their remedy must work.
 	if strings.Contains(missing, "yakt goals --resume") {
 		w.tell("the operator resumes the goals")
+		w.count("goals resumed")
 		w.storeGoals(report.GoalChange{Pause: new(false), Rate: moveRate, AcceptStalls: true})
 		missing = w.within(limit, w.missingMoves)
 	}
