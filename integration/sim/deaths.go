@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"yakt/controller/image"
@@ -91,6 +92,10 @@ func (c *changeCheck) checkOrderOfDeaths(now *image.Image) {
 		if !ok || b.Fenced && (c.api == "BrokerRegistration" || isElection) {
 			continue
 		}
+		// This broker has asked to leave, and may not lead. Its own shutdown would hold the same unclean election a moment later.
+		if b.InControlledShutdown && c.record.LeaderRecoveryState == image.Recovering && c.registersOtherThan(id) {
+			continue
+		}
 		l := w.life(b.IncarnationID)
 		if c.api == "BrokerRegistration" && (l.heartbeat == 0 || w.now-l.heartbeat >= w.pace.session) {
 			continue
@@ -115,4 +120,12 @@ func (c *changeCheck) checkOrderOfDeaths(now *image.Image) {
 				fmt.Sprintf("broker %d stays, because it vanished at %v, after the end of %v", id, l.vanished, c.isr))
 		}
 	}
+}
+
+// registersOtherThan reports whether the change belongs to the registration of another member of the ISR.
+func (c *changeCheck) registersOtherThan(id int32) bool {
+	isSender := func(other int32) bool {
+		return other != id && strings.HasPrefix(c.client, fmt.Sprintf("broker-%d.", other))
+	}
+	return c.api == "BrokerRegistration" && slices.ContainsFunc(c.before.ISR, isSender)
 }

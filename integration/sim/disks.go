@@ -126,8 +126,19 @@ type dirReport struct {
 	named records.UUID
 }
 
+// noticeDirectory takes the next state of a replica's partition. Kafka's broker reports the replica's directory again whenever the
+// metadata changes it, even back to one that it has corrected before.
+func (b *broker) noticeDirectory(r *replica, next *image.Partition) {
+	before, _ := r.state.Directory(b.id)
+	named, _ := next.Directory(b.id)
+	if named != before && r.acknowledged == (dirReport{b.epoch, named}) {
+		b.w.count("directories reported again")
+		r.acknowledged = dirReport{}
+	}
+}
+
 // assignLoop reports each replica that is not in the directory which the broker's metadata names. Like Kafka's broker, a
-// process does not repeat a report that was acknowledged.
+// process does not repeat a report that was acknowledged, as long as the metadata names the same directory.
 func (b *broker) assignLoop() {
 	b.after(assignInterval, b.assignLoop)
 	if !b.serves() || b.busy {

@@ -231,6 +231,7 @@ func (b *broker) applyMetadata() {
 				r.followers[follower] = progress{at: b.w.now, caughtUp: b.w.now, brokerEpoch: -1}
 			}
 		}
+		b.noticeDirectory(r, p)
 		r.state, r.proposed = *p, nil
 		return true
 	})
