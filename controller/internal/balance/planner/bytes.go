@@ -36,15 +36,19 @@ const (
 // These limit the work of the search.
 const (
 	// maxRounds is how often each rack is evened out. Between two rounds, replicas are swapped across racks.
-	maxRounds = 3
+	maxRounds = 2
 	// maxTries is how many pairs are tried at each price, in all racks together.
-	maxTries = 1_000_000
+	maxTries = 400_000
+	// patience is the number of tries that must together gain as much as bandMargin, or the search at that price ends.
+	patience = 100_000
 	// maxSweeps is how often the search goes through all slots of a group at each price.
 	maxSweeps = 200
 	// slotsPerTry is how many slots a sweep can pass in about the time of one try.
 	slotsPerTry = 8
 	// maxPartnerDistance is how far apart the slots of a pair may be in the list. Memory nearby is much faster.
 	maxPartnerDistance = 2048
+	// maxPartnerScan is how many slots are searched for a partner on a certain broker.
+	maxPartnerScan = 32
 )
 
 // These weigh what a swap gains against what it costs.
@@ -69,7 +73,7 @@ var prices = []float64{0.55, 0.8, 1.05, 1.3, 2, 4, 20, 100}
 //
 // A swap of two replicas that the plan moves anyway only changes their targets. Any other adds moves; see copyCost.
 func (s *state) evenBytes() (swapped bool) {
-	w := swapper{state: s}
+	w := swapper{state: s, candidates: s.swappableSlots()}
 	for round := 1; ; round++ {
 		swapped = w.evenEachRack() || swapped
 		if round == maxRounds || len(s.racks) == 1 {
@@ -91,15 +95,17 @@ type swapper struct {
 
 	// acrossRacks says that the group spans all racks, and that only brokers of different racks swap.
 	acrossRacks bool
-	// slots has the slots that may be swapped, in ascending order. So those of a topic are neighbours.
+	// candidates has the slots that may be swapped in some group, in ascending order. So those of a topic are neighbours.
+	candidates []int32
+	// slots has those of the current group.
 	slots []int32
 	// brokersAtStart has the broker that each of slots had before the search, so that its swaps can be undone.
 	brokersAtStart []int32
 
 	// mean is the bytes that a broker of the group holds on average.
 	mean float64
-	// tolerance is the bytes by which a broker may differ from the mean and still be in the band.
-	tolerance float64
+	// bandLow and bandHigh are the fewest and the most bytes that a broker in the band holds.
+	bandLow, bandHigh int64
 	// moveOverhead is what a move costs besides the size of its partition, in bytes.
 	moveOverhead float64
 	// price is the element of prices with which the search runs now.
@@ -168,18 +174,24 @@ func (w *swapper) even(group []int32, eligible func(slot int32) bool) (swapped b
 	return w.swapped
 }
 
-// collectSlots lists the eligible slots that may move, and notes their brokers.
+// swappableSlots returns the slots that may move, on the brokers that are evened out. No swap adds to them.
+func (s *state) swappableSlots() (slots []int32) {
+	for i, b := range s.planned {
+		if b != none && s.brokers[b].receives && !s.hasSmallDisk(b) && s.movable(int32(i)) {
+			slots = append(slots, int32(i))
+		}
+	}
+	return slots
+}
+
+// collectSlots lists the eligible candidates that may still move, and notes their brokers.
 func (w *swapper) collectSlots(eligible func(slot int32) bool) {
 	w.slots = w.slots[:0]
 	w.brokersAtStart = w.brokersAtStart[:0]
-	for i, b := range w.planned {
-		if b == none || !w.brokers[b].receives || w.hasSmallDisk(b) {
-			continue
-		}
-		slot := int32(i)
-		if w.movable(slot) && eligible(slot) {
+	for _, slot := range w.candidates {
+		if eligible(slot) && w.movable(slot) {
 			w.slots = append(w.slots, slot)
-			w.brokersAtStart = append(w.brokersAtStart, b)
+			w.brokersAtStart = append(w.brokersAtStart, w.planned[slot])
 		}
 	}
 }
@@ -216,23 +228,24 @@ func (w *swapper) prepareSearch(group []int32) []float64 {
 	if !isRebalance {
 		// Without a rebalance only new replicas are movable, so the same bytes are copied wherever they go.
 		// The search can then aim at the mean itself, at the highest price.
-		w.tolerance = 0
+		w.setBand(0)
 		return prices[len(prices)-1:]
 	}
-	w.tolerance = bandWidth * w.mean
+	w.setBand(bandWidth)
 	return prices
+}
+
+// setBand lets the band reach a share of the mean to each side.
+func (w *swapper) setBand(width float64) {
+	w.bandLow = int64(w.mean * (1 - width))
+	w.bandHigh = int64(w.mean * (1 + width))
 }
 
 // searchAtRisingPrices searches at one price after the other, until all brokers of the group are close enough to the band.
 func (w *swapper) searchAtRisingPrices(group []int32, prices []float64) {
-	triesOfGroup := maxTries * len(group) / len(w.receivers)
 	for _, price := range prices {
 		w.price = price
-
-		triesLeft := triesOfGroup
-		for sweeps := 0; sweeps < maxSweeps && triesLeft > 0; sweeps++ {
-			triesLeft -= w.sweep()
-		}
+		w.search(maxTries * len(group) / len(w.receivers))
 
 		if slices.Max(w.excesses(group)) <= bandMargin*w.mean {
 			return
@@ -240,15 +253,30 @@ func (w *swapper) searchAtRisingPrices(group []int32, prices []float64) {
 	}
 }
 
-// sweep goes through the slots once. For each new replica, and each one on a broker outside the band, it tries
-// a swap with two random partners: one of the same topic, and one of any. It returns its work, counted in tries.
-func (w *swapper) sweep() (tries int) {
+// search sweeps until it has used its tries, or until further sweeps gain next to nothing.
+func (w *swapper) search(triesLeft int) {
+	var recentTries int
+	var recentProfit float64
+	for sweeps := 0; sweeps < maxSweeps && triesLeft > 0 && recentTries < patience; sweeps++ {
+		tries, profit := w.sweep()
+		triesLeft -= tries
+		recentTries += tries
+		recentProfit += profit
+		if recentProfit >= w.price*bandMargin*w.mean {
+			recentTries, recentProfit = 0, 0
+		}
+	}
+}
+
+// sweep goes through the slots once. For each that is worth it, it tries a swap with two partners: one of the same topic, and
+// one of any. It returns its work, counted in tries, and what its swaps have gained beyond their cost.
+func (w *swapper) sweep() (tries int, profit float64) {
 	slots := w.slots
 	tries = len(slots) / slotsPerTry
 
 	var topicFirst, topicEnd int // These are the positions in slots between which the current topic lies.
 	for i, slot := range slots {
-		if !w.isNewReplica(slot) && w.excess(w.brokers[w.planned[slot]].bytes) == 0 {
+		if !w.isWorthTrying(slot) {
 			continue
 		}
 		if i >= topicEnd {
@@ -257,13 +285,21 @@ func (w *swapper) sweep() (tries int) {
 		nearFirst := max(i-maxPartnerDistance, 0)
 		nearEnd := min(i+maxPartnerDistance, len(slots))
 
-		ofSameTopic := slots[w.randomBetween(max(topicFirst, nearFirst), min(topicEnd, nearEnd))]
-		w.trySwap(slot, ofSameTopic)
-		ofAnyTopic := slots[w.randomBetween(nearFirst, nearEnd)]
-		w.trySwap(slot, ofAnyTopic)
+		ofSameTopic := w.drawPartner(slot, slots[max(topicFirst, nearFirst):min(topicEnd, nearEnd)])
+		profit += w.trySwap(slot, ofSameTopic)
+		ofAnyTopic := w.drawPartner(slot, slots[nearFirst:nearEnd])
+		profit += w.trySwap(slot, ofAnyTopic)
 		tries += 2
 	}
-	return tries
+	return tries, profit
+}
+
+// isWorthTrying reports whether a slot is on a broker outside the band, or has a new replica whose bytes would be worth saving.
+func (w *swapper) isWorthTrying(slot int32) bool {
+	if w.excess(w.brokers[w.planned[slot]].bytes) > 0 {
+		return true
+	}
+	return w.isNewReplica(slot) && float64(w.bytesOfSlot(slot)) >= w.moveOverhead
 }
 
 // topicAround returns the range of positions in slots that have the same topic as the given position.
@@ -282,19 +318,35 @@ func (w *swapper) topicAround(position int) (first, end int) {
 	return first, end
 }
 
-// randomBetween returns a number that is at least first and less than end.
-func (w *swapper) randomBetween(first, end int) int { return first + w.rand.IntN(end-first) }
+// drawPartner returns one of some slots at random. For a slot that has moved, three of four draws prefer one on the broker that it
+// has left: only that swap saves its copy, and chance alone would rarely find it.
+func (w *swapper) drawPartner(slot int32, among []int32) int32 {
+	drawn := w.rand.IntN(len(among))
+	source := w.original[slot]
+	mayReturn := source != none && w.brokers[source].receives && w.mayTrade(source, w.planned[slot])
+	if mayReturn && w.rand.IntN(4) > 0 {
+		for _, partner := range among[drawn:min(drawn+maxPartnerScan, len(among))] {
+			if w.planned[partner] == source {
+				return partner
+			}
+		}
+	}
+	return among[drawn]
+}
+
+// mayTrade reports whether two brokers may swap replicas in the current group.
+func (w *swapper) mayTrade(a, b int32) bool {
+	racksDiffer := w.brokers[a].rack != w.brokers[b].rack
+	return a != b && racksDiffer == w.acrossRacks
+}
 
 // trySwap exchanges the brokers of two slots, if that is worth its price and spoils nothing that the earlier
-// steps have reached.
-func (w *swapper) trySwap(slotA, slotB int32) {
+// steps have reached. It returns what it has gained beyond its cost.
+func (w *swapper) trySwap(slotA, slotB int32) (profit float64) {
 	brokerA := w.planned[slotA]
 	brokerB := w.planned[slotB]
-	if brokerA == brokerB {
-		return
-	}
-	if w.acrossRacks && w.brokers[brokerA].rack == w.brokers[brokerB].rack {
-		return
+	if !w.mayTrade(brokerA, brokerB) {
+		return 0
 	}
 
 	partitionA := w.partitionOf[slotA]
@@ -305,28 +357,29 @@ func (w *swapper) trySwap(slotA, slotB int32) {
 	gain := w.penalty(onA) + w.penalty(onB) - w.penalty(onA-bytesToB) - w.penalty(onB+bytesToB)
 	cost := w.copyCost(partitionA, brokerA, brokerB) + w.copyCost(partitionB, brokerB, brokerA)
 	if gain-cost < minProfit || cost > maxCopiedPerShifted*math.Abs(float64(bytesToB)) {
-		return
+		return 0
 	}
 
 	// This also refuses a broker that has a replica of the partition already.
 	if !w.keepsSpread(slotA, brokerB) || !w.keepsSpread(slotB, brokerA) {
-		return
+		return 0
 	}
 	if !w.swapKeepsTopicsEven(slotA, slotB) {
-		return
+		return 0
 	}
 	if !w.hasRoomInSwap(partitionA, brokerB, bytesToB) {
 		w.lacksRoom = brokerB
-		return
+		return 0
 	}
 	if !w.hasRoomInSwap(partitionB, brokerA, -bytesToB) {
 		w.lacksRoom = brokerA
-		return
+		return 0
 	}
 
 	w.move(slotA, brokerB)
 	w.move(slotB, brokerA)
 	w.swapped = true
+	return gain - cost
 }
 
 // swapKeepsTopicsEven reports whether the topics of two slots are as even as before once those are swapped.
@@ -355,7 +408,7 @@ func (w *swapper) hasRoomInSwap(p, b int32, netBytes int64) bool {
 
 // excess returns how far a broker with these bytes is outside the band, above or below.
 func (w *swapper) excess(bytes int64) float64 {
-	return max(math.Abs(float64(bytes)-w.mean)-w.tolerance, 0)
+	return float64(max(w.bandLow-bytes, bytes-w.bandHigh, 0))
 }
 
 // excesses returns the excess of each broker of the group.
