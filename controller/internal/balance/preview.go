@@ -6,10 +6,8 @@ package balance
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
-	"sync"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/balance/workplan"
@@ -60,19 +58,13 @@ func (v *previewer) preview(listMoves bool) report.Preview {
 		Stalling: report.NamedPartitions{First: []report.NamedPartition{}},
 		Offset:   v.cluster.Image.EndOffset(),
 	}
-	// The pass over all partitions takes as long as those over the tasks.
-	awaitLoads := inBackground(func() ([]report.BrokerLoad, int) { return v.cluster.Loads(v.state, v.scan.Sizes, v.plan.AllTasks()) })
-	slowedTopics := v.addTasks(&preview, listMoves)
+	slowedTopics := v.addPartitions(&preview)
 	v.addCopies(&preview)
 	v.addLocalCopies(&preview)
 	if listMoves {
+		v.listTasks(&preview)
 		v.listLocalTasks(&preview)
 	}
-	var notesOnThrottles []string
-	if preview.Moves > preview.LocalMoves {
-		notesOnThrottles = v.notesOnThrottles(slowedTopics)
-	}
-	preview.Brokers, preview.LeaderChanges = awaitLoads()
 
 	if v.state.Rebalance && v.plan.Sized && v.plan.WaitReason == "" {
 		preview.Uneven = cmp.Or(v.noteOnUnrelievedDisks(), v.noteOnCrampedDisks(), v.whyBytesStayUneven(preview.Brokers))
@@ -91,19 +83,10 @@ func (v *previewer) preview(listMoves bool) report.Preview {
 	preview.Notes = append(preview.Notes, v.notesOnDisks()...)
 	preview.Notes = append(preview.Notes, v.notesOnResult(&preview)...)
 	preview.Notes = append(preview.Notes, v.notesOnSharedFileSystems()...)
-	preview.Notes = append(preview.Notes, notesOnThrottles...)
+	if preview.Moves > preview.LocalMoves {
+		preview.Notes = append(preview.Notes, v.notesOnThrottles(slowedTopics)...)
+	}
 	return preview
-}
-
-// inBackground starts a computation, and returns a function that waits for its result. A panic reaches the caller of that
-// function, so it fails one request and not the controller.
-func inBackground[A, B any](compute func() (A, B)) (await func() (A, B)) {
-	await = sync.OnceValues(compute)
-	go func() {
-		defer func() { _ = recover() }() // await panics again.
-		await()
-	}()
-	return await
 }
 
 // addCopies counts the replicas to copy. With sizes, it also adds up their bytes and estimates the time, which is that
@@ -132,43 +115,45 @@ func (v *previewer) addCopies(preview *report.Preview) {
 	}
 }
 
-// addTasks is the only pass that looks up the partition of each task, which is slow in a large plan. It sets v.copies and
-// v.receiving, counts the replicas that are dropped without a replacement, and names the partitions that would stall. With
-// listMoves it lists the tasks. It returns the topics whose leaders are throttled while they send a new replica.
-func (v *previewer) addTasks(preview *report.Preview, listMoves bool) (slowedTopics []string) {
-	v.copies = v.cluster.RunningCopies(v.state, v.scan.Sizes)
-	minISROf := v.cluster.CachedMinISROf()
-	mayBeSlowed := hasLeaderRate(v.cluster.Image)
-	slowed := map[string]bool{}
+// addPartitions is the preview's only pass over the partitions. It sets v.copies and v.receiving, adds up the loads, counts the
+// replicas that are dropped without a replacement, and names the partitions that would stall. It returns the topics whose leaders
+// are throttled while they send a new replica.
+func (v *previewer) addPartitions(preview *report.Preview) (slowedTopics []string) {
+	c := v.cluster
+	v.copies = c.RunningCopies(v.state, v.scan.Sizes)
+	tally := c.NewTally(v.state, v.scan.Sizes)
+	minISROf := c.CachedMinISROf()
+	mayBeSlowed := hasLeaderRate(c.Image)
 
-	var t *image.Topic
-	var p image.Partition
-	for _, task := range v.plan.AllTasks() {
-		if t == nil || t.ID != task.Topic {
-			t, _ = v.cluster.Image.Topic(task.Topic)
-		}
-		p, _ = t.Partition(task.ID)
-		v.copies = task.AppendCopies(v.copies, &p, v.scan.Sizes)
-		preview.Drops += max(len(task.From)-len(task.To), 0)
+	c.EachPartition(v.plan.AllTasks(), func(t *image.Topic, id int32, p *image.Partition, tasks []workplan.Task) {
+		tally.Add(t, id, p, tasks)
+		for _, task := range tasks {
+			v.copies = task.AppendCopies(v.copies, p, v.scan.Sizes)
+			preview.Drops += max(len(task.From)-len(task.To), 0)
+			if len(task.Added()) == 0 {
+				continue
+			}
 
-		// Kafka's tool starts all moves at once, so a later one could fill a disk.
-		if listMoves && !task.Later {
-			row := report.PartitionOrder{Topic: t.Name, Partition: task.ID, Replicas: task.To}
-			preview.Assignments = append(preview.Assignments, row)
+			v.receiving = append(v.receiving, t.Name)
+			if c.WouldStallWith(minISROf(t, p.Replicas...), t, p) {
+				workplan.AddNamed(&preview.Stalling, t, id, stallReason)
+			}
+			if mayBeSlowed && leaderThrottle(c.Image, partition{Partition: p, at: task.PartitionKey, topic: t}) != "" {
+				slowedTopics = append(slowedTopics, t.Name)
+			}
 		}
-		if len(task.Added()) == 0 {
-			continue
-		}
+	})
+	preview.Brokers, preview.LeaderChanges = tally.Loads, tally.LeaderChanges
+	return slices.Compact(slowedTopics)
+}
 
-		v.receiving = append(v.receiving, t.Name)
-		if v.cluster.WouldStallWith(minISROf(t, p.Replicas...), t, &p) {
-			workplan.AddNamed(&preview.Stalling, t, task.ID, stallReason)
-		}
-		if mayBeSlowed && leaderThrottle(v.cluster.Image, partition{Partition: &p, at: task.PartitionKey, topic: t}) != "" {
-			slowed[t.Name] = true
-		}
+// listTasks lists the final replicas of the tasks that can start now. Kafka's tool starts all moves at once, so a later one could
+// fill a disk.
+func (v *previewer) listTasks(preview *report.Preview) {
+	for _, task := range v.plan.Tasks {
+		t, _ := v.cluster.Image.Topic(task.Topic)
+		preview.Assignments = append(preview.Assignments, report.PartitionOrder{Topic: t.Name, Partition: task.ID, Replicas: task.To})
 	}
-	return slices.Sorted(maps.Keys(slowed))
 }
 
 // hasLeaderRate reports whether any broker has a rate for the throttle of leaders, without which leaderThrottle finds none.
@@ -297,7 +282,7 @@ func (v *previewer) notesOnResult(preview *report.Preview) (notes []string) {
 	return notes
 }
 
-// notesOnThrottles warns of the throttles of others that can slow the moves down. slowedTopics is the result of addTasks.
+// notesOnThrottles warns of the throttles of others that can slow the moves down. slowedTopics is the result of addPartitions.
 func (v *previewer) notesOnThrottles(slowedTopics []string) (notes []string) {
 	if topics := v.cluster.TopicsThrottledByOthers(v.state); len(topics) > 0 {
 		notes = append(notes, fmt.Sprintf("The balancer's throttle rate also applies to the replicas that %s lists in these topics: %s. "+

@@ -173,6 +173,5 @@ func (b *Balancer) Loads(c Cluster, collector *brokerinfo.Collector) []report.Br
 	if report := b.report.Load(); report != nil && s.HasGoal() && report.state.Planned == s.Planned {
 		tasks = report.plannedTasks
 	}
-	loads, _ := c.Loads(s, sizes, tasks)
-	return loads
+	return c.Loads(s, sizes, tasks)
 }

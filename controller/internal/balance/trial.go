@@ -191,6 +191,6 @@ func describeTrial(c *Cluster, sizes *brokerinfo.Sizes, setbacks *policies.Setba
 	for _, task := range tasks {
 		addMove(task.PartitionKey, task.Removed()[0], task.Added()[0], sizes.CopySize(task.PartitionKey))
 	}
-	trial.Brokers, _ = c.Loads(s, sizes, tasks)
+	trial.Brokers = c.Loads(s, sizes, tasks)
 	return trial
 }

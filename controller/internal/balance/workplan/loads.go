@@ -14,56 +14,90 @@ import (
 	"yakt/records/collections"
 )
 
-// Loads returns what each broker holds now, and what it holds after the running moves and some tasks. It also counts
-// the partitions that get another leader.
-func (c *Cluster) Loads(s goals.State, sizes *brokerinfo.Sizes, tasks []Task) (loads []report.BrokerLoad, leaderChanges int) {
-	brokers := c.Brokers(s)
-	loads = make([]report.BrokerLoad, len(brokers))
-	loadOf := map[int32]*report.BrokerLoad{}
-	for i, b := range brokers {
-		loads[i] = report.BrokerLoad{Broker: b.ID, Rack: b.Rack}
-		loadOf[b.ID] = &loads[i]
-	}
+// Loads returns what each broker holds now, and what it holds after the running moves and some tasks.
+func (c *Cluster) Loads(s goals.State, sizes *brokerinfo.Sizes, tasks []Task) []report.BrokerLoad {
+	tally := c.NewTally(s, sizes)
+	c.EachPartition(tasks, tally.Add)
+	return tally.Loads
+}
 
-	plannedReplicas := make(map[image.PartitionKey][]int32, len(tasks))
+// EachPartition passes over all partitions, and gives each its tasks in their order. For a large plan, that is much faster than to
+// look up the partition of each task.
+func (c *Cluster) EachPartition(tasks []Task, visit func(t *image.Topic, id int32, p *image.Partition, tasks []Task)) {
+	tasksOf := make(map[image.PartitionKey][]Task, len(tasks))
 	for _, task := range tasks {
-		plannedReplicas[task.PartitionKey] = task.To
+		tasksOf[task.PartitionKey] = append(tasksOf[task.PartitionKey], task)
 	}
-
-	isRebalanced := rebalancedTopics(s)
 	c.Image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
-		at := image.PartitionKey{Topic: t.ID, ID: id}
-		move, moving := BegunMove(s, at, p)
-
-		// A new replica does not count as held until its move or reassignment has ended.
-		settled := collections.Without(collections.Without(p.Replicas, p.Adding...), move.Add)
-		for _, broker := range settled {
-			if load := loadOf[broker]; load != nil {
-				addReplica(&load.Now, sizes.ReplicaSize(at, broker), broker == p.Leader)
-			}
-		}
-
-		finalReplicas, hasTask := plannedReplicas[at]
-		if !hasTask {
-			finalReplicas = move.Target(p)
-		}
-		finalLeader := p.Leader
-		replicasChange := hasTask || moving || p.Reassigning()
-		if p.HasLeader() && (replicasChange || c.HasWrongLeader(s, p, isRebalanced(t))) {
-			finalLeader = c.BestLeader(s, finalReplicas, p)
-		}
-		if finalLeader != p.Leader {
-			leaderChanges++
-		}
-
-		for _, broker := range finalReplicas {
-			if load := loadOf[broker]; load != nil {
-				addReplica(&load.Goal, sizes.SizeOnceInSync(at, broker), broker == finalLeader)
-			}
-		}
+		visit(t, id, p, tasksOf[image.PartitionKey{Topic: t.ID, ID: id}])
 		return true
 	})
-	return loads, leaderChanges
+}
+
+// Tally adds up Loads, one partition at a time.
+type Tally struct {
+	Loads []report.BrokerLoad
+	// LeaderChanges counts the partitions that get another leader.
+	LeaderChanges int
+
+	cluster      *Cluster
+	state        goals.State
+	sizes        *brokerinfo.Sizes
+	isRebalanced func(*image.Topic) bool
+	// loadOf points into Loads, by the id of the broker.
+	loadOf map[int32]*report.BrokerLoad
+}
+
+// NewTally returns a tally in which the brokers hold nothing yet.
+func (c *Cluster) NewTally(s goals.State, sizes *brokerinfo.Sizes) *Tally {
+	brokers := c.Brokers(s)
+	tally := &Tally{
+		Loads:        make([]report.BrokerLoad, len(brokers)),
+		cluster:      c,
+		state:        s,
+		sizes:        sizes,
+		isRebalanced: rebalancedTopics(s),
+		loadOf:       map[int32]*report.BrokerLoad{},
+	}
+	for i, b := range brokers {
+		tally.Loads[i] = report.BrokerLoad{Broker: b.ID, Rack: b.Rack}
+		tally.loadOf[b.ID] = &tally.Loads[i]
+	}
+	return tally
+}
+
+// Add counts a partition as it is now, and as it is after its tasks.
+func (tally *Tally) Add(t *image.Topic, id int32, p *image.Partition, tasks []Task) {
+	c := tally.cluster
+	at := image.PartitionKey{Topic: t.ID, ID: id}
+	move, moving := BegunMove(tally.state, at, p)
+
+	// A new replica does not count as held until its move or reassignment has ended.
+	settled := collections.Without(collections.Without(p.Replicas, p.Adding...), move.Add)
+	for _, broker := range settled {
+		if load := tally.loadOf[broker]; load != nil {
+			addReplica(&load.Now, tally.sizes.ReplicaSize(at, broker), broker == p.Leader)
+		}
+	}
+
+	finalReplicas := move.Target(p)
+	if len(tasks) > 0 {
+		finalReplicas = tasks[len(tasks)-1].To
+	}
+	finalLeader := p.Leader
+	replicasChange := len(tasks) > 0 || moving || p.Reassigning()
+	if p.HasLeader() && (replicasChange || c.HasWrongLeader(tally.state, p, tally.isRebalanced(t))) {
+		finalLeader = c.BestLeader(tally.state, finalReplicas, p)
+	}
+	if finalLeader != p.Leader {
+		tally.LeaderChanges++
+	}
+
+	for _, broker := range finalReplicas {
+		if load := tally.loadOf[broker]; load != nil {
+			addReplica(&load.Goal, tally.sizes.SizeOnceInSync(at, broker), broker == finalLeader)
+		}
+	}
 }
 
 func addReplica(load *report.Load, bytes int64, leads bool) {

@@ -67,7 +67,7 @@ func (c *Cluster) RackWarnings(s goals.State, tasks []Task) (warnings []string) 
 	var inFewerRacks, lessEven int
 	var example string
 	for _, task := range tasks {
-		if c.keepsRacks(task) {
+		if c.areInSeparateRacks(task.To) || c.keepsRacks(task) {
 			continue
 		}
 		if c.losesRack(task) {
@@ -95,6 +95,19 @@ func (c *Cluster) RackWarnings(s goals.State, tasks []Task) (warnings []string) 
 			"may share a rack with the other replicas; set their broker.rack.", joinFirstIDs(targets)))
 	}
 	return warnings
+}
+
+// areInSeparateRacks reports whether each of some brokers has a rack to itself, which is the best spread.
+func (c *Cluster) areInSeparateRacks(brokers []int32) bool {
+	racks := make([]string, 0, 8) // With a fixed size, it needs no allocation.
+	for _, id := range brokers {
+		rack := c.Rack(id)
+		if rack == "" || slices.Contains(racks, rack) {
+			return false
+		}
+		racks = append(racks, rack)
+	}
+	return true
 }
 
 // keepsRacks reports whether each new replica of a task takes the place of one in the same rack, as most do.
