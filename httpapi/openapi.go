@@ -85,7 +85,7 @@ var statusDescriptions = map[int]string{
 	http.StatusNotFound:              "The request names something that does not exist.",
 	http.StatusRequestTimeout:        "The body did not arrive in time.",
 	http.StatusConflict:              "The request conflicts with the current state.",
-	http.StatusRequestEntityTooLarge: "The body exceeds 1 MiB.",
+	http.StatusRequestEntityTooLarge: "The body is too large; the problem names the limit.",
 	http.StatusTooManyRequests:       "The caller has exceeded a quota.",
 	http.StatusInternalServerError:   "Internal error; see the controller's log.",
 	http.StatusServiceUnavailable:    "Nothing was changed. Retry in a moment, or ask another node.",

@@ -24,8 +24,8 @@ const (
 	// smallBodyBytes is the size below which a body needs no share of Config.MaxBodiesBytes. So
 	// requests of the usual size never wait for large ones.
 	smallBodyBytes = 4 << 10
-	// maxDiscardedBytes limits how much of a body that is too large the server reads, only to drop it.
-	maxDiscardedBytes = 8 * maxBodyBytes
+	// maxExcessBytes is how far beyond its limit the server reads a body, only to drop it.
+	maxExcessBytes = 8 * maxBodyBytes
 )
 
 // readBody reads the body of a request into memory. After a success, the caller must call release when it no longer
@@ -35,7 +35,10 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request, limit int64) (
 	connection := http.NewResponseController(w)
 	limited := http.MaxBytesReader(w, r.Body, limit)
 	if r.ContentLength > limit {
-		discardBody(r)
+		// A read would tell a client that waits for "100 Continue" to send the body.
+		if r.Header.Get("Expect") == "" {
+			discardBody(r, limit+maxExcessBytes)
+		}
 		return nil, nil, tooLarge(limit)
 	}
 
@@ -96,7 +99,7 @@ func abandonBody(w http.ResponseWriter, r *http.Request, err error) *rest.Proble
 	var overLimit *http.MaxBytesError
 	switch {
 	case errors.As(err, &overLimit):
-		discardBody(r)
+		discardBody(r, maxExcessBytes)
 		return tooLarge(overLimit.Limit)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		closeAfterResponse(w)
@@ -113,9 +116,9 @@ func closeAfterResponse(w http.ResponseWriter) { w.Header().Set("Connection", "c
 
 // discardBody reads more of a long body if the client wants to close the connection. net/http would
 // close it at once then, and the client might lose the response.
-func discardBody(r *http.Request) {
+func discardBody(r *http.Request, bytes int64) {
 	if r.Close {
-		_, _ = io.CopyN(io.Discard, r.Body, maxDiscardedBytes)
+		_, _ = io.CopyN(io.Discard, r.Body, bytes)
 	}
 }
 

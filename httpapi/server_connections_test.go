@@ -15,6 +15,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/plan"
+	"yakt/httpapi/api"
 	"yakt/integration/harness"
 )
 
@@ -153,4 +154,26 @@ func TestLargeBodyWithoutRoomIsRefused(t *testing.T) {
 		}
 		time.Sleep(time.Second) // until the server has closed its connections
 	})
+}
+
+// A client that closes its connection after one request must get the refusal, whether it waits for "100 Continue" or sends at once.
+func TestClientGetsTheRefusalOfTheLargestBody(t *testing.T) {
+	const size = api.MaxApplyBytes + 1
+	header := fmt.Sprintf("POST /v1/apply HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: %d\r\n", size)
+	for name, request := range map[string]string{
+		"waits": header + "Expect: 100-continue\r\n\r\n",
+		"sends": header + "\r\n" + strings.Repeat(" ", size),
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			nc := serveInBubble(t, testServer(nil)).dial()
+			defer settle()
+			defer nc.Close()
+			if _, err := io.WriteString(nc, request); err != nil {
+				t.Fatalf("the client that %s cannot send its request: %v", name, err)
+			}
+			if got := receiveStatus(t, nc); got != http.StatusRequestEntityTooLarge {
+				t.Errorf("the client that %s gets status %d", name, got)
+			}
+		})
+	}
 }
