@@ -34,7 +34,7 @@ const (
 
 // TestKilledControllerLeavesAllOrNothingOfAnApply lets two owners replace their topics, users, ACLs and quotas at the same time.
 // A restarted broker must know the users after that (KAFKA-20774). Then the active controller is killed during large applies,
-// until its log has ended inside a transaction. Each owner must have either its old or its new list, at all nodes.
+// until one kill has cut a transaction and one has left a new list. Each owner must have its old or its new list, at all nodes.
 func TestKilledControllerLeavesAllOrNothingOfAnApply(t *testing.T) {
 	tier.Soak(t, "crashes")
 	needJava(t)
@@ -61,16 +61,17 @@ func TestKilledControllerLeavesAllOrNothingOfAnApply(t *testing.T) {
 	}
 
 	// The kills come later and later in the transaction, and then begin again.
-	delays := []time.Duration{0, 3 * time.Millisecond, 10 * time.Millisecond, 30 * time.Millisecond, 100 * time.Millisecond}
+	delaysInMillis := []time.Duration{0, 3, 10, 30, 100, 300, 1000}
 	const maxKills = 30
-	cuts := 0
-	for kills := 0; kills < len(delays) || cuts == 0; kills++ {
+	var hasCut, hasLeftNewList bool
+	for kills := 0; kills < len(delaysInMillis) || !hasCut || !hasLeftNewList; kills++ {
 		if kills == maxKills {
-			t.Fatalf("none of %d kills has cut a transaction", kills)
+			t.Fatalf("after %d kills: a transaction was cut: %v; a new list was left: %v", kills, hasCut, hasLeftNewList)
 		}
-		if c.applyWithKill(t, nextLists(3+kills, largeListACLs), delays[kills%len(delays)]) {
-			cuts++
-		}
+		delay := delaysInMillis[kills%len(delaysInMillis)] * time.Millisecond
+		isCut, newLists := c.applyWithKill(t, nextLists(3+kills, largeListACLs), delay)
+		hasCut = hasCut || isCut
+		hasLeftNewList = hasLeftNewList || newLists > 0
 	}
 	c.applyWithoutKill(t, nextLists(3+maxKills, largeListACLs))
 	c.checkLogins(t)
@@ -166,8 +167,8 @@ func (c *applyCluster) applyWithoutKill(t *testing.T, lists ownerLists) {
 }
 
 // applyWithKill kills the active controller some time after it has begun a transaction, and starts it again after the failover.
-// It reports whether the log of that controller had a part of a transaction.
-func (c *applyCluster) applyWithKill(t *testing.T, lists ownerLists, delay time.Duration) (isCut bool) {
+// It reports whether the log of that controller had a part of a transaction, and how many owners have their new list.
+func (c *applyCluster) applyWithKill(t *testing.T, lists ownerLists, delay time.Duration) (isCut bool, newLists int) {
 	t.Helper()
 	active := c.Nodes[c.Leader(t)]
 	output := active.Process().Output()
@@ -189,8 +190,7 @@ func (c *applyCluster) applyWithKill(t *testing.T, lists ownerLists, delay time.
 	c.Leader(t)
 	active.Start(t)
 	t.Logf("a kill after %v: cut %v, results %.200v", delay, isCut, results)
-	c.settle(t, lists, results)
-	return isCut
+	return isCut, c.settle(t, lists, results)
 }
 
 // endsInsideTransaction reports whether the last batch of a stopped controller belongs to a transaction without an end.
@@ -213,7 +213,7 @@ func endsInsideTransaction(t *testing.T, dir string) (isInside bool) {
 }
 
 // settle waits until all nodes have the same objects. Each owner must then have its new list, or without an acknowledgement its old one.
-func (c *applyCluster) settle(t *testing.T, lists ownerLists, results [2]error) {
+func (c *applyCluster) settle(t *testing.T, lists ownerLists, results [2]error) (newLists int) {
 	t.Helper()
 	var agreed []string
 	harness.Eventually(t, 2*time.Minute, "the controllers and the broker have the same objects", func() (err error) {
@@ -234,6 +234,7 @@ func (c *applyCluster) settle(t *testing.T, lists ownerLists, results [2]error) 
 		case slices.Equal(owned, objectsOf(list)):
 			t.Logf("%s has its new list", list.Owner)
 			c.lists[i] = list
+			newLists++
 		case results[i] != nil && slices.Equal(owned, objectsOf(c.lists[i])):
 			t.Logf("%s has its old list", list.Owner)
 		default:
@@ -241,6 +242,7 @@ func (c *applyCluster) settle(t *testing.T, lists ownerLists, results [2]error) 
 				results[i], list.Owner, len(owned), owned[:min(len(owned), 20)])
 		}
 	}
+	return newLists
 }
 
 // objectsOf returns a line for each object of a list, sorted.
