@@ -73,8 +73,8 @@ func (r *round) recordStuck(p partition, m stored.Move, progress *moveProgress, 
 	}
 }
 
-// recordHeldUpPolicies records a blocked move for each broker whose policy waits for it. A repair also waits for an operator's
-// move of the same partition, and would otherwise leave a dead replica in place without a warning.
+// recordHeldUpPolicies records a move that may never end for each broker whose policy waits for it. A repair also waits for an
+// operator's move of the same partition, and would otherwise leave a dead replica in place without a warning.
 func (r *round) recordHeldUpPolicies(p partition, m stored.Move, reason string) {
 	if m.Automatic {
 		collections.Put(&r.stuck, m.Remove, reason)

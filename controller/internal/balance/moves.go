@@ -89,9 +89,14 @@ func (r *round) superviseCopying(p partition, m stored.Move, reserved map[int32]
 		r.recordStuck(p, m, progress, found.problem)
 	}
 
+	doubt := r.whyPaceIsUnknown(m, progress)
+	if doubt != "" {
+		r.recordHeldUpPolicies(p, m, doubt)
+	}
+
 	r.storeAndTakeSlots(p, m)
 	r.progress.RateNeeded = max(r.progress.RateNeeded, found.rateNeeded)
-	r.showRunning(p, m, cmp.Or(found.problem, r.whyPaceIsUnknown(m, progress)))
+	r.showRunning(p, m, cmp.Or(found.problem, doubt))
 
 	reason, endless := r.cluster.WhyNoCatchUp(m.Add)
 	r.progress.Reason = cmp.Or(r.progress.Reason, reason)

@@ -22,7 +22,8 @@ import (
 const paceWindow = 30 * time.Second
 
 // maxTrailTime is how long a new replica may be nearly as large as its leader, and outside the ISR, before the operator is told.
-const maxTrailTime = 5 * time.Minute
+// A full disk may be waiting for that move, but after retention even a healthy one can look like that for minutes.
+const maxTrailTime = 4 * time.Minute
 
 // The configs of the throttle on the leader's side, which the balancer never sets.
 const (
@@ -239,7 +240,7 @@ func (r *round) diagnose(p partition, m stored.Move, progress *moveProgress) dia
 }
 
 // whyPaceIsUnknown explains a move that has long looked nearly done, or returns "". Without offsets, retention can make one that
-// catches up slowly look like one that never will. So this is only shown: a cancellation could throw a good copy away.
+// catches up slowly look like one that never will. So this is only reported: a cancellation could throw a good copy away.
 func (r *round) whyPaceIsUnknown(m stored.Move, progress *moveProgress) string {
 	if progress.trailsSince.IsZero() || r.cluster.Now.Sub(progress.trailsSince) < maxTrailTime {
 		return ""

@@ -68,6 +68,26 @@ func TestMoveThatOnlyKeepsUpIsReportedAlthoughRetentionHidesItsPace(t *testing.T
 	w.until("it has moved", func() bool { return w.moves() == 1 })
 }
 
+func TestReliefWarnsOfAMoveThatOnlyKeepsUpWithoutOffsets(t *testing.T) {
+	tier.Gate(t)
+	w := newWorld(t, brokers(2)...)
+	w.disks[1], w.otherFiles[1] = []int64{10_000 * mib}, 8500*mib
+	w.topic("orders", 250*mib, []int32{1})
+	w.shy = []int32{1, 2}
+	w.set("relieve.above=85%")
+	w.untilMoving(1)
+	w.inflow["orders"] = 50 * mib // That is the rate.
+
+	const interval = 4 * time.Second
+	for range (maxTrailTime + time.Minute) / interval {
+		w.pass(interval)
+		w.deleted["orders"] = w.size["orders"] - 250*mib
+	}
+	if w.moves() > 0 || !w.warns("nearly as large as its leader") {
+		t.Errorf("expected a warning about the move: %+v; %+v", *w.watched(), *w.progress())
+	}
+}
+
 func TestTargetThatGainsNothingIsNotBlamedOnTheRate(t *testing.T) {
 	tier.Gate(t)
 	for _, shy := range [][]int32{nil, {1, 2}} {
