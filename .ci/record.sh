@@ -1,7 +1,7 @@
 # Keeps the record of the soak: which part has passed at which commit. .ci/soak --release decides by it.
 #
-# The record is outside the repository, so that it outlasts a clone. A row has six columns, separated by tabs: the commit, the
-# part, the seed, the time in UTC, the result (passed or failed), and what the part has left out.
+# The record is outside the repository, so that it outlasts a clone. A row has seven columns, separated by tabs: the commit, the
+# part, the seed, the time in UTC, the result (passed or failed), what the part has left out, and what it has measured.
 
 record=${YAKT_RECORD:-${XDG_STATE_HOME:-$HOME/.local/state}/yakt/soak.tsv}
 
@@ -12,10 +12,10 @@ tested_commit() {
   echo "$(git rev-parse HEAD)$suffix"
 }
 
-# add_row COMMIT PART RESULT [LEFT-OUT]
+# add_row COMMIT PART RESULT [LEFT-OUT MEASURED]
 add_row() {
   mkdir -p "$(dirname "$record")"
-  printf '%s\t%s\t%s\t%s\t%s\t%s\n' "$1" "$2" "$seed" "$(date -u +%FT%TZ)" "$3" "${4:-}" >>"$record"
+  printf '%s\t%s\t%s\t%s\t%s\t%s\t%s\n' "$1" "$2" "$seed" "$(date -u +%FT%TZ)" "$3" "${4:-}" "${5:-}" >>"$record"
 }
 
 # rows_of PART prints the rows of a part, the oldest first.

@@ -30,7 +30,7 @@ func TestReleaseGoesOnWhereItWasInterrupted(t *testing.T) {
 		t.Fatal(output)
 	}
 	expectLines(t, output, "ran ", ranWithCheckedInSeed(t, "first", "second", "third")...)
-	if skips := linesAfter("first\t.*\tpassed\t", output); len(skips) != 2 || skips[0] != "a test" {
+	if skips := linesAfter("first\t.*\tpassed\t", output); len(skips) != 2 || skips[0] != "a test\t" {
 		t.Errorf("the record has the skips %q:\n%s", skips, output)
 	}
 }
@@ -67,6 +67,20 @@ func TestReleasePrintsTheAgeOfTheOtherParts(t *testing.T) {
 		t.Errorf("the part load has the lines %q:\n%s", got, output)
 	}
 	expectLines(t, output, "fuzz +", "has never run")
+}
+
+func TestRecordHasTheRatiosToThePreviousRelease(t *testing.T) {
+	const fakeRun = `
+run() {
+  echo '| workload | old | yakt | times as fast | CPU |'
+  echo '| --- | --- | --- | --- | --- |'
+  echo '| heartbeats, 64 connections | 100 | 90 | 0.9 (0.8–1) | 7 |'
+  echo '| shutdown, ms | 4 | 2 | 2 |  |'
+}`
+	output, passed := shell(t, noInstall+fakeRun, `.ci/soak speed >/dev/null && cut -f 2,5,7 ~/.local/state/yakt/soak.tsv`)
+	if want := "speed\tpassed\theartbeats, 64 connections: 0.9 (0.8–1);shutdown, ms: 2\n"; !passed || output != want {
+		t.Errorf("the record has %q, want %q", output, want)
+	}
 }
 
 func TestEachPartOfTheReleaseExists(t *testing.T) {

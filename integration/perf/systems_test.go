@@ -39,7 +39,7 @@ func init() {
 		systems[0], err = otherYakt(name)
 		return err
 	})
-	flag.Func("against", "comma-separated systems to compare with: apache (default), floor, none, commits, paths of programs", setRivals)
+	flag.Func("against", "comma-separated systems to compare with: apache (default), floor, none, previous, commits, paths", setRivals)
 }
 
 // setRivals replaces the systems that YAKt is compared with.
@@ -63,9 +63,12 @@ func setRivals(names string) error {
 	return nil
 }
 
-// otherYakt returns the system for the absolute path of a program, or for anything that git resolves to a commit.
-// A commit is built with optimizations when it is first started.
+// otherYakt returns the system for the absolute path of a program, for anything that git resolves to a commit, or for the previous
+// release. A commit is built with optimizations when it is first started.
 func otherYakt(name string) (system, error) {
+	if name == "previous" {
+		name = harness.PreviousRelease()
+	}
 	var program string
 	if filepath.IsAbs(name) {
 		if _, err := os.Stat(name); err != nil {
