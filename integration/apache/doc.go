@@ -43,7 +43,7 @@
 //	combined            migrations of combined nodes, also with each fault at each step
 //	shadow              a shadow through failures, and whether its report predicts what YAKt does
 //	failovers           killed, frozen and isolated controllers
-//	crashes             killed brokers, lost disks and cut logs
+//	crashes             killed brokers, lost disks and cut logs; transactions under faults
 //	policies            the balancer's goals, the policies, and outages in which no policy may act
 //	unattended          half an hour of policies on disks that fill; needs 1 GiB of memory for them
 //	outages             how long broken links and a careless rolling restart stop clients; needs prometheus

@@ -73,8 +73,8 @@ func BenchmarkRestoreOutage(b *testing.B) {
 }
 
 // checkAllAreAhead fails until the restored controller has noticed that each broker has newer metadata.
-func checkAllAreAhead(b *testing.B, y *harness.Yakt, brokers []*Broker) error {
-	status, err := harness.RunYakt(b, "quorum", "status", "--server", y.Addr)
+func checkAllAreAhead(t testing.TB, y *harness.Yakt, brokers []*Broker) error {
+	status, err := harness.RunYakt(t, "quorum", "status", "--server", y.Addr)
 	if err != nil {
 		return err
 	}
