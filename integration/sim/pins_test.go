@@ -31,7 +31,6 @@ var pins = []pin{
 	{suite: "TestSeeds", seed: 62909517, counts: "assignments of sole replicas deferred"},
 	{suite: normalPaceSuite, seed: 9975806, counts: "last known leaders displaced by ElectLeaders"},
 	{suite: "TestGoals", seed: 62909342, counts: "preferred elections refused for a demoted broker"},
-	{suite: "TestDisks", seed: 777001030, counts: "winners that died before their election"},
 	{suite: "TestSlowness", seed: 1058367868, counts: "goals resumed"},
 	{suite: "TestRewinds", seed: 62909449, counts: "restarts for a lost registration"},
 	{suite: "TestRewinds", seed: 62909553, counts: "records deleted with their topic in a lost history"},

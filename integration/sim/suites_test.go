@@ -67,6 +67,7 @@ var suites = []suite{
 	}},
 	{"TestDisks", Options{Scenario: Disks}, []string{
 		"starts with other disks", "assignments deferred", "deferred assignments acknowledged", "elections of the best logs",
+		"winners that died before their election",
 	}},
 	{"TestElections", Options{Scenario: Elections}, []string{
 		"elections by the logs", "leaders displaced by better logs", "waits that ran out", "starts with moved files",
