@@ -39,14 +39,6 @@ func checkHasBroker(t *testing.T, node *harness.Yakt) {
 	}
 }
 
-// checkOutput runs a command, and checks whether it succeeds, and that it prints a text.
-func checkOutput(t *testing.T, succeeds bool, text string, args ...string) {
-	t.Helper()
-	if out, status := yakt(t, args...); (status == 0) != succeeds || !strings.Contains(out, text) {
-		t.Errorf("yakt %s ends with %d, and should print %q:\n%s", strings.Join(args, " "), status, text, out)
-	}
-}
-
 func TestConfigFindsNothingWrongUnderKafkasScripts(t *testing.T) {
 	tier.Gate(t)
 	t.Parallel()

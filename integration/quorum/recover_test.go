@@ -26,6 +26,14 @@ func yakt(t *testing.T, args ...string) (output string, status int) {
 	return string(out), 0
 }
 
+// checkOutput runs a command, and checks whether it succeeds, and that it prints a text.
+func checkOutput(t *testing.T, succeeds bool, text string, args ...string) {
+	t.Helper()
+	if out, status := yakt(t, args...); (status == 0) != succeeds || !strings.Contains(out, text) {
+		t.Errorf("yakt %s ends with %d, and should print %q:\n%s", strings.Join(args, " "), status, text, out)
+	}
+}
+
 // TestLastNodeRecoversTheQuorum deletes the directories of two nodes. The dry run of `yakt quorum
 // recover` changes nothing. With --yes the third node leads alone, with all acknowledged changes,
 // and two new nodes join it.
