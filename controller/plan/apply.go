@@ -12,6 +12,7 @@ import (
 	"hash"
 	"regexp"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -52,7 +53,7 @@ type GoalUpdate struct {
 func (Apply) OperationName() string { return "Apply" }
 
 // ownerName is the form of an owner's name, which becomes part of a stored key.
-var ownerName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+var ownerName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`) })
 
 // Plan compares each object, and returns all records in one step. If objects are refused, the response has the first refusal, and
 // its Diff has the others too.
@@ -83,7 +84,7 @@ func (op Apply) checkOptions() *Refusal {
 	switch {
 	case op.Owner == "" && (op.Prune || op.TakeOver):
 		return refuse(kerr.InvalidRequest, "Only an owner can prune or take over objects; name one, as with --owner.")
-	case op.Owner != "" && !ownerName.MatchString(op.Owner):
+	case op.Owner != "" && !ownerName().MatchString(op.Owner):
 		return refuse(kerr.InvalidRequest, "The name of an owner has up to 63 letters, digits, '.', '_' and '-', "+
 			"and begins with a letter or a digit; choose another one than %.80q.", op.Owner)
 	}

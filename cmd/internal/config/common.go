@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"yakt/controller/access"
 	"yakt/controller/configs"
@@ -27,7 +28,7 @@ func (s *Settings) Common(img *image.Image) map[string]string {
 
 	// Topics and groups inherit these. A dynamic config wins, and then it does not matter whether the files differ.
 	layers := s.layers(img)
-	for _, def := range inheritingConfigs {
+	for _, def := range inheritingConfigs() {
 		key := def.Synonyms[0].Name
 		if value := def.Effective(layers).Value; value != nil {
 			values[key] = *value
@@ -91,7 +92,7 @@ func (s *Settings) keyInEffect(general string) string {
 }
 
 // inheritingConfigs has the configs of topics and groups that take their default from a key of the node.
-var inheritingConfigs = findInheritingConfigs()
+var inheritingConfigs = sync.OnceValue(findInheritingConfigs)
 
 func findInheritingConfigs() []*configs.Def {
 	all := slices.Collect(configs.Groups())

@@ -44,7 +44,7 @@ func (s *Settings) storedDefaults(img *image.Image) (all []Override) {
 	layers := s.layers(img)
 	onlyFile := configs.Layers{Static: layers.Static, Secret: layers.Secret}
 
-	for _, def := range inheritingConfigs {
+	for _, def := range inheritingConfigs() {
 		inFile := slices.IndexFunc(def.Synonyms, func(synonym configs.Synonym) bool { return s.Properties[synonym.Name] != "" })
 		given := def.Effective(onlyFile).Value
 		stored := def.Effective(layers).Value

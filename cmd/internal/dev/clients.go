@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -40,7 +41,7 @@ const (
 type User struct{ Name, Password string }
 
 // userName matches the names that all clients can send, and that fit into super.users.
-var userName = regexp.MustCompile(`^\w[\w.@+-]{0,254}$`)
+var userName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\w[\w.@+-]{0,254}$`) })
 
 // ParseUser reads NAME=PASSWORD. Its errors quote nothing, because the text may be only a password.
 func ParseUser(text string) (User, error) {
@@ -48,7 +49,7 @@ func ParseUser(text string) (User, error) {
 	switch {
 	case password == "":
 		return User{}, errors.New("the password is missing; write NAME=PASSWORD")
-	case !userName.MatchString(name):
+	case !userName().MatchString(name):
 		return User{}, errors.New("the name must begin with a letter or digit of ASCII, and may continue with those and _ . @ + -")
 	case name == NodeUser:
 		return User{}, fmt.Errorf("the name %s is reserved for the nodes; choose another", NodeUser)

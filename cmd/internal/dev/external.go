@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"yakt/cmd/internal/config"
 )
@@ -20,7 +21,7 @@ import (
 const externalListener = "EXTERNAL"
 
 // hostName matches the names that both Kafka and a certificate accept.
-var hostName = regexp.MustCompile(`^[\w-]{1,63}(\.[\w-]{1,63})*$`)
+var hostName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w-]{1,63}(\.[\w-]{1,63})*$`) })
 
 // checkAdvertisedHost refuses a host to which no client could connect.
 func checkAdvertisedHost(host string) error {
@@ -28,7 +29,7 @@ func checkAdvertisedHost(host string) error {
 	switch {
 	case err == nil && ip.IsUnspecified():
 		return fmt.Errorf("a client cannot connect to %s", host)
-	case err == nil && ip.Zone() == "", len(host) < 256 && hostName.MatchString(host):
+	case err == nil && ip.Zone() == "", len(host) < 256 && hostName().MatchString(host):
 		return nil
 	}
 	return fmt.Errorf("%.60q is neither a host name nor an IP address", host)

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -38,7 +39,7 @@ var (
 	// ownSubjects matches a kind that sounds as if it described topics, users or their rights.
 	ownSubjects = regexp.MustCompile(`(?i)topic|user|acl|quota`)
 	// validKind matches what Kubernetes allows as a kind.
-	validKind = regexp.MustCompile(`^[\w-]{1,63}$`)
+	validKind = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w-]{1,63}$`) })
 )
 
 // readObject reads the top of a document, or an item of a list.
@@ -107,7 +108,7 @@ func (d *decoder) skipOrRefuse(n *yaml.Node, top fields, version, kind string) {
 		d.refuse(top.get("apiVersion"), "the group%s is unknown; write %s", d.quoted(group), strimziGroup)
 	case kind == "": // It is a file such as Helm's values.yaml.
 		d.skipped = append(d.skipped, "without a kind")
-	case !validKind.MatchString(kind), group == ownGroup, group == strimziGroup && ownSubjects.MatchString(kind):
+	case !validKind().MatchString(kind), group == ownGroup, group == strimziGroup && ownSubjects.MatchString(kind):
 		d.refuse(top.get("kind"), "the kind%s is unknown; use %s, %s or %s", d.quoted(kind), kindTopic, kindUser, kindClient)
 	default:
 		d.skipped = append(d.skipped, kind)

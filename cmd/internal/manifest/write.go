@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"go.yaml.in/yaml/v4"
 
@@ -165,7 +166,7 @@ var (
 	subdomain       = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
 	notAlphanumeric = regexp.MustCompile(`[^a-z0-9]+`)
 	// smallInteger matches the numbers that all readers of YAML and JSON keep exactly.
-	smallInteger = regexp.MustCompile(`^(0|-?[1-9][0-9]{0,14})$`)
+	smallInteger = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(0|-?[1-9][0-9]{0,14})$`) })
 )
 
 func isKubernetesName(name string) bool {
@@ -202,7 +203,7 @@ func topicDocuments(topics []api.TopicSpec) (all []writtenDocument) {
 		}
 		for key, value := range t.Configs {
 			spec.Config[key] = text(value)
-			if smallInteger.MatchString(value) {
+			if smallInteger().MatchString(value) {
 				spec.Config[key], _ = strconv.ParseInt(value, 10, 64)
 			}
 		}
