@@ -105,8 +105,8 @@ func (c *mixedCluster) repeat(b *testing.B, s scenario, all costs) error {
 	return nil
 }
 
-// hasEnough reports whether the repetitions of a scenario may end. Quick steps get up to a hundred, and slow ones only one,
-// so that the benchmark takes a few minutes.
+// hasEnough reports whether the repetitions of a scenario may end. Quick steps get up to a hundred, and slow ones five:
+// the nodes' background work in a large cluster can double a single time.
 func (c *mixedCluster) hasEnough(repetitions int, elapsed time.Duration, steps int) bool {
 	perStep := elapsed / time.Duration(steps)
 	switch {
@@ -114,10 +114,8 @@ func (c *mixedCluster) hasEnough(repetitions int, elapsed time.Duration, steps i
 		return elapsed >= *windowFlag
 	case testing.Short():
 		return repetitions >= 1
-	case repetitions < 3:
-		return repetitions >= 1 && perStep >= 600*time.Millisecond
 	default:
-		return repetitions >= 100 || perStep >= 60*time.Millisecond
+		return repetitions >= 100 || repetitions >= 5 && perStep >= 300*time.Millisecond
 	}
 }
 
