@@ -175,7 +175,8 @@ func (w *swapper) even(group []int32, eligible func(slot int32) bool) (swapped b
 }
 
 // swappableSlots returns the slots that may move, on the brokers that are evened out. No swap adds to them.
-func (s *state) swappableSlots() (slots []int32) {
+func (s *state) swappableSlots() []int32 {
+	slots := make([]int32, 0, len(s.planned))
 	for i, b := range s.planned {
 		if b != none && s.brokers[b].receives && !s.hasSmallDisk(b) && s.movable(int32(i)) {
 			slots = append(slots, int32(i))
